@@ -344,7 +344,7 @@ func (h *Handler) refuse(result *kmsg.ProduceResponseTopicPartition, err error) 
 	case codeNotLeaderOrFollower, codeFencedLeaderEpoch:
 		return
 	}
-	result.ErrorMessage = kmsg.StringPtr(err.Error())
+	result.ErrorMessage = kmsg.StringPtr(messageOf(err))
 }
 
 // logFailedProduce logs the cause of an UNKNOWN_SERVER_ERROR, which many clients

@@ -155,7 +155,7 @@ func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c Pen
 		if lacksSpace(err) {
 			result.ErrorCode = codeNotEnoughReplicasAppended
 		}
-		result.ErrorMessage = kmsg.StringPtr(err.Error())
+		result.ErrorMessage = kmsg.StringPtr(messageOf(err))
 		result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 	}
 }

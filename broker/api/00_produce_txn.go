@@ -141,12 +141,12 @@ func (h *Handler) beginVerification(b *txnBatch) {
 func verifyOutcome(err error, version int16) outcome {
 	switch {
 	case errors.Is(err, txn.ErrProducerFenced):
-		return refused(codeInvalidProducerEpoch, err.Error())
+		return refused(codeInvalidProducerEpoch, messageOf(err))
 	case errors.Is(err, txn.ErrInvalidState), errors.Is(err, txn.ErrAbortable) && version < produceKnowsAbortable:
 		return refused(codeInvalidTxnState, "Partition was not added to the transaction")
 	case errors.Is(err, txn.ErrConcurrent) && version < produceAddsPartitions, errors.Is(err, txn.ErrCoordinatorNotAvailable):
 		// Every client retries this code, and none refreshes its metadata first.
-		return refused(codeNotEnoughReplicas, "The transaction cannot be verified yet: "+err.Error())
+		return refused(codeNotEnoughReplicas, "The transaction cannot be verified yet: "+messageOf(err))
 	}
 	return outcomeOf(err)
 }

@@ -67,7 +67,7 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 	}
 	res, err := h.cfg.Groups.ConsumerHeartbeat(ctx, req.Group, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())

@@ -41,7 +41,7 @@ func shareGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.Shar
 	}
 	res, err := h.cfg.ShareGroups.ShareHeartbeat(ctx, req.GroupID, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.GroupID, err), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())

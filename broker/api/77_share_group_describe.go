@@ -24,7 +24,7 @@ func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Share
 		switch d, err := h.cfg.ShareGroups.DescribeShare(ctx, id); {
 		case err != nil:
 			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
-				g.ErrorMessage = new(err.Error())
+				g.ErrorMessage = new(messageOf(err))
 			}
 		case !mayDescribeShared(h, c, d):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")

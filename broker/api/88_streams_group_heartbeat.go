@@ -39,7 +39,7 @@ func streamsGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.St
 	}
 	res, err := h.cfg.Groups.StreamsHeartbeat(ctx, req.Group, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = req.MemberID, res.MemberEpoch, res.EndpointEpoch

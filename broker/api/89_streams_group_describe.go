@@ -34,7 +34,7 @@ func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Str
 		d, err := h.cfg.GroupAdmin.DescribeStreams(ctx, id)
 		switch {
 		case err != nil:
-			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), id, err), new(err.Error())
+			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), id, err), new(messageOf(err))
 			return
 		case !mayDescribeTopics(h, c, d.Topology.Topics()):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group uses a topic that the client may not describe.")

@@ -37,7 +37,7 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 		}
 		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)
 		if err != nil {
-			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), g.GroupID, err), new(err.Error())
+			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), g.GroupID, err), new(messageOf(err))
 			continue
 		}
 		queues := make(map[cluster.TopicPartition]group.Queue, len(stored))

@@ -52,7 +52,7 @@ func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.A
 		resp.Topics = append(resp.Topics, out)
 	}
 	if err := h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues); err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(err.Error()), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	return resp
 }

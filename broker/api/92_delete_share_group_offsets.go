@@ -28,7 +28,7 @@ func deleteShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.
 	}
 	had, err := h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(err.Error()), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.ErrorCode == codeNone && !had[t.TopicID] {

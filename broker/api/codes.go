@@ -282,7 +282,16 @@ func outcomeOf(err error) outcome {
 	if err == nil {
 		return outcome{}
 	}
-	return refused(codeOf(err), err.Error())
+	return refused(codeOf(err), messageOf(err))
+}
+
+// messageOf is an error's sentence for a client. It leaves out the cause of a failed disk,
+// which may be a file of a topic that the client may not describe.
+func messageOf(err error) string {
+	if errors.Is(err, partition.ErrStorage) {
+		return "The broker cannot use the partition's files; see `strandline cluster status` and the broker's log."
+	}
+	return err.Error()
 }
 
 // groupCode answers an error of a request about a group: one that ended before

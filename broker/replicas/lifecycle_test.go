@@ -18,6 +18,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/finding"
 	"strandline/metadata/command"
 )
 
@@ -374,7 +375,7 @@ func TestReadyOnlyWhenLed(t *testing.T) {
 		synctest.Wait()
 		ready, reasons := n.m.Ready()
 		require.False(t, ready)
-		require.Equal(t, []string{"replicas: 1 partitions are not led yet"}, reasons)
+		require.Equal(t, []string{"replicas: 1 partitions are not led yet"}, finding.Texts(reasons))
 		n.stop()
 	})
 }

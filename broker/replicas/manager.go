@@ -18,6 +18,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/descriptors"
 	"strandline/internal/disk"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -310,14 +311,14 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 
 // Ready says whether every replica that the image wants led from here, and whose
 // log directory works, is led, and if not, why, in a few sentences.
-func (m *Manager) Ready() (bool, []string) {
+func (m *Manager) Ready() (bool, []finding.Finding) {
 	reasons, waiting, starved := m.notReady()
 	if waiting != "" {
-		reasons = append(reasons, waiting)
+		reasons = append(reasons, finding.Finding{Code: "partitions-are-not-led-yet", Text: waiting})
 	}
 	ready := len(reasons) == 0
 	if starved > 0 {
-		reasons = append(reasons, fmt.Sprintf("replicas: %d are offline for lack of file descriptors; raise ulimit -n", starved))
+		reasons = append(reasons, finding.Finding{Code: "out-of-file-descriptors", Text: fmt.Sprintf("replicas: %d are offline for lack of file descriptors; raise ulimit -n", starved)})
 	}
 	return ready, reasons
 }
@@ -326,11 +327,11 @@ func (m *Manager) Ready() (bool, []string) {
 // at most reasonsMax of them: the others do not wait for them. starved counts those that
 // only lack a descriptor. They leave the broker ready, so that an operator can reach it.
 func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
-	unopened, waiting, starved := m.notReady()
-	return waiting == "", unopened, starved
+	found, waiting, starved := m.notReady()
+	return waiting == "", finding.Texts(found), starved
 }
 
-func (m *Manager) notReady() (unopened []string, waiting string, starved int) {
+func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starved int) {
 	img := m.cfg.Watch.Image()
 	if m.AppliedIndex() < img.Index() && m.AppliedIndex() == 0 {
 		return nil, "replicas: the metadata image is not applied yet", 0
@@ -348,7 +349,7 @@ func (m *Manager) notReady() (unopened []string, waiting string, starved int) {
 			if disk.NoDescriptor(r.err) {
 				starved++
 			} else if len(unopened) < reasonsMax {
-				unopened = append(unopened, fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err))
+				unopened = append(unopened, finding.Finding{Code: "replica-is-offline", Topics: []string{t.Name}, Text: fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err)})
 			}
 		} else if epoch, leads := r.p.Leading(); !leads || epoch != want.LeaderEpoch {
 			toLead++

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 )
 
 // Cluster is the page behind `cluster status`.
@@ -64,7 +65,7 @@ type Node struct {
 	// VoteLost says that the node runs on a new disk, and the vote is still the old one's.
 	VoteLost bool `json:"voteLost,omitempty"`
 	// Full has a sentence for each log directory that refuses writes. It is nil if
-	// that is unknown, so read it with FullDirs.
+	// that is unknown.
 	Full []string `json:"full,omitzero"`
 	// Unreached are the brokers whose inter-broker listener it cannot reach.
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
@@ -82,15 +83,8 @@ type Node struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
-}
-
-// FullDirs returns Full. During an upgrade, the node or the reporting node may run a
-// release without that field. Such a release has only a fixed phrase in the note.
-func (n *Node) FullDirs() []string {
-	if n.Full == nil && strings.Contains(n.Note, "is full, writes are refused") {
-		return []string{n.Note}
-	}
-	return n.Full
+	// Findings are the parts of Note. A reporting node of an older release leaves them out.
+	Findings []finding.Finding `json:"findings,omitempty"`
 }
 
 // BrokenLinks is the sentence for Node.Unreached.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 )
 
 // Paths of the status pages that this package describes.
@@ -67,8 +68,9 @@ type Probed struct {
 	Node       cluster.BrokerID   `json:"node"`
 	Directory  string             `json:"directoryId"` // of metadata.log.dir
 	Serving    bool               `json:"serving"`
-	Reasons    []string           `json:"reasons"` // why it is not ready
-	Full       []string           `json:"full"`    // as in Node
+	Reasons    []string           `json:"reasons"`            // why it is not ready
+	Findings   []finding.Finding  `json:"findings,omitempty"` // Reasons with their fields
+	Full       []string           `json:"full"`               // as in Node
 	Hung       bool               `json:"hung,omitempty"`
 	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // as in Node
 	Recovery   string             `json:"recovery,omitempty"`   // as in Node

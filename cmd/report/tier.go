@@ -2,6 +2,7 @@ package report
 
 import (
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"
 )
@@ -15,6 +16,8 @@ type Tier struct {
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
 	// DeletionErrors say, with the topic's name, what keeps them.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
+	// Undeleted has DeletionErrors with their fields. Only brokers send it to each other.
+	Undeleted []finding.Finding `json:"undeleted,omitempty"`
 	// Damage is also described in its partition's LastError, or else in the store's warnings.
 	Damage []Damage `json:"damage,omitempty"`
 	// In a cluster, Store and Cache sum up Brokers.

@@ -32,7 +32,7 @@ func act(ctx context.Context, caller authorizer.Rights, actions map[string]Actio
 	page := report.Page{Status: http.StatusOK}
 	body, err := actions[u.Path](ctx, u.Query())
 	if err == nil {
-		page.Body, err = json.Marshal(Query{caller: caller}.hideIn(body))
+		page.Body, err = json.Marshal(hideIn(filterOf(caller), body))
 	}
 	if errors.Is(err, ErrNotReady) {
 		return report.Page{Status: http.StatusServiceUnavailable, Error: err.Error()}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -163,30 +165,24 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	} else {
 		answer, err = askNode[report.Probed](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
 	}
-	node.Admin = adminOnHost(node.Admin, node.Host)
-	found := report.Active
-	node.BadObjects, node.Unopened = answer.BadObjects, answer.Unopened
-	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(q.hideInReasons(answer.Reasons), "; ")
-	switch {
-	case err != nil:
-		found, node.Note = report.Unreachable, err.Error()
-	case !answer.Serving:
-		found = report.Starting
-	case answer.Hung:
-		found = report.Hung
-	case node.State == report.Stopping: // a broker that stops is no longer serving
-		found = report.Sidelined
+	answer = hideInProbed(q.filter, answer)
+	now, registered := r.Meta.Image().Broker(node.ID)
+	node.Admin, node.State = adminOnHost(node.Admin, node.Host), stateOf(node.State, registered && !now.Fenced, answer, err)
+	node.Answers, node.Full, node.BadObjects, node.Unopened = err == nil, answer.Full, answer.BadObjects, answer.Unopened
+	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
+	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
+		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
 	}
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
-		node.Note = join(report.BrokenLinks(node.Unreached), node.Note)
+		note("link-is-broken", report.BrokenLinks(node.Unreached))
 	}
-	node.Recovery, node.StoreError, node.Note = answer.Recovery, answer.StoreError, join(node.Note, answer.Recovery)
-	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
-		node.Note = join("it cannot vote yet: its disk is new or not open", node.Note)
+	if node.Findings = append(node.Findings, answer.Findings...); err != nil {
+		note("no-answer", err.Error())
 	}
-	if node.State == report.Active || node.State == report.Stopping && answer.Serving {
-		node.State = found
+	if node.Recovery, node.StoreError = answer.Recovery, answer.StoreError; node.Recovery != "" {
+		note(needsRecovery, node.Recovery)
 	}
+	node.Note = strings.Join(finding.Texts(node.Findings), "; ")
 	for i, c := range offline.copies {
 		if i >= len(answer.Copies) {
 			c.Error = cmp.Or(node.Note, "it runs no broker")
@@ -198,6 +194,26 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 			c.Error = "it is " + node.State
 		}
 	}
+}
+
+// stateOf corrects the state that the page's metadata gives a node, by the outcome of its
+// probe. unfenced is what the metadata says after the probe.
+func stateOf(listed string, unfenced bool, answer report.Probed, err error) string {
+	switch {
+	case listed == report.Stopping && !answer.Serving:
+		return listed
+	case errors.Is(err, errUnserved), err == nil && !answer.Serving, listed == report.Fenced && unfenced:
+		return report.Starting
+	case listed == report.Fenced:
+		return listed
+	case err != nil:
+		return report.Unreachable
+	case answer.Hung:
+		return report.Hung
+	case listed == report.Stopping: // a broker that stops is no longer serving
+		return report.Sidelined
+	}
+	return listed
 }
 
 // adminOnHost puts a node's advertised host into an admin URL that binds every address.
@@ -213,7 +229,9 @@ func adminOnHost(admin, address string) string {
 
 // probed is this node's answer to a probe.
 func (r *Reporter) probed(probe report.Probe) report.Probed {
-	answer := report.Probed{Node: r.Self, Serving: r.Serving(), Reasons: r.Readiness().Reasons}
+	answer := report.Probed{Node: r.Self, Serving: r.Serving()}
+	_, answer.Findings = r.readiness()
+	answer.Reasons = finding.Texts(answer.Findings)
 	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}
 	answer.Hung = len(r.Disks.Hung()) > 0
 	if !answer.Serving || r.Replicas == nil {
@@ -222,7 +240,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 	if err := cmp.Or(r.Parts.Withheld(), r.Parts.Ownership.Foreign()); err != nil {
 		answer.Recovery = err.Error()
 	} else if img := r.Meta.Image(); img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
-		answer.Recovery = holdWarnings(img)[0]
+		answer.Recovery = holdWarnings(img, everyTopic)[0]
 	}
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		answer.StoreError = store.LastError

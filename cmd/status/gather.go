@@ -38,7 +38,10 @@ type shareRequest struct {
 	Topic cluster.TopicID `json:"topic"`
 }
 
-var errNotServing = errors.New("it is starting or stopping")
+var (
+	errNotServing = errors.New("it is starting or stopping")
+	errUnserved   = errors.New("it is starting or runs an older release")
+)
 
 // Offer answers the questions of other nodes.
 func (r *Reporter) Offer() {
@@ -123,7 +126,7 @@ func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id clust
 	case errors.Is(err, syscall.ECONNREFUSED):
 		err = fmt.Errorf("%s refuses connections", to.Address)
 	case unserved(err):
-		err = errors.New("it is starting or runs an older release")
+		err = errUnserved
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("%s gave no answer within %s", to.Address, limit)
 	}

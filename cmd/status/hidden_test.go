@@ -1,42 +1,90 @@
 package status
 
 import (
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
-	"strandline/metadata/access"
+	"strandline/internal/finding"
 	"strandline/metadata/command"
-	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
-func TestTextsNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
-	tables, err := access.Tables{}.Apply([]access.Row{access.ACL{
-		Resource: access.Topic, Pattern: access.Prefixed, Name: "shop", Principal: "User:a", Host: "*", Operation: access.Describe, Permission: access.Allow,
-	}.Row()})
-	require.NoError(t, err)
-	a := authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return tables.ACLs }, nil)
-	a.Loaded()
-	q := Query{img: pausedImage(t, "pay-roll", "shop"), caller: authorizer.Rights{Authorizer: a}}
-	q.caller.Principal = "User:a"
+func onlyShop(topic string) bool { return topic != "shop" }
 
-	// An older release names the first paused topic.
-	told := report.Tier{
-		Store:          report.Store{Warnings: []string{"other", pausedSentence + " (topics: 2, such as pay-roll); run `strandline tier resume`"}},
-		DeletionErrors: []string{`pay-roll: forget the deleted topic "pay-roll": busy`, "shop-old: busy"},
+// fill writes "secret" into every string of v, apart from the fields that fixed names.
+func fill(v reflect.Value, fixed []string) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString("secret")
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), fixed)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0), fixed)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Type().Field(i); f.IsExported() && !slices.Contains(fixed, f.Name) {
+				fill(v.Field(i), fixed)
+			}
+		}
 	}
-	shown := q.hideInTier(told)
-	require.Equal(t, []string{"other", pausedSentence + " (topics: 2, such as shop); run `strandline tier resume`"}, shown.Store.Warnings)
-	require.Equal(t, []string{"shop-old: busy"}, shown.DeletionErrors)
-	require.Equal(t, told, Query{img: q.img}.hideInTier(told), "the admin listener hides nothing")
-	require.NotContains(t, holdWarnings(q.img)[0], "such as", "an older node passes this on to any caller")
+}
 
-	require.Equal(t, []string{"replicas: one of a topic that you may not describe is offline; see the broker's log", "replicas: shop-1 is offline: x", "broker: starting"},
-		q.hideInReasons([]string{"replicas: pay-roll-0 is offline: /d/pay-roll-0", "replicas: pay-roll-1 is offline: x", "replicas: shop-1 is offline: x", "broker: starting"}))
+func requireHidden[T any](t *testing.T, hide func(finding.Filter, T) T, fixed string) {
+	t.Helper()
+	text := func(v T) string {
+		data, err := json.Marshal(v)
+		require.NoError(t, err)
+		return string(data)
+	}
+	var answer T
+	fill(reflect.ValueOf(&answer).Elem(), strings.Fields(fixed))
+	whole := text(answer)
+	require.NotContains(t, text(hide(onlyShop, answer)), "secret")
+	require.Equal(t, whole, text(answer), "other callers may share the answer")
+	require.NotContains(t, text(hide(nil, answer)), "Describe")
+}
+
+// A new field of text fails this test until it is filtered or listed. The listed ones have
+// no free text, or are set or filtered when the answers are merged.
+func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
+	const compaction = " Activity During Object"
+	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones" + compaction
+	requireHidden(t, hideInProbed, "Directory Code")
+	requireHidden(t, hideInProbed, "Directory Findings") // an older release
+	requireHidden(t, hideInTier, tier)
+	requireHidden(t, hideInTier, tier+" Undeleted") // an older release
+	requireHidden(t, hideInPartition, "Seals NextRetention Copies"+compaction)
+	requireHidden(t, hideInPartition, "Seals NextRetention Copies TierCompaction")
+	requireHidden(t, hideInQueue, "Topic")
+	requireHidden(t, hideInVerification, "Store Run Key Problem Topic Unknown")
+}
+
+func TestFindingsNameTheTopicsThatTheCallerMayDescribe(t *testing.T) {
+	shown := hideInProbed(onlyShop, report.Probed{Findings: []finding.Finding{{Code: replicaOffline, Topics: []string{"payroll", "shop"}, Text: "/d/payroll-0"}}})
+	require.Equal(t, []finding.Finding{{Code: replicaOffline, Topics: []string{"shop"}, Text: "replica is offline: shop (details need Describe on all topics)"}}, shown.Findings)
+	require.Contains(t, holdWarnings(pausedImage(t, "payroll", "shop"), onlyShop)[0], "(topics: 2, such as shop)")
+}
+
+func TestAFencedBrokerThatAnswersMayBeStarting(t *testing.T) {
+	serving, down := report.Probed{Serving: true}, errors.New("refused")
+	require.Equal(t, report.Starting, stateOf(report.Fenced, false, report.Probed{}, nil))
+	require.Equal(t, report.Starting, stateOf(report.Fenced, false, report.Probed{}, errUnserved))
+	require.Equal(t, report.Starting, stateOf(report.Fenced, true, serving, nil), "it became ready during the probe")
+	require.Equal(t, report.Fenced, stateOf(report.Fenced, false, serving, nil))
+	require.Equal(t, report.Fenced, stateOf(report.Fenced, false, report.Probed{}, down))
+	require.Equal(t, report.Unreachable, stateOf(report.Active, true, report.Probed{}, down))
+	require.Equal(t, report.Stopping, stateOf(report.Stopping, true, report.Probed{}, nil))
+	require.Equal(t, report.Sidelined, stateOf(report.Stopping, true, serving, nil))
 }
 
 // pausedImage has topics whose deletions a recovery has paused.

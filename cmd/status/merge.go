@@ -17,8 +17,11 @@ import (
 // Tier merges the brokers' views of the tier, with one row per partition.
 func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	answers, unanswered := tierShare.gather(ctx, r, q)
+	holds := holdWarnings(q.img, q.hides)
 	for id, answer := range answers {
-		answers[id] = q.hideInTier(answer)
+		answer = hideInTier(q.filter, answer)
+		answer.Undeleted, answer.Store.Warnings = nil, appendMissing(answer.Store.Warnings, holds)
+		answers[id] = answer
 	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
@@ -183,13 +186,13 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 		status.Retention, status.Overrides = r.retention(t), r.overrides(t)
 	}
 	for i := range t.Partitions {
-		status.Partitions = append(status.Partitions, r.mergePartition(t, int32(i), answers))
+		status.Partitions = append(status.Partitions, r.mergePartition(q, int32(i), answers))
 	}
 	return status, nil
 }
 
-func (r *Reporter) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
-	p, remote := t.Partitions[index], r.catalogRow(t, index)
+func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
+	p, remote := q.topic.Partitions[index], r.catalogRow(q.topic, index)
 	row := report.PartitionState{
 		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
 		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
@@ -200,6 +203,7 @@ func (r *Reporter) mergePartition(t *image.Topic, index int32, answers map[clust
 		if !ok {
 			continue
 		}
+		one = hideInPartition(q.filter, one)
 		copies = append(copies, report.ReplicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
 		if source == cluster.NoBroker {
 			row, source = one, id

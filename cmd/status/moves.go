@@ -9,6 +9,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/placement"
@@ -135,15 +136,6 @@ func (q Query) shown(topic string) string {
 	return topic
 }
 
-func (q Query) hidesAny() bool {
-	for t := range q.img.Topics() {
-		if q.hides(t.Name) {
-			return true
-		}
-	}
-	return false
-}
-
 // askMoves asks the controller for the state of its moves, and adds what it cannot know.
 func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
@@ -175,10 +167,9 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 		}
 		m.Running = append(m.Running, row)
 	}
-	hidden := len(s.Waits) > 0 && q.hidesAny()
 	for _, w := range s.Waits {
-		if hidden && w.Cause != waitStore { // the message names a topic
-			w.Message = string(w.Cause)
+		if w.Cause != waitStore {
+			w.Message = q.filter.Text(finding.Code(w.Cause), w.Message)
 		}
 		m.Waiting = join(strings.TrimSuffix(m.Waiting, "."), w.Message)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
+	"strandline/internal/finding"
 	"strandline/metadata/image"
 )
 
@@ -26,6 +27,7 @@ type Query struct {
 
 	url    *url.URL
 	caller authorizer.Rights // the zero value on the admin listener
+	filter finding.Filter    // of caller
 }
 
 func (q Query) wants(t *image.Topic) bool {
@@ -83,7 +85,7 @@ func (r *Reporter) page(ctx context.Context, caller authorizer.Rights, build pag
 	q, err := r.Query(ctx, u.Query().Get("topic"))
 	page := report.Page{Status: http.StatusOK, Stale: q.Stale}
 	if err == nil {
-		q.url, q.caller = u, caller
+		q.url, q.caller, q.filter = u, caller, filterOf(caller)
 		page.Body, err = build(r, ctx, q)
 	}
 	switch {

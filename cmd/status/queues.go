@@ -180,7 +180,7 @@ func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error)
 		}
 		all, err := r.Parts.Groups.Queues(ctx, name)
 		if err != nil {
-			return nil, err
+			return nil, errors.New(q.filter.Text("coordinator-cannot-read-the-group", err.Error()))
 		}
 		for _, s := range all {
 			if t, ok := q.img.TopicByID(s.Topic); ok && s.Start >= 0 && !q.hides(t.Name) {
@@ -190,10 +190,7 @@ func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error)
 	}
 	page := make([]report.Queues, len(names))
 	for n, state := range r.QueueStates(ctx, q.img, stored) {
-		if state.DeadLetterError != "" && q.hides(r.Parts.Groups.ShareSettings(stored[n].Group).DeadLetterTopic) {
-			state.DeadLetterError = "you may not describe the dead-letter topic; the broker's log has the cause"
-		}
-		page[indexes[n]] = append(page[indexes[n]], state)
+		page[indexes[n]] = append(page[indexes[n]], hideInQueue(q.filter, state))
 	}
 	return page, nil
 }

@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"strandline/broker/admin"
+	"strandline/cmd/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/tiering/archive"
 )
 
@@ -20,34 +22,63 @@ const (
 // Check reports whether a part is ready, and why not.
 type Check func() (ok bool, reasons []string)
 
-// Readiness is the answer of /readyz.
+// Codes of a node's findings that also have a field of their own.
+const (
+	directoryFull finding.Code = "log-directory-is-full"
+	needsRecovery finding.Code = "store-may-need-a-recovery"
+)
+
+func findingsOf(code finding.Code, texts ...string) (all []finding.Finding) {
+	for _, text := range texts {
+		all = append(all, finding.Finding{Code: code, Text: text})
+	}
+	return all
+}
+
+func everyTopic(string) bool { return true }
+
+// Readiness is the answer of /readyz. That needs no login, so under ACLs it has no free text
+// once the broker serves its topics.
 func (r *Reporter) Readiness() admin.Readiness {
+	state, found := r.readiness()
+	if r.enforcement() == report.Enforced {
+		found = finding.Filter(everyTopic).ShowAll(found)
+	}
+	state.Reasons = finding.Texts(found)
+	return state
+}
+
+// readiness returns the reasons as findings.
+func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) {
 	if reason := r.Meta.Waiting(); reason != "" {
-		return admin.Readiness{Reasons: []string{reason}, Tier: tierStarting}
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "waiting-for-the-quorum", Text: reason, Fixed: true}}
 	}
 	if !r.Serving() {
-		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: tierStarting}
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "starting-or-stopping", Text: "the broker is starting or stopping", Fixed: true}}
 	}
-	state := admin.Readiness{Ready: true, Reasons: []string{}, Tier: r.tierWord()}
-	note := func(ok bool, reasons []string) {
-		state.Ready, state.Reasons = state.Ready && ok, append(state.Reasons, reasons...)
+	state = admin.Readiness{Ready: true, Tier: r.tierWord()}
+	note := func(code finding.Code, check Check) {
+		ok, reasons := check()
+		state.Ready, found = state.Ready && ok, append(found, findingsOf(code, reasons...)...)
 	}
 	switch hung := r.Disks.Hung(); {
 	case len(hung) > 0: // the checks below might wait for that disk
-		note(false, []string{"disk: calls to " + strings.Join(hung, " and ") + " do not return; check the volume and the kernel's log"})
+		state.Ready, found = false, findingsOf("disk-hangs", "disk: calls to "+strings.Join(hung, " and ")+" do not return; check the volume and the kernel's log")
 	case r.Parts == nil:
 		if leader, _ := r.Meta.Controller(); leader == cluster.NoBroker {
-			note(false, []string{"the metadata quorum has no leader"})
+			state.Ready, found = false, findingsOf("quorum-has-no-leader", "the metadata quorum has no leader")
 		}
 	default:
-		for _, check := range []Check{r.Parts.Lifecycle.Ready, r.Replicas.Ready, r.Replicas.Space.Writable, r.Parts.CoordinatorsReady} {
-			note(check())
-		}
+		note("broker-is-not-active", r.Parts.Lifecycle.Ready)
+		ok, replicas := r.Replicas.Ready()
+		state.Ready, found = state.Ready && ok, append(found, replicas...)
+		note(directoryFull, r.Replicas.Space.Writable)
+		note("coordinators-are-not-ready", r.Parts.CoordinatorsReady)
 		if state.Ready && r.Parts.LeadershipReady != nil {
-			note(r.Parts.LeadershipReady())
+			note("leadership-is-not-settled", r.Parts.LeadershipReady)
 		}
 	}
-	return state
+	return state, found
 }
 
 func (r *Reporter) tierWord() string {

@@ -17,7 +17,7 @@ import (
 
 // pageRights holds the operation on the cluster that each page needs on a Kafka listener.
 // Under an authorizer, a page without a line here is denied. A page that names topics
-// must also leave out those for which Query.hides is true.
+// must also leave out those for which Query.hides is true, and pass free text through Query.filter.
 var pageRights = map[string]access.Operation{
 	report.TierPath:         access.Describe,
 	report.SegmentsPath:     access.Describe,

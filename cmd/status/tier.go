@@ -9,25 +9,27 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/catalog"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
 )
 
+const deletionFails finding.Code = "deletion-fails"
+
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.zoneUsage()}
 	store := r.storeStatus()
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
-	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
-	status.Store.Warnings = append(status.Store.Warnings, holdWarnings(r.Meta.Image())...)
+	status.Store.Checksum, status.Store.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings())
 	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" {
 		status.Store.Warnings = append(status.Store.Warnings, warning)
 	}
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
-		if !store.OK && !strings.Contains(err.Error(), store.LastError) {
+		if !store.OK {
 			status.Store.LastError = join(store.LastError, err.Error())
 		}
 	}
@@ -91,9 +93,10 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		if why := sweeping[deletion]; why != "" {
-			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why)
+			status.Undeleted = append(status.Undeleted, finding.Finding{Code: deletionFails, Topics: []string{d.Name}, Text: d.Name + ": " + why})
 		}
 	}
+	status.DeletionErrors = finding.Texts(status.Undeleted)
 	return status
 }
 

@@ -11,31 +11,20 @@ import (
 )
 
 // holdWarnings says what a recovery still waits for.
-func holdWarnings(img *image.Image) (warnings []string) {
+func holdWarnings(img *image.Image, hides func(topic string) bool) (warnings []string) {
 	if offline := img.Held(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
 	}
 	if img.RestWaits() {
 		warnings = append(warnings, "only chosen topics of the lost cluster are recovered; `strandline tier recover` plans the rest, and --leave-rest gives it up")
 	}
-	if paused := pausedWarning(img, func(string) bool { return true }); paused != "" {
-		warnings = append(warnings, paused)
+	if paused, example := img.Held(cluster.HoldDeletion), ""; len(paused) > 0 {
+		if at := slices.IndexFunc(paused, func(topic string) bool { return !hides(topic) }); at >= 0 {
+			example = ", such as " + paused[at]
+		}
+		warnings = append(warnings, fmt.Sprintf("retention, compaction and deletion are paused since a recovery (topics: %d%s); run `strandline tier resume`", len(paused), example))
 	}
 	return warnings
-}
-
-const pausedSentence = "retention, compaction and deletion are paused since a recovery"
-
-// pausedWarning counts the paused topics, and names one that is not hidden. It is "" without any.
-func pausedWarning(img *image.Image, hides func(topic string) bool) string {
-	paused, example := img.Held(cluster.HoldDeletion), ""
-	if len(paused) == 0 {
-		return ""
-	}
-	if at := slices.IndexFunc(paused, func(topic string) bool { return !hides(topic) }); at >= 0 {
-		example = ", such as " + paused[at]
-	}
-	return fmt.Sprintf("%s (topics: %d%s); run `strandline tier resume`", pausedSentence, len(paused), example)
 }
 
 // recoveryPlan reads the whole store, so it is only for callers with rights to all of it. A
@@ -45,5 +34,5 @@ func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
 		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)
 	}
 	progress, err := r.Parts.PlanRecovery(ctx, q.url.Query())
-	return q.hideIn(progress), err
+	return hideIn(q.filter, progress), err
 }

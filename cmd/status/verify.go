@@ -31,5 +31,6 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 	// Reading the store costs money and bandwidth, which Describe alone must not use up.
 	req.Capped = !q.caller.Shows(access.Alter, access.Cluster, access.ClusterName)
 	req.Began = func() { r.Audit.Verify(q.caller.Caller, asked.Get("topic"), req.Rate()) }
-	return r.Parts.Verifier.Follow(ctx, req)
+	progress, err := r.Parts.Verifier.Follow(ctx, req)
+	return hideInVerification(q.filter, progress), err
 }

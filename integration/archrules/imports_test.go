@@ -16,7 +16,7 @@ import (
 const module = "strandline/"
 
 // universal lists the value-only packages that every package may import.
-var universal = []string{"metadata/access", "internal/backoff", "internal/cluster", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}
+var universal = []string{"metadata/access", "internal/backoff", "internal/cluster", "internal/finding", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -28,6 +28,7 @@ var table = map[string][]string{
 	"internal/descriptors":  {"internal/disk"},
 	"internal/disk":         {"internal/background"},
 	"internal/due":          {},
+	"internal/finding":      {},
 	"internal/jaas":         {},
 	"internal/keystore":     {},
 	"internal/peer":         {},

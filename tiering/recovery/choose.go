@@ -134,12 +134,11 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 func (p *planner) choose() {
 	names := map[string]*foundTopic{} // the topic that has each name
 	for _, t := range p.findTopics() {
-		p.plan.known = append(p.plan.known, t.Name)
 		holder, chosen := names[t.Name], false
 		switch {
 		case cluster.CoordinatorTopic(t.Name):
 		case t.Name == "":
-			p.lose(nil, "the topic with the id %s is lost: none of its objects can be read", t.ID)
+			p.lose(about("topic-cannot-be-read"), "the topic with the id %s is lost: none of its objects can be read", t.ID)
 		case t.existing != nil:
 			names[t.Name] = t
 			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.named(t) || t.Name == cluster.SchemasTopic)
@@ -149,10 +148,10 @@ func (p *planner) choose() {
 		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
 			p.nameInUse(t)
 		case p.everything && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.survey.topics[t.ID]) > 0:
-			p.lose(nil, "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
+			p.lose(about("name-is-in-use", t.Name), "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
 				"Once the name is free, --topic %s brings them back", t.Name, t.ID)
 		default:
-			p.warn("an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
+			p.warn(about("earlier-topic-is-left-out", t.Name), "an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}
 		if chosen {
 			p.topics = append(p.topics, t)
@@ -160,7 +159,7 @@ func (p *planner) choose() {
 	}
 	for _, name := range p.Names {
 		if names[name] == nil && !slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.ID.String() == name }) {
-			p.obstruct("the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
+			p.obstruct(about("store-lacks-the-topic", name), "the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}
 	}
 }
@@ -172,15 +171,15 @@ func (p *planner) nameInUse(t *foundTopic) {
 	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
 	switch {
 	case t.Name == cluster.SchemasTopic && p.inherits && len(p.survey.topics[t.ID]) > 0:
-		p.lose(nil, schemas)
+		p.lose(about("schemas-do-not-return"), schemas)
 	case t.Name == cluster.SchemasTopic:
-		p.warn(schemas)
+		p.warn(about("schemas-do-not-return"), schemas)
 	case !p.everything || p.plan.TakesOverFrom != "" || !p.img.RestWaits():
-		p.obstruct("the name %s is in use by another topic; %s", t.Name, remedy)
+		p.obstruct(about("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
 	case len(p.survey.topics[t.ID]) == 0:
-		p.warn("%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
+		p.warn(about("topic-stays-as-it-is", t.Name), "%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
 	default:
-		p.lose(nil, "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
+		p.lose(about("name-is-in-use", t.Name), "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
 			t.Name, remedy, t.ID)
 	}
 }
@@ -208,9 +207,9 @@ func (p *planner) wanted(t *foundTopic) bool {
 		return p.everything
 	case !stored || len(p.Names) > 0:
 	case p.everything:
-		p.warn("%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
+		p.warn(about("topic-is-left-out", t.Name), "%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
 	default:
-		p.warn("the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
+		p.warn(about("topic-is-left-out", t.Name), "the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
 	}
 	return false
 }

@@ -91,11 +91,13 @@ func (p *planner) obstacle() error {
 	return errors.New(strings.Join(p.plan.Obstacles, "\n"))
 }
 
+var errLosses = errors.New("nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them")
+
 func (p *planner) refusal() error {
 	if err := p.obstacle(); err != nil || len(p.plan.Lost) == 0 || p.AcceptLoss {
 		return err
 	}
-	return errors.New("nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them")
+	return errLosses
 }
 
 // takeOver makes the store this cluster's (V8). It plans while it waits for the old claims,
@@ -171,7 +173,7 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 	outcomes, _ := result.(request.Outcomes)
 	for i, refused := range outcomes.Errs {
 		if refused != nil {
-			p.warn("this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
+			p.warn(about("saved-configs-are-refused"), "this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
 		}
 		if refused != nil && p.configs[i].Kind == request.BrokerResource {
 			p.planWithout(p.configs[i].Ops)

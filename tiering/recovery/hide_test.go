@@ -16,8 +16,9 @@ func TestAPlanNamesNoHiddenTopic(t *testing.T) {
 	fresh.create("secret-taken", 1, nil)
 	for _, r := range []Request{{}, {Names: []string{"orders"}}} {
 		p := fresh.plan(r, lost)
-		p.lose(&LostRecords{Topic: "secret"}, "offsets 1 to 2 of secret-0 are lost")
-		p.warn("see secret.v-2-10.")
+		p.loseRecords(LostRecords{Topic: "secret"}, "gone")
+		p.loseRecords(LostRecords{Topic: "orders", To: 2}, "/d/secret-0")
+		p.warn(about("any", "orders"), "see %s", "secret-0.1f-delete")
 		whole := Progress{Plan: &p.plan}
 		if err := p.obstacle(); err != nil {
 			whole.Error = err.Error()
@@ -29,10 +30,11 @@ func TestAPlanNamesNoHiddenTopic(t *testing.T) {
 		require.NotContains(t, string(text), "secret")
 		require.Equal(t, "orders", shown.Plan.Topics[0].Name)
 		require.Equal(t, len(p.plan.Topics)-1, shown.Plan.HiddenTopics)
+		require.Contains(t, string(text), "offsets 0 to 1 of orders-0 are lost")
 		require.Len(t, shown.Plan.Lost, len(p.plan.Lost))
 		require.Equal(t, whole.Error == "", shown.Error == "")
 
-		after, _ := json.Marshal(whole.Hiding(func(string) bool { return false }))
+		after, _ := json.Marshal(whole.Hiding(nil))
 		require.JSONEq(t, string(before), string(after), "the next caller gets the whole plan")
 	}
 }

@@ -239,7 +239,7 @@ func (p *planner) nameDifferences() {
 			verb = " get "
 		}
 		if text := someOf(topics[what], ", ") + verb + what; !slices.Contains(p.plan.Warnings, text) {
-			p.warn("%s", text)
+			p.warn(about("settings-differ", topics[what]...), "%s", text)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (m marks) with(more []image.Mark) marks {
 // takeBackups finds the legacies, the latest first, and reports damage to them.
 func (p *planner) takeBackups() {
 	p.settled = p.settled.with(p.img.Settled())
-	complete := false
+	complete, reported := false, false
 	for i := range p.backups {
 		b := &p.backups[i]
 		if b.Snapshot != nil {
@@ -43,29 +43,48 @@ func (p *planner) takeBackups() {
 		}
 		if p.inherits {
 			p.reportDamage(b)
+			reported = reported || b.Snapshot == nil && slices.ContainsFunc(b.Damaged, func(d backup.Damage) bool { return d.Series == backup.Cluster })
 		}
 		if b.Snapshot != nil {
 			p.legacies = append(p.legacies, legacy{b, p.settled})
 			p.settled, complete = p.settled.with(b.Snapshot.Settled), !b.Snapshot.RestWaits
 		}
 	}
+	if p.inherits && !reported && (!complete || p.legacies[0].Generation+1 < p.generation && p.servedAfter(p.legacies[0].Snapshot)) {
+		p.lose(about("snapshot-is-missing"), snapshotContent+" are lost: the snapshot is missing from the store's backup/ folder")
+	}
 	if len(p.legacies) > 0 {
 		p.plan.SnapshotMs = p.legacies[0].Snapshot.CreatedMs
 	} else if p.everything {
-		p.warn("the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster")
+		p.warn(about("no-snapshot"), "the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster")
 	}
+}
+
+const snapshotContent = "the cluster's configs, users, ACLs, quotas and topics without objects"
+
+// servedAfter reports whether another lost cluster wrote manifests after a snapshot. A recovery
+// writes a snapshot before its topics get leaders, so that cluster's own is missing.
+func (p *planner) servedAfter(s *backup.Snapshot) bool {
+	for _, partitions := range p.survey.topics {
+		for _, part := range partitions {
+			if m := part.manifest; m != nil && m.CreatedMs > s.CreatedMs && m.ClusterID != s.ClusterID && m.ClusterID != p.img.ClusterID() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (p *planner) reportDamage(b *backup.Backup) {
 	for _, d := range b.Damaged {
-		what := "the cluster's configs, users, ACLs, quotas and topics without objects"
+		what := snapshotContent
 		if d.Series != backup.Cluster {
 			what = fmt.Sprintf("the group offsets in partition %d of __consumer_offsets", d.Series)
 		}
 		if d.Replaced {
-			p.warn("the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
+			p.warn(about("earlier-backup-is-used"), "the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
 		} else {
-			p.lose(nil, "%s are lost: %v", what, d.Err)
+			p.lose(about("metadata-or-group-offsets-are-damaged"), "%s are lost: %v", what, d.Err)
 		}
 	}
 }

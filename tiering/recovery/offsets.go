@@ -49,7 +49,7 @@ func (p *planner) planOffsets() {
 	}
 	if p.plan.Groups = len(p.offsets) + len(p.queues); len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
-		p.warn("these groups were deleted since the loss, and their offsets do not return: %s", someOf(p.plan.LeftOut.Groups, ", "))
+		p.warn(about("deleted-groups-are-left-out"), "these groups were deleted since the loss, and their offsets do not return: %s", someOf(p.plan.LeftOut.Groups, ", "))
 	}
 }
 

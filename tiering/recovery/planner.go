@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -90,27 +91,43 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	}
 	p.counters.NextProducerID += producerIDGap
 	if why := v.img.RecoveryObstacle(); why != "" {
-		p.obstruct("%s", why)
+		p.obstruct(about("cluster-cannot-recover-yet"), "%s", why)
 	}
 	if r.LeaveRest && len(r.Names) == 0 && !v.img.RestWaits() {
-		p.obstruct("no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
+		p.obstruct(about("no-rest-waits"), "no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
 	}
 	if p.plan.TakesOverFrom != "" && v.img.NextProducerID() > 0 {
-		p.warn("producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
+		p.warn(about("producers-need-a-restart"), "producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
 	}
 	return p
 }
 
-func (p *planner) warn(format string, args ...any) {
-	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
+// about begins a finding, and worded completes it.
+func about(code finding.Code, topics ...string) finding.Finding {
+	return finding.Finding{Code: code, Topics: topics}
 }
 
-func (p *planner) obstruct(format string, args ...any) {
-	p.plan.Obstacles = append(p.plan.Obstacles, fmt.Sprintf(format, args...))
+func worded(f finding.Finding, format string, args ...any) finding.Finding {
+	f.Text, f.Fixed = fmt.Sprintf(format, args...), len(args) == 0
+	return f
 }
 
-func (p *planner) lose(records *LostRecords, format string, args ...any) {
-	p.plan.Lost = append(p.plan.Lost, Loss{records, fmt.Sprintf(format, args...)})
+func (p *planner) warn(f finding.Finding, format string, args ...any) {
+	f = worded(f, format, args...)
+	p.plan.warnings, p.plan.Warnings = append(p.plan.warnings, f), append(p.plan.Warnings, f.Text)
+}
+
+func (p *planner) obstruct(f finding.Finding, format string, args ...any) {
+	f = worded(f, format, args...)
+	p.plan.obstacles, p.plan.Obstacles = append(p.plan.obstacles, f), append(p.plan.Obstacles, f.Text)
+}
+
+func (p *planner) lose(f finding.Finding, format string, args ...any) {
+	p.plan.Lost = append(p.plan.Lost, Loss{Finding: worded(f, format, args...)})
+}
+
+func (p *planner) loseRecords(r LostRecords, cause string) {
+	p.plan.Lost = append(p.plan.Lost, Loss{&r, worded(about("records-are-lost", r.Topic), "%s; %s", r.text(), cause)})
 }
 
 func (p *planner) planTopic(t *foundTopic) {
@@ -119,19 +136,19 @@ func (p *planner) planTopic(t *foundTopic) {
 	case t.existing != nil:
 		out.Action = Mend
 		if t.ahead && t.manifest != nil && !maps.Equal(t.manifest.Configs, t.Configs) {
-			p.warn("%s keeps its configs, but its manifest has others: %v", t.Name, t.manifest.Configs)
+			p.warn(about("manifest-has-other-configs", t.Name), "%s keeps its configs, but its manifest has others: %v", t.Name, t.manifest.Configs)
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn("the records of %s that were not uploaded before its deletion do not return, nor do its group offsets", t.Name)
+		p.warn(about("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets", t.Name)
 	case len(p.survey.topics[t.ID]) == 0:
-		p.warn("%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
+		p.warn(about("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
 	if t.existing == nil {
 		out.Replication, out.Differences = p.planConfigs(t)
 	}
 	if t.existing == nil && !t.described && t.manifest == nil && t.Name != cluster.SchemasTopic {
-		p.warn("the configs of %s are lost; set them with `strandline topic alter`", t.Name)
+		p.warn(about("configs-are-lost", t.Name), "the configs of %s are lost; set them with `strandline topic alter`", t.Name)
 	}
 	var unerased []string
 	for n := range t.Partitions {
@@ -141,7 +158,7 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	}
 	if len(unerased) > 0 {
-		p.warn("erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
+		p.warn(about("erased-values-may-remain", t.Name), "erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
 			someOf(unerased, ", "), t.Name)
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
@@ -156,13 +173,13 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 	p.counters.LeaderEpochs[part.tp] = epoch + leaderEpochGap
 	p.counters.NextProducerID = max(p.counters.NextProducerID, part.producer)
 	for _, err := range part.damaged {
-		p.warn("%s-%d has a damaged object: %v", t.Name, n, err)
+		p.warn(about("object-is-damaged", t.Name), "%s-%d has a damaged object: %v", t.Name, n, err)
 	}
 	if part.manifest == nil && part.start > part.summary.LogStart {
-		p.warn("%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
+		p.warn(about("no-intact-manifest", t.Name), "%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
 	}
 	if part.beyond > 0 {
-		p.warn("%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.beyond)
+		p.warn(about("upload-had-not-finished", t.Name), "%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.beyond)
 	}
 	for _, gone := range part.lost {
 		keys := slices.DeleteFunc(part.missing(), func(key string) bool {
@@ -175,7 +192,7 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 		} else if !part.manifestDamaged && gone.From >= max(part.named(), part.unusable) {
 			cause = "they were deleted, or their object is missing"
 		}
-		p.lose(&LostRecords{t.Name, n, gone.From, gone.To}, "offsets %d to %d of %s-%d are lost; %s", gone.From, gone.To-1, t.Name, n, cause)
+		p.loseRecords(LostRecords{t.Name, n, gone.From, gone.To}, cause)
 	}
 	out := PlanPartition{Partition: n, Start: part.start, End: part.end, Objects: int64(len(part.segments))}
 	out.Bytes = part.bytes()

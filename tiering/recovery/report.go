@@ -1,6 +1,11 @@
 package recovery
 
-import "strandline/internal/cluster"
+import (
+	"fmt"
+
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+)
 
 // Paths of the actions of `tier recover` and `tier resume`.
 const (
@@ -31,6 +36,8 @@ type Progress struct {
 	Error      string `json:"error,omitempty"`
 	// Plan is set once the run has ended, if it got that far.
 	Plan *Plan `json:"plan,omitempty"`
+
+	refusedLoss bool // Error is errLosses
 }
 
 // Plan says what a recovery brings back, and what it cannot.
@@ -61,8 +68,8 @@ type Plan struct {
 	// HiddenTopics counts those that Topics lacks, because the caller may not describe them.
 	HiddenTopics int `json:"hiddenTopics,omitempty"`
 
-	// known has every topic's name that the texts may contain.
-	known []string
+	// These are the findings behind Obstacles and Warnings.
+	obstacles, warnings []finding.Finding
 }
 
 // LeftOut names settings of the lost cluster that a plan does not bring back.
@@ -135,7 +142,7 @@ type PlanPartition struct {
 type Loss struct {
 	// Records is nil for a loss of metadata or group offsets.
 	Records *LostRecords `json:"records,omitempty"`
-	Text    string       `json:"text"`
+	finding.Finding
 }
 
 // LostRecords are the offsets from From up to, and not including, To.
@@ -144,6 +151,10 @@ type LostRecords struct {
 	Partition int32          `json:"partition"`
 	From      cluster.Offset `json:"from"`
 	To        cluster.Offset `json:"to"`
+}
+
+func (r LostRecords) text() string {
+	return fmt.Sprintf("offsets %d to %d of %s-%d are lost", r.From, r.To-1, r.Topic, r.Partition)
 }
 
 // Resumed answers `tier resume`.

@@ -32,6 +32,6 @@ func (p *planner) checkRoom() {
 		}
 	}
 	if short != nil {
-		p.obstruct("the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.Explain(short))
+		p.obstruct(about("too-many-replicas"), "the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.Explain(short))
 	}
 }

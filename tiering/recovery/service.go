@@ -160,7 +160,7 @@ func (s *Service) follow(r Request, id string) (*job, error) {
 		plan, err := s.run(s.ctx, j)
 		j.update(func(p *Progress) {
 			if p.State, p.Step, p.Plan = Done, "", plan; err != nil {
-				p.State, p.Error = Failed, err.Error()
+				p.State, p.Error, p.refusedLoss = Failed, err.Error(), errors.Is(err, errLosses)
 			}
 		})
 		if err != nil && r.Execute {

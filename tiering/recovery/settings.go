@@ -95,7 +95,7 @@ func (p *planner) savedRows(l legacy) []access.Row {
 	rows, err := access.Import(l.Snapshot.Access)
 	_, applyErr := access.Tables{}.Apply(rows)
 	if err := cmp.Or(err, applyErr); err != nil {
-		p.lose(nil, "the users, ACLs and quotas are lost: %v", err)
+		p.lose(about("users-acls-and-quotas-are-lost"), "the users, ACLs and quotas are lost: %v", err)
 		return nil
 	}
 	return rows
@@ -120,7 +120,7 @@ func (p *planner) planSettings(s settings) {
 	p.access = s.rows
 	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = s.tables.Credentials.Len(), s.tables.ACLs.Len(), s.tables.Quotas.Len()
 	if p.plan.Credentials+p.plan.ACLs > 0 {
-		p.warn("%s", access.RestoreWarning)
+		p.warn(about("revoked-rights-may-return"), access.RestoreWarning)
 	}
 	p.nameUnsavedUsers(s)
 	p.nameFeatures()
@@ -136,7 +136,7 @@ func (p *planner) protectExistingTopics(saved map[string]string) {
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
 		taken[key] = saved[key]
 		if name := p.loserUnder(taken); name != "" {
-			p.warn("the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
+			p.warn(about("broker-config-is-left-out", name), "the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
 			p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
 			delete(taken, key)
 			delete(saved, key)
@@ -160,10 +160,10 @@ func (p *planner) loserUnder(more map[string]string) string {
 func (p *planner) nameUnsavedUsers(s settings) {
 	if len(s.unsaved) > 0 {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, s.unsaved...)
-		p.warn("the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", someOf(s.unsaved, ", "))
+		p.warn(about("users-are-left-out"), "the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", someOf(s.unsaved, ", "))
 	}
 	if s.unsavedCount > 0 {
-		p.warn("the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
+		p.warn(about("users-are-left-out"), "the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
 	}
 }
 
@@ -175,7 +175,7 @@ func (p *planner) nameFeatures() {
 	for _, name := range slices.Sorted(maps.Keys(saved)) {
 		if was, now := image.LevelIn(saved, name), image.LevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
 			p.plan.LeftOut.Features = append(p.plan.LeftOut.Features, name)
-			p.warn("the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
+			p.warn(about("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (p *planner) nameRest(s settings) {
 		}
 	}
 	if acls := p.plan.LeftOut.ACLs; len(acls) > 0 {
-		p.warn("these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
+		p.warn(about("acls-are-left-out"), "these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
 			"allow.everyone.if.no.acl.found=true admits every user%s", someOf(acls, "; "), remedy)
 	}
 	for c := range s.tables.Credentials.All() {
@@ -204,7 +204,7 @@ func (p *planner) nameRest(s settings) {
 	}
 	slices.Sort(p.plan.LeftOut.Users)
 	if p.plan.LeftOut.Users = slices.Compact(p.plan.LeftOut.Users); len(p.plan.LeftOut.Users) > 0 {
-		p.warn("the SCRAM credentials of %s are left out%s", someOf(p.plan.LeftOut.Users, ", "), remedy)
+		p.warn(about("users-are-left-out"), "the SCRAM credentials of %s are left out%s", someOf(p.plan.LeftOut.Users, ", "), remedy)
 	}
 	p.nameUnsavedUsers(s)
 	var rest []string
@@ -216,8 +216,8 @@ func (p *planner) nameRest(s settings) {
 	}
 	switch p.plan.RestWaits = len(rest) > 0 && !p.LeaveRest; {
 	case p.plan.RestWaits:
-		p.warn("the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(rest, ", and "))
+		p.warn(about("rest-waits", p.waiting...), "the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(rest, ", and "))
 	case len(rest) > 0:
-		p.warn("the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(rest, ", and "))
+		p.warn(about("rest-is-given-up", p.waiting...), "the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(rest, ", and "))
 	}
 }

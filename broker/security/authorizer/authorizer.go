@@ -99,6 +99,11 @@ func (r Rights) Shows(op access.Operation, resource access.ResourceType, name st
 	return r.Authorizer.ReportOnly() || r.Has(op, resource, name)
 }
 
+// ShowsAll is Shows for every possible name.
+func (r Rights) ShowsAll(op access.Operation, resource access.ResourceType) bool {
+	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.question(op, resource, ""))
+}
+
 // May reports whether a request that needs a right may go on. It records a denial.
 func (r Rights) May(op access.Operation, resource access.ResourceType, name string) bool {
 	a := r.Authorizer

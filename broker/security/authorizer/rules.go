@@ -12,6 +12,9 @@ import (
 // anyUser is the principal of an ACL that applies to all principals.
 const anyUser = "User:*"
 
+// unnamed is a name, or the end of one, that no ACL has.
+const unnamed = "\x00"
+
 // Settings are the static inputs of a decision.
 type Settings struct {
 	SuperUsers   []string
@@ -141,7 +144,6 @@ func (r *Rules) covered(q Question) bool {
 // AllowsSome reports whether the question has a name for which it is allowed. As in
 // Kafka, it tries the name of each of the principal's ACLs, and one that has no ACL.
 func (r *Rules) AllowsSome(q Question) bool {
-	const unnamed = "\x00"
 	if q.Name = unnamed; r.Decide(q).Allowed {
 		return true
 	}
@@ -157,6 +159,24 @@ func (r *Rules) AllowsSome(q Question) bool {
 		}
 	}
 	return false
+}
+
+// AllowsAll reports whether the question is allowed for every name. Any principal's ACL can
+// close a name, so it tries the name of each ACL, and one that has no ACL.
+func (r *Rules) AllowsAll(q Question) bool {
+	q.Name = unnamed
+	if d := r.Decide(q); !d.Allowed || d.Ground == SuperUser {
+		return d.Allowed
+	}
+	for a := range r.tables.ACLs.All() {
+		if q.Name = a.Name; a.Pattern == access.Prefixed {
+			q.Name += unnamed
+		}
+		if a.Resource == q.Resource && !r.Decide(q).Allowed {
+			return false
+		}
+	}
+	return true
 }
 
 // applies compares an ACL's operation and host with the question's.

@@ -104,3 +104,17 @@ func BenchmarkProduceCheck(b *testing.B) {
 		}
 	})
 }
+
+func TestAllowsAll(t *testing.T) {
+	all, some := onTopic(access.Allow, access.Read, access.Literal, "*"), onTopic(access.Allow, access.Read, access.Prefixed, "a")
+	theirs := some
+	theirs.Principal = "User:b"
+	allows := func(open bool, acls ...access.ACL) bool {
+		return NewRules(Settings{AllowIfNoACL: open}, tableOf(t, acls...)).AllowsAll(Question{Principal: "User:a", Operation: access.Describe, Resource: access.Topic})
+	}
+	require.True(t, allows(false, all, theirs))
+	require.True(t, allows(true, some, theirs))
+	require.False(t, allows(false, some))
+	require.False(t, allows(true, theirs, onTopic(access.Allow, access.Read, access.Literal, "a")))
+	require.False(t, allows(false, all, onTopic(access.Deny, access.Describe, access.Literal, "x")))
+}

@@ -40,7 +40,7 @@ func disksOf(r *http.Request, nodes []report.Node) map[cluster.BrokerID]disks {
 	var asking sync.WaitGroup
 	all := map[cluster.BrokerID]disks{}
 	for _, n := range nodes {
-		if !n.Answers || n.State == report.Fenced || !slices.Contains(n.Roles, "broker") {
+		if !n.Answers || n.State == report.Fenced || n.State == report.Starting || !slices.Contains(n.Roles, "broker") {
 			continue
 		}
 		asking.Go(func() {

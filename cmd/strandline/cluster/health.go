@@ -43,6 +43,10 @@ func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
 	if t == nil || len(offline) == 0 {
 		return t
 	}
+	if wait := startingRemedy(s, offline); wait != "" {
+		t.Remedy = strings.TrimSpace(t.Remedy + " " + wait)
+		return t
+	}
 	t.Remedy = strings.TrimSpace(t.Remedy + " " + offlineRemedy)
 	if args := electArgs(offline); args != "" {
 		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.", command(args))
@@ -52,11 +56,25 @@ func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
 
 const offlineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
 
+// startingRemedy names the starting brokers that have replicas of offline partitions, or
+// returns "". While there are any, an election would give up records that are about to return.
+func startingRemedy(s *report.Cluster, offline []report.Partition) string {
+	var starting []cluster.BrokerID
+	for _, n := range s.Nodes {
+		if n.State == report.Starting && slices.ContainsFunc(offline, func(p report.Partition) bool { return slices.Contains(p.Replicas, n.ID) }) {
+			starting = append(starting, n.ID)
+		}
+	}
+	if len(starting) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.", output.IDList(starting))
+}
+
 // firstTrouble ignores the note of an active node: it may be momentary, as after a topic is created.
 func firstTrouble(s *report.Cluster) *Trouble {
 	if !s.Quorum {
-		why := strings.TrimPrefix(noQuorum(s), "no quorum: n")
-		return &Trouble{Cause: "there is no quorum", Remedy: "N" + why + "."}
+		return &Trouble{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, whyNoQuorum(s))}
 	}
 	for _, n := range s.Nodes {
 		if t := nodeTrouble(n); t != nil {
@@ -76,9 +94,9 @@ func firstTrouble(s *report.Cluster) *Trouble {
 	default:
 		t.Remedy, t.Planned = "Wait until the moves have ended before you stop a node.", true
 	}
-	switch {
-	case len(s.Partitions) > 0:
-		t.Cause = output.Counted(int64(len(s.Partitions)), "partition") + " not in sync or moving"
+	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); { // the list lacks hidden topics
+	case count > 0:
+		t.Cause = output.Counted(int64(count), "partition") + " not in sync or moving"
 	case s.Moves != nil:
 		t.Cause = movesText(s.Moves)
 	case t.Cause == "":

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"strings"
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
@@ -18,14 +17,13 @@ type Note struct {
 // Notes has each cause once.
 type Notes []Note
 
-// NotesOf collects the nodes' notes. The need for a recovery counts as a cause of its own,
-// since nodes that share it may differ in the rest.
+// NotesOf collects the nodes' notes. Each finding is a cause of its own.
 func NotesOf(nodes []report.Node) (all Notes) {
 	for _, n := range nodes {
-		if rest, found := strings.CutSuffix(n.Note, n.Recovery); found && n.Recovery != "" {
-			all.add(n.ID, strings.TrimSuffix(rest, "; "))
-			all.add(n.ID, n.Recovery)
-		} else {
+		for _, f := range n.Findings {
+			all.add(n.ID, f.Text)
+		}
+		if n.Findings == nil {
 			all.add(n.ID, n.Note)
 		}
 	}

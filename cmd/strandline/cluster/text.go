@@ -59,7 +59,9 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	if len(offline) > 0 {
 		printCopies(w, offline)
 		fmt.Fprintln(w, "\n"+offlineRemedy)
-		if args := electArgs(offline); args != "" {
+		if wait := startingRemedy(s, offline); wait != "" {
+			fmt.Fprintln(w, wait)
+		} else if args := electArgs(offline); args != "" {
 			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
 		}
 	}
@@ -117,15 +119,20 @@ func missingVoters(s *report.Cluster) string {
 }
 
 func noQuorum(s *report.Cluster) string {
+	return fmt.Sprintf("no quorum: node %d %s", s.ReportedBy, whyNoQuorum(s))
+}
+
+// whyNoQuorum completes a sentence about the reporting node.
+func whyNoQuorum(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if n.Voter && n.State == report.Hung {
-			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, VotersText(s), n.ID)
+			return fmt.Sprintf("reaches no controller (%s), and a disk of voter %d hangs; check the volumes", VotersText(s), n.ID)
 		}
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
-		return fmt.Sprintf("no quorum: node %d reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", s.ReportedBy, VotersText(s))
+		return fmt.Sprintf("reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", VotersText(s))
 	}
-	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, VotersText(s))
+	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network", VotersText(s))
 }
 
 func printNodes(w io.Writer, s *report.Cluster) {

@@ -11,6 +11,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
+	"strandline/internal/finding"
 )
 
 func TestStatusListsFewInternalPartitions(t *testing.T) {
@@ -40,7 +41,6 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"full":["any words","more"],"note":"other"`: "not healthy: node 2: any words; more",
 		`"full":[],"note":"` + phrase + `"`:          "",
-		`"note":"` + phrase + `"`:                    "not healthy: node 2: " + phrase, // a release without the field
 		`"note":"a replica is being opened"`:         "",
 	} {
 		var status report.Cluster
@@ -65,7 +65,7 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 	const recovery = "run `strandline tier recover`; or else"
 	status := report.Cluster{Quorum: true, Nodes: []report.Node{
 		{ID: 1, Note: recovery, Recovery: recovery, StoreError: "PUT a: no route"},
-		{ID: 2, Note: "a disk is slow; " + recovery, Recovery: recovery, StoreError: "GET b: no route"},
+		{ID: 2, Note: "a disk is slow; " + recovery, Findings: []finding.Finding{{Text: "a disk is slow"}, {Text: recovery}}, Recovery: recovery, StoreError: "GET b: no route"},
 		{ID: 3, Note: "a disk is slow"},
 	}}
 	for i := range int32(5) {
@@ -94,4 +94,22 @@ func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
 		{ID: 7, Roles: []string{"controller"}, State: report.Active, Answers: true},
 	}}
 	require.Equal(t, "[2 6]", fmt.Sprint(joining(&plan, &status)))
+}
+
+func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
+	for state, elect := range map[string]bool{report.Starting: false, report.Fenced: true} {
+		var status report.Cluster
+		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":1,"state":"active"},{"id":2,"state":"`+state+`"}],
+			"partitions":[{"topic":"t","leader":-1,"replicas":[1,2],"survivors":[{"broker":1},{"broker":2,"error":"x"}]}]}`), &status))
+		var out strings.Builder
+		require.NoError(t, printCluster(&client.Flags{}, &out, &status))
+		for _, text := range []string{out.String(), TroubleOf(&status, strings.TrimSpace).Remedy} {
+			require.Equal(t, elect, strings.Contains(text, "cluster elect"), text)
+			require.Equal(t, !elect, strings.Contains(text, "are starting: 2"), text)
+		}
+	}
+}
+
+func TestCheckCountsHiddenPartitions(t *testing.T) {
+	require.ErrorContains(t, unhealthy(&report.Cluster{Quorum: true, UnderReplicated: 2}), "2 partitions not in sync")
 }

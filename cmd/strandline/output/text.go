@@ -69,8 +69,8 @@ func SettingText(key, value string) (printed, meaning string) {
 // FullDisk describes the first node that has a full log directory, or returns "".
 func FullDisk(s *report.Cluster) string {
 	for _, n := range s.Nodes {
-		if full := n.FullDirs(); len(full) > 0 {
-			return fmt.Sprintf("node %d: %s", n.ID, Shown(strings.Join(full, "; ")))
+		if len(n.Full) > 0 {
+			return fmt.Sprintf("node %d: %s", n.ID, Shown(strings.Join(n.Full, "; ")))
 		}
 	}
 	return ""

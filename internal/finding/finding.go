@@ -1,0 +1,67 @@
+// Package finding describes a fault in fields, and decides how much of it a caller sees.
+//
+// Free text, such as an error of a disk or a store, can name any topic. So only callers that
+// may describe all topics get it. Nothing searches a text for names.
+package finding
+
+import (
+	"slices"
+	"strings"
+)
+
+// Code is the kind of a finding. Scripts rely on it. It is a short phrase joined by hyphens,
+// because it also stands in for a text that is withheld.
+type Code string
+
+// Finding is one thing that an operator should know.
+type Finding struct {
+	Code   Code     `json:"code"`
+	Topics []string `json:"topics,omitempty"`
+	Text   string   `json:"text"`
+	// Fixed says that Text cannot name a topic, so every caller may read it.
+	Fixed bool `json:"-"`
+}
+
+// Texts returns the text of each finding.
+func Texts(all []Finding) []string {
+	texts := make([]string, len(all))
+	for i, f := range all {
+		texts[i] = f.Text
+	}
+	return texts
+}
+
+// Filter reports whether a topic is hidden from a caller. It is nil for a caller that may
+// describe all topics.
+type Filter func(topic string) bool
+
+// Show returns a finding as the caller may see it.
+func (hides Filter) Show(f Finding) Finding {
+	if hides == nil {
+		return f
+	}
+	if f.Topics = slices.DeleteFunc(slices.Clone(f.Topics), hides); f.Fixed {
+		return f
+	}
+	if f.Text = strings.ReplaceAll(string(f.Code), "-", " "); len(f.Topics) > 0 {
+		f.Text += ": " + strings.Join(f.Topics, ", ")
+	}
+	f.Text += " (details need Describe on all topics)"
+	return f
+}
+
+// ShowAll is Show for a list. Neighbours that then read alike become one.
+func (hides Filter) ShowAll(all []Finding) (shown []Finding) {
+	for _, f := range all {
+		shown = append(shown, hides.Show(f))
+	}
+	return slices.CompactFunc(shown, func(a, b Finding) bool { return a.Text == b.Text })
+}
+
+// Text is Show for a field of free text. An empty field stays empty.
+func (hides Filter) Text(code Code, text string) string {
+	if text == "" {
+		return ""
+	}
+	return hides.Show(Finding{Code: code, Text: text}).Text
+}
