@@ -30,8 +30,9 @@ import (
 
 // place holds the flags that say where tables are.
 type place struct {
-	url, catalog  string
-	configs, sets []string
+	url, catalog    string
+	namespace, name string
+	configs, sets   []string
 	// store is set by open. Its URL is the tier's, if the settings are a server's.
 	store config.Store
 }
@@ -39,10 +40,25 @@ type place struct {
 func (p *place) addTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringVar(&p.url, "warehouse", "", "`URL` of the tables: s3://BUCKET/PREFIX, file:///DIR or a directory; never inside the tier")
-	f.StringVar(&p.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential")
+	f.StringVar(&p.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential; Glue needs --warehouse too")
 	f.StringArrayVar(&p.configs, "config", nil, "`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
 	f.StringArrayVar(&p.sets, "set", nil, "a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
-	usage.OneValue(f, "warehouse", "catalog")
+	f.StringVar(&p.namespace, "namespace", warehouse.DefaultNamespace, "`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
+	f.StringVar(&p.name, "table", "", "`NAME` of the table, with exactly one topic (default: the topic's name)")
+	usage.OneValue(f, "warehouse", "catalog", "namespace", "table")
+}
+
+// nameArgs checks --namespace and --table. Both become names of folders.
+func (p *place) nameArgs(cmd *cobra.Command, topics []string) error {
+	for flag, name := range map[string]string{"namespace": p.namespace, "table": p.name} {
+		if cmd.Flags().Changed(flag) && (!topicName.MatchString(name) || slices.Contains(strings.Split(name, "."), "")) {
+			return usage.Errorf("--%s %q: want at most %d letters, digits, _ and -, with single dots between them", flag, name, objstore.MaxComponentBytes)
+		}
+	}
+	if p.name != "" && len(topics) != 1 {
+		return usage.Errorf("--table needs exactly one topic; run the command once for each")
+	}
+	return nil
 }
 
 // catalogStoreKeys are Iceberg's names for settings of the store.
@@ -60,7 +76,7 @@ func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*ware
 	if p.url == "" && p.catalog == "" {
 		return nil, usage.Errorf("give --warehouse, as in --warehouse s3://lake/tables or --warehouse ./tables")
 	}
-	w := &warehouse.Warehouse{Timeout: c.Timeout, ReadOnly: readOnly}
+	w := &warehouse.Warehouse{Timeout: c.Timeout, ReadOnly: readOnly, Namespace: p.namespace, Name: p.name}
 	var sets []string
 	if p.catalog != "" {
 		var err error

@@ -49,7 +49,7 @@ A new table starts at the beginning of the topic. The table holds the position, 
 run continues there. The command waits through outages; with --exit-at-end, for --timeout.`,
 		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
   strandline table run orders clicks --warehouse s3://lake/tables --interval 1m`,
-		Args: topicArgs,
+		Args: cobra.MatchAll(topicArgs, where.nameArgs),
 		RunE: func(cmd *cobra.Command, topics []string) error { return r.run(cmd.Context(), where, topics) },
 	}
 	f := cmd.Flags()

@@ -49,7 +49,7 @@ func newStatus(c *client.Flags, where *place) *cobra.Command {
 		Use:     "status TOPIC...",
 		Short:   "Show a table's rows, lag, bad records and files, and a query for DuckDB",
 		Example: "  strandline table status orders --warehouse s3://lake/tables",
-		Args:    topicArgs,
+		Args:    cobra.MatchAll(topicArgs, where.nameArgs),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			w, err := where.open(cmd.Context(), c, true)
 			if err != nil {
@@ -80,7 +80,8 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 	defer table.Close()
 	err := table.Load(ctx)
 	if errors.Is(err, warehouse.ErrNoTable) {
-		err = fmt.Errorf("%s has no table of the topic %s; `strandline table run %[2]s` creates it", cmp.Or(p.catalog, p.url), topic)
+		err = fmt.Errorf("%s has no table of the topic %s named %s.%s; `strandline table run %[2]s` creates it, and both commands take --namespace and --table",
+			cmp.Or(p.catalog, p.url), topic, p.namespace, cmp.Or(p.name, topic))
 	}
 	if err != nil {
 		return nil, rules.Position{}, err

@@ -106,6 +106,7 @@ const (
 	resolving  step = "get a schema"
 	writing    step = "write the table"
 	tidying    step = "maintain the table"
+	expiring   step = "expire snapshots"
 	showingLag step = "copy the position to the group"
 )
 

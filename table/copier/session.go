@@ -264,7 +264,14 @@ func (s *session) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.signal, cancel)()
-	began := time.Now()
+	began, err := time.Now(), s.bounded(expiring, func() error { return s.table.Expire(ctx, time.Now()) })
+	if errors.Is(err, errStuck) {
+		return err
+	}
+	if ctx.Err() == nil && !errors.Is(err, warehouse.ErrConflict) {
+		s.track(expiring, began, err)
+	}
+	began = time.Now()
 	for conflicts := 0; conflicts < 3 && (s.caughtUp && s.ExitAtEnd || time.Since(began) < max(s.Interval, time.Second)); {
 		var tidy bool
 		err := s.bounded(tidying, func() (err error) {

@@ -99,7 +99,7 @@ func (s *site) fails(code int, args ...string) string {
 }
 
 type status struct {
-	Rows, Files              int
+	Rows, Files, Snapshots   int
 	Bad                      int                       `json:"bad_records"`
 	SparkRefuses             []struct{ Column string } `json:"spark_refuses"`
 	Lag                      *int

@@ -49,7 +49,7 @@ func mockCatalog(t *testing.T) http.Handler {
 		fmt.Fprint(w, `{"defaults": {}, "overrides": {"prefix": "p"}}`)
 	})
 	routes.HandleFunc("POST /v1/p/namespaces", func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusConflict, "AlreadyExistsException") })
-	routes.HandleFunc("POST /v1/p/namespaces/strandline/tables", func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST /v1/p/namespaces/{namespace}/tables", func(w http.ResponseWriter, r *http.Request) {
 		var asked struct {
 			Name, Location string
 			Schema         *iceberg.Schema
@@ -66,7 +66,7 @@ func mockCatalog(t *testing.T) http.Handler {
 		meta, err := table.NewMetadata(asked.Schema, asked.Spec, table.UnsortedSortOrder, asked.Location, asked.Properties)
 		answer(w, asked.Name, meta, err)
 	})
-	routes.HandleFunc("/v1/p/namespaces/strandline/tables/{name}", func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("/v1/p/namespaces/{namespace}/tables/{name}", func(w http.ResponseWriter, r *http.Request) {
 		meta, err := tables[r.PathValue("name")], error(nil)
 		if meta == nil {
 			refuse(w, http.StatusNotFound, "NoSuchTableException")

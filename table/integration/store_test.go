@@ -82,6 +82,7 @@ func (h *hand) commit(at time.Time) {
 func (h *hand) maintain() warehouse.Summary {
 	for tidy := false; !tidy; {
 		require.NoError(h.t, h.Load(h.t.Context()))
+		require.NoError(h.t, h.Expire(h.t.Context(), time.Now()))
 		var err error
 		tidy, err = h.Maintain(h.t.Context())
 		require.NoError(h.t, err)

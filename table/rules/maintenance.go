@@ -87,26 +87,53 @@ func merge(files []File, target int64, eager bool) []File {
 
 // Snapshot is what expiry needs to know of one.
 type Snapshot struct {
-	ID     int64
-	Time   time.Time
-	Bytes  int  // in the table's metadata
-	Pinned bool // it is current, or belongs to a tag or another branch
+	ID, Parent int64
+	Time       time.Time
+	Bytes      int // in the table's metadata
 }
 
-// Expire chooses among snapshots, which are sorted newest first. It keeps 100 and those of the
-// last hour, as far as they fit 512 KiB. A snapshot that was replaced five days ago goes in any
-// case, so that an idle table frees its files too.
-func Expire(snapshots []Snapshot, now time.Time) (ids []int64) {
+// Keep holds Iceberg's min-snapshots-to-keep, max-snapshot-age-ms and max-ref-age-ms. 0 is not set.
+type Keep struct{ Snapshots, AgeMs, RefAgeMs int64 }
+
+// Ref is a branch or a tag. It has the table's settings where it has none of its own.
+type Ref struct {
+	Name string
+	Tag  bool
+	Head int64
+	Keep
+}
+
+// Expire chooses among snapshots, which are sorted newest first, and among refs.
+//
+// Where an age is set, it follows Iceberg's specification. Otherwise branches other than main stay
+// whole. Of the rest, 100 and those of the last hour stay, as far as they fit 512 KiB. One that was
+// replaced five days ago goes, so that an idle table frees its files too.
+func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (ids []int64, names []string) {
+	refs = slices.Clone(refs) // each Head walks down its branch
+	depths := make([]int64, len(refs))
 	bytes, replaced := 0, now
 	for i, s := range snapshots {
 		bytes += s.Bytes
-		age := now.Sub(replaced)
-		wanted := i < snapshotsKept || age < snapshotAgeKept
-		fits := i < snapshotsMin || bytes <= snapshotBytesMax
-		if !s.Pinned && (!wanted || !fits || age > snapshotAgeMax) {
+		idle, ageMs := now.Sub(replaced), now.Sub(s.Time).Milliseconds()
+		usual := (i < snapshotsKept || idle < snapshotAgeKept) && (i < snapshotsMin || bytes <= snapshotBytesMax) && idle <= snapshotAgeMax
+		young := func(k Keep, unset bool) bool { return k.AgeMs == 0 && unset || k.AgeMs > 0 && ageMs <= k.AgeMs }
+		var kept, inBranch bool
+		for j, ref := range refs {
+			switch main := ref.Name == "main"; {
+			case ref.Head != s.ID:
+			case !main && depths[j] == 0 && ref.RefAgeMs > 0 && ageMs > ref.RefAgeMs:
+				names = append(names, ref.Name)
+			case ref.Tag:
+				kept = true
+			default:
+				kept = kept || depths[j] < max(ref.Snapshots, 1) || young(ref.Keep, usual || !main)
+				inBranch, refs[j].Head, depths[j] = true, s.Parent, depths[j]+1
+			}
+		}
+		if !kept && (inBranch || !young(table, usual)) {
 			ids = append(ids, s.ID)
 		}
 		replaced = s.Time
 	}
-	return ids
+	return ids, names
 }

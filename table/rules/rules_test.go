@@ -85,14 +85,43 @@ func TestMergingKeepsFewFilesAndRewritesLittle(t *testing.T) {
 	}
 }
 
+func TestExpireHonoursSettings(t *testing.T) {
+	now := Day(100).Start()
+	// Snapshot n is 10*n days old. Main has 1, 3, 5 and 6. Snapshots 2 and 4 branch off at 5.
+	var all []Snapshot
+	for i, parent := range []int64{3, 4, 5, 5, 6, 7} {
+		all = append(all, Snapshot{ID: int64(i + 1), Parent: parent, Time: now.AddDate(0, 0, -10*(i+1))})
+	}
+	for name, c := range map[string]struct {
+		table, main Keep
+		other       Ref
+		ids         []int64
+		names       []string
+	}{
+		"nothing is set":         {ids: []int64{2, 3, 4, 5, 6}},
+		"only ancestors count":   {main: Keep{Snapshots: 3}, ids: []int64{2, 4, 6}},
+		"for ever":               {table: Keep{AgeMs: 1<<63 - 1}, main: Keep{AgeMs: 1<<63 - 1}},
+		"main keeps more":        {table: Keep{AgeMs: 20 * dayMillis}, main: Keep{AgeMs: 50 * dayMillis}, ids: []int64{4, 6}},
+		"main keeps less":        {table: Keep{AgeMs: 90 * dayMillis}, main: Keep{AgeMs: 1, RefAgeMs: 1}, ids: []int64{3, 5, 6}},
+		"a branch stays whole":   {other: Ref{Head: 2}, ids: []int64{3}},
+		"a branch with settings": {other: Ref{Head: 2, Keep: Keep{2, 1, 25 * dayMillis}}, ids: []int64{3, 5, 6}},
+		"a tag":                  {other: Ref{Tag: true, Head: 4, Keep: Keep{AgeMs: 1}}, ids: []int64{2, 3, 5, 6}},
+		"an old tag":             {other: Ref{"old", true, 4, Keep{RefAgeMs: dayMillis}}, ids: []int64{2, 3, 4, 5, 6}, names: []string{"old"}},
+	} {
+		ids, names := Expire(all, []Ref{{Name: "main", Head: 1, Keep: c.main}, c.other}, c.table, now)
+		require.Equal(t, []any{c.ids, c.names}, []any{ids, names}, name)
+	}
+}
+
 func TestExpire(t *testing.T) {
 	now := Day(100).Start()
 	kept := func(count, bytes int, apart, idle time.Duration) int {
 		var all []Snapshot
 		for i := range count {
-			all = append(all, Snapshot{ID: int64(i), Time: now.Add(-idle - time.Duration(i)*apart), Bytes: bytes, Pinned: i == 0 || i == count-1})
+			all = append(all, Snapshot{ID: int64(i), Time: now.Add(-idle - time.Duration(i)*apart), Bytes: bytes, Parent: int64(i + 1)})
 		}
-		return count - len(Expire(all, now)) - 1 // without the oldest, which has a tag
+		ids, _ := Expire(all, []Ref{{Name: "main"}, {Tag: true, Head: int64(count - 1)}}, Keep{}, now)
+		return count - len(ids) - 1 // without the oldest, which has a tag
 	}
 	require.Equal(t, 100, kept(1000, 1000, 5*time.Minute, 0))
 	require.Equal(t, 361, kept(1000, 1000, 10*time.Second, 0), "an hour")

@@ -60,10 +60,6 @@ func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
 	if len(c.removed) > 0 {
 		return false, t.commitSnapshot(ctx, c)
 	}
-	// Commits expire snapshots too. This one is for an idle table.
-	if expiry := t.expiry(); expiry != nil && now.Sub(time.UnixMilli(t.meta.LastUpdatedMillis())) > time.Hour {
-		return false, t.commit(ctx, expiry)
-	}
 	if now.Sub(t.swept) > sweepInterval && t.collects() {
 		if err := t.sweep(ctx, now); err != nil {
 			return false, fmt.Errorf("delete unreferenced files: %w", err)
@@ -193,36 +189,6 @@ func batchRows(f iceberg.DataFile) int {
 		return int(min(max(f.Count()/groups/batchesInGroup, 1), most))
 	}
 	return most
-}
-
-// expiry returns the update that removes old snapshots, if any. Their files stay until a sweep.
-func (t *Table) expiry() []table.Update {
-	if !t.collects() {
-		return nil
-	}
-	pinned := map[int64]bool{}
-	for name, ref := range t.meta.Refs() {
-		pinned[ref.SnapshotID] = true
-		if name != table.MainBranch && ref.SnapshotRefType == table.BranchRef {
-			for _, s := range table.AncestorsOf(ref.SnapshotID, t.meta.SnapshotByID) {
-				pinned[s.SnapshotID] = true
-			}
-		}
-	}
-	all := t.meta.Snapshots()
-	slices.SortFunc(all, func(a, b table.Snapshot) int { return cmp.Compare(b.SequenceNumber, a.SequenceNumber) })
-	var snapshots []rules.Snapshot
-	for _, s := range all {
-		bytes := 300 + len(s.ManifestList) // its other fields, and its entry in the snapshot log
-		for key, value := range orZero(s.Summary).Properties {
-			bytes += len(key) + len(value) + 8
-		}
-		snapshots = append(snapshots, rules.Snapshot{ID: s.SnapshotID, Time: time.UnixMilli(s.TimestampMs), Bytes: bytes, Pinned: pinned[s.SnapshotID]})
-	}
-	if ids := rules.Expire(snapshots, time.Now()); ids != nil {
-		return []table.Update{table.NewRemoveSnapshotsUpdate(ids, false)}
-	}
-	return nil
 }
 
 // sweep deletes old files that no snapshot has. In a REST catalog it takes only this writer's

@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/iceberg-go"
 	icecatalog "github.com/apache/iceberg-go/catalog"
 	"github.com/apache/iceberg-go/catalog/rest"
 	"github.com/apache/iceberg-go/table"
+
+	"strandline/table/rules"
 )
 
 // restCatalog is one table of a REST catalog.
@@ -21,19 +24,16 @@ type restCatalog struct {
 	location   string // of a new table; empty leaves it to the catalog
 	timeout    time.Duration
 	client     *rest.Catalog // nil until the catalog has answered
+	refused    atomic.Bool   // the latest answer was a 400
+	loaded     string        // the URL of the metadata at the last load
 }
 
 // call bounds a request, and connects first if need be.
 func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	if r.client == nil {
-		properties := maps.Clone(r.properties)
-		properties["type"], properties["snapshot-loading-mode"] = "rest", "all"
-		var loaded icecatalog.Catalog
-		if loaded, err = icecatalog.Load(ctx, Namespace, properties); err == nil {
-			r.client = loaded.(*rest.Catalog)
-		}
+	if r.refused.Store(false); r.client == nil {
+		err = r.connect(ctx)
 	}
 	if err == nil {
 		err = do(ctx)
@@ -45,6 +45,10 @@ func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) 
 		return ErrNoTable
 	case errors.Is(err, table.ErrCommitFailed), errors.Is(err, icecatalog.ErrTableAlreadyExists):
 		return ErrConflict
+	case r.refused.Load() && errors.Is(err, rest.ErrOAuthError):
+		return rules.Stopf("the catalog refuses the login (HTTP 400): %w; check credential and scope in the --catalog file", err)
+	case r.refused.Load(), errors.Is(err, rest.ErrBadRequest):
+		return rules.Stopf("the catalog refuses a request (HTTP 400): %w", err)
 	case LoginRefused(err), errors.Is(err, rest.ErrAuthorizationExpired), errors.Is(err, rest.ErrOAuthError):
 		r.close() // the next call asks for a new token
 		return fmt.Errorf("the login at the catalog failed: %w; check token or credential in the --catalog file, and the rights that they give", err)
@@ -73,27 +77,47 @@ func (r *restCatalog) load(ctx context.Context) (meta table.Metadata, url string
 		loaded, err := r.client.LoadTable(ctx, r.name)
 		if err == nil {
 			meta, url = loaded.Metadata(), loaded.MetadataLocation()
+			r.loaded = url
 		}
 		return err
 	})
-	return meta, url, err
+	return meta, url, r.explainName(err)
 }
 
 func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
-	return r.call(ctx, func(ctx context.Context) error {
+	err := r.call(ctx, func(ctx context.Context) error {
 		// The login may lack the right to create a namespace that exists.
-		namespaceErr := r.client.CreateNamespace(ctx, r.name[:1], iceberg.Properties{})
+		namespaceErr := r.client.CreateNamespace(ctx, r.name[:len(r.name)-1], iceberg.Properties{})
 		_, err := r.client.CreateTable(ctx, r.name, schema, icecatalog.WithPartitionSpec(spec), icecatalog.WithLocation(r.location), icecatalog.WithProperties(properties))
 		if errors.Is(err, icecatalog.ErrNoSuchNamespace) {
 			return errors.Join(err, namespaceErr)
 		}
 		return err
 	})
+	if errors.Is(err, rest.ErrBadRequest) && r.location == "" {
+		err = fmt.Errorf("%w. A catalog that chooses no location, such as Glue, needs --warehouse", err)
+	}
+	return r.explainName(err)
+}
+
+// explainName adds the remedy for a name that the catalog may have refused.
+func (r *restCatalog) explainName(err error) error {
+	if r.client != nil && r.loaded == "" && errors.Is(err, rest.ErrBadRequest) {
+		return fmt.Errorf("%w. If the catalog forbids the name %s, choose another with --namespace and --table", err, strings.Join(r.name, "."))
+	}
+	return err
 }
 
 func (r *restCatalog) commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error {
-	return r.call(ctx, func(ctx context.Context) error {
+	err := r.call(ctx, func(ctx context.Context) error {
 		_, _, err := r.client.CommitTable(ctx, r.name, requirements, updates)
 		return err
 	})
+	// Java catalogs also answer 400 if a commit to another branch has taken the sequence number.
+	if base := r.loaded; errors.Is(err, rest.ErrBadRequest) {
+		if _, url, loadErr := r.load(ctx); loadErr == nil && url != base {
+			return ErrConflict
+		}
+	}
+	return err
 }

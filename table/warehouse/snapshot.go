@@ -122,11 +122,11 @@ func (t *Table) commitSnapshot(ctx context.Context, c change) error {
 		return err
 	}
 	c.properties[positionKey] = c.position.String()
-	return t.commit(ctx, append([]table.Update{
+	return t.commit(ctx, []table.Update{
 		table.NewAddSnapshotUpdate(snapshot),
 		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs), orZero(ref.MaxSnapshotAgeMs), orZero(ref.MinSnapshotsToKeep)),
 		table.NewSetPropertiesUpdate(c.properties),
-	}, t.expiry()...))
+	})
 }
 
 func orZero[T any](p *T) (v T) {

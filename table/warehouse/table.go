@@ -1,6 +1,7 @@
 package warehouse
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,12 +19,13 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Namespace holds the tables, in the warehouse and in a catalog.
-const Namespace = "strandline"
+// DefaultNamespace holds the tables, in the warehouse and in a catalog.
+const DefaultNamespace = "strandline"
 
 // The keys of table properties. positionKey is in snapshot summaries too.
 const (
 	positionKey = "strandline.position"
+	topicKey    = "strandline.topic"
 	gapsKey     = "strandline.gaps"
 	registryKey = "strandline.registry"
 	schemaKey   = "strandline.json-schema"
@@ -49,6 +51,9 @@ type Warehouse struct {
 	OpenStore func(ctx context.Context, url string) (objstore.Store, error)
 	// Timeout bounds a request to the catalog.
 	Timeout time.Duration
+	// Namespace and Name, if set, replace DefaultNamespace and the name of the topic. In a catalog,
+	// dots separate the levels of a namespace.
+	Namespace, Name string
 
 	ReadOnly      bool
 	NoMaintenance bool
@@ -65,6 +70,7 @@ type catalog interface {
 // state and leaves it as it is. Its error may hide a commit that took effect, so Load comes next.
 type Table struct {
 	warehouse *Warehouse
+	topic     string
 	catalog   catalog
 	files     files
 
@@ -79,14 +85,15 @@ type Table struct {
 
 // Table makes no request.
 func (w *Warehouse) Table(topic string) *Table {
-	t := &Table{warehouse: w, files: files{w.Store}}
+	t := &Table{warehouse: w, topic: topic, files: files{w.Store}}
+	namespace, name := cmp.Or(w.Namespace, DefaultNamespace), cmp.Or(w.Name, topic)
 	var root, url string
 	if w.Store != nil {
-		root = w.Store.Location().Key(Namespace, topic)
+		root = w.Store.Location().Key(namespace, name)
 		url = t.files.url(root)
 	}
 	if w.Catalog != nil {
-		t.catalog = &restCatalog{properties: w.Catalog, name: table.Identifier{Namespace, topic}, location: url, timeout: w.Timeout}
+		t.catalog = &restCatalog{properties: w.Catalog, name: append(strings.Split(namespace, "."), name), location: url, timeout: w.Timeout}
 	} else {
 		t.catalog = &folder{files: t.files, root: root, writes: !w.ReadOnly, prunes: !w.ReadOnly && !w.NoMaintenance}
 	}
@@ -111,7 +118,7 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 		SourceIDs: []int{timestamp.ID}, FieldID: iceberg.PartitionDataIDStart, Name: columns.Day, Transform: iceberg.DayTransform{},
 	})
 	properties := iceberg.Properties{
-		table.PropertyFormatVersion: "2", table.ParquetCompressionKey: "zstd", positionKey: start.String(),
+		table.PropertyFormatVersion: "2", table.ParquetCompressionKey: "zstd", positionKey: start.String(), topicKey: t.topic,
 		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.Versions - 1),
 		table.WriteTargetFileSizeBytesKey:    strconv.Itoa(rules.FileBytes),
 	}
@@ -131,6 +138,8 @@ func (t *Table) Load(ctx context.Context) error {
 		return err
 	case meta.Version() != 2:
 		return rules.Stopf("the table has Iceberg's format version %d, and this writer knows only version 2; start a new table", meta.Version())
+	case meta.Properties().Get(topicKey, t.topic) != t.topic:
+		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table", meta.Location(), meta.Properties()[topicKey], topicKey)
 	}
 	position, err := positionOf(meta)
 	if err != nil {

@@ -1,0 +1,77 @@
+package warehouse
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/apache/iceberg-go/table"
+
+	"strandline/table/rules"
+)
+
+// Expire removes old snapshots, tags and branches from the table as it was loaded. Their files stay
+// until a sweep. It makes a commit of its own, so that its failure holds no records back.
+func (t *Table) Expire(ctx context.Context, now time.Time) error {
+	if !t.collects() {
+		return nil
+	}
+	keep, err := t.keep()
+	if err != nil {
+		return err
+	}
+	var updates []table.Update
+	var requirements []table.Requirement
+	var refs []rules.Ref
+	for name, stored := range t.meta.Refs() {
+		ref := rules.Ref{Name: name, Tag: stored.SnapshotRefType == table.TagRef, Head: stored.SnapshotID, Keep: rules.Keep{
+			Snapshots: cmp.Or(int64(orZero(stored.MinSnapshotsToKeep)), keep.Snapshots),
+			AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs), RefAgeMs: cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
+		}}
+		if refs = append(refs, ref); name != table.MainBranch {
+			requirements = append(requirements, table.AssertRefSnapshotID(name, &ref.Head))
+		}
+	}
+	ids, names := rules.Expire(t.snapshots(), refs, keep, now)
+	for _, name := range names {
+		updates = append(updates, table.NewRemoveSnapshotRefUpdate(name))
+	}
+	// Java catalogs up to Iceberg 1.8.1 refuse an update with several ids.
+	for _, id := range ids {
+		updates = append(updates, table.NewRemoveSnapshotsUpdate([]int64{id}, false))
+	}
+	if updates == nil {
+		return nil
+	}
+	return cmp.Or(t.commit(ctx, updates, requirements...), t.Load(ctx))
+}
+
+func (t *Table) keep() (keep rules.Keep, _ error) {
+	for key, into := range map[string]*int64{table.MinSnapshotsToKeepKey: &keep.Snapshots, table.MaxSnapshotAgeMsKey: &keep.AgeMs, table.MaxRefAgeMsKey: &keep.RefAgeMs} {
+		if text, set := t.meta.Properties()[key]; set {
+			n, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || n < 0 {
+				return keep, fmt.Errorf("the table's property %s is %q; set it to a whole number, or remove it", key, text)
+			}
+			*into = max(n, 1)
+		}
+	}
+	return keep, nil
+}
+
+// snapshots returns the newest first.
+func (t *Table) snapshots() (snapshots []rules.Snapshot) {
+	all := t.meta.Snapshots()
+	slices.SortFunc(all, func(a, b table.Snapshot) int { return cmp.Compare(b.SequenceNumber, a.SequenceNumber) })
+	for _, s := range all {
+		bytes := 300 + len(s.ManifestList) // its other fields, and its entry in the snapshot log
+		for key, value := range orZero(s.Summary).Properties {
+			bytes += len(key) + len(value) + 8
+		}
+		snapshots = append(snapshots, rules.Snapshot{ID: s.SnapshotID, Parent: orZero(s.ParentSnapshotID), Time: time.UnixMilli(s.TimestampMs), Bytes: bytes})
+	}
+	return snapshots
+}
