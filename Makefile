@@ -112,10 +112,10 @@ test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 cluster
 	$(LONG) -timeout 60m -parallel=4 -skip TestChaosWhileResizing ./integration/cluster ./integration/samples
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
-test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, and Iceberg's own REST server
+test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, Iceberg's own REST server, and Spark
 	STRANDLINE_LONG=1 $(TABLE) -timeout 30m ./columns
-	./integration/tools.sh iceberg-rest
-	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer' ./integration
+	./integration/tools.sh iceberg-rest spark
+	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer|Filters|Spark' ./integration
 
 test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
 	$(LONG) -timeout 60m -run TestBuckets ./integration/simulation

@@ -83,7 +83,8 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 		err = fmt.Errorf("%s has no table of the topic %s named %s.%s; `strandline table run %[2]s` creates it, and both commands take --namespace and --table",
 			cmp.Or(p.catalog, p.url), topic, p.namespace, cmp.Or(p.name, topic))
 	}
-	if err != nil {
+	gaps, rolledBack := errors.AsType[rules.Gaps](err)
+	if err != nil && !rolledBack {
 		return nil, rules.Position{}, err
 	}
 	summary, err := table.Summarize(ctx)
@@ -91,6 +92,9 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 		Topic: topic, Location: table.Location(), Metadata: summary.MetadataURL, Rows: summary.Rows, BadRecords: summary.Bad, Files: summary.Files,
 		Bytes: summary.Bytes, Snapshots: summary.Snapshots, LastCommit: summary.Committed, Offsets: table.Position().Offsets, Gaps: table.Gaps(),
 		SparkRefuses: table.Layout().SparkRefusals(),
+	}
+	if rolledBack {
+		s.Stopped = gaps.Error()
 	}
 	// A catalog's table has no hint, so the query names its current metadata.
 	scanned := s.Location
@@ -139,7 +143,7 @@ func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Po
 			s.Lag = output.KnownTo(position.Lag(log.Ends))
 		}
 		// A login that may not read the topic's settings still gets the lag.
-		if compacted, _ := topic.Compacted(ctx); compacted {
+		if cleanup, _ := topic.Cleanup(ctx); cleanup.Compacted {
 			s.Warning = "the topic is compacted, so a writer without --keep-history stops"
 		}
 		return nil

@@ -47,3 +47,9 @@ func TableReaders(t testing.TB) string {
 	t.Helper()
 	return filepath.Join(installed(t, "table-readers", ""), "bin", "python")
 }
+
+// Spark is the interpreter of an environment with PySpark and Iceberg's Java runtime.
+func Spark(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(installed(t, "spark", ""), "bin", "python")
+}

@@ -172,6 +172,8 @@ func (c *Copier) note(s step, began time.Time, err error) error {
 	case err == nil:
 	case errors.As(err, new(*rules.StopError)), endsSession(err):
 		return err
+	case errors.As(err, new(rules.Gaps)):
+		return errOvertaken // the next session stops at a rollback, or accepts it
 	case c.signal.Err() != nil:
 		return errInterrupted
 	case failure != nil && c.started:

@@ -39,6 +39,7 @@ const (
 type pending struct {
 	from, to rules.Position
 	gaps     rules.Gaps
+	cleanup  *rules.Cleanup // nil until a hole needs it
 
 	held      map[rules.Day][]heldRecord
 	heldBytes int
@@ -65,6 +66,9 @@ func (p *pending) full() bool { return p.bytes >= commitBytes || len(p.uploaded)
 func (s *session) share(bytes int) int { return bytes / min(s.Tables, 16) }
 
 func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
+	if err := s.checkHoles(ctx, chunk); err != nil {
+		return err
+	}
 	p, i := &s.pending, chunk.Partition
 	if int(i) >= len(p.to.Offsets) {
 		p.to = p.to.Grown(int(i) + 1)
@@ -84,7 +88,7 @@ func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
 		}
 		day := rules.DayOf(columns.Millis(record))
 		p.held[day] = append(p.held[day], heldRecord{record, reading})
-		p.to.Offsets[i], p.to.Epochs[i] = record.Offset+1, record.LeaderEpoch
+		p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = record.Offset+1, record.LeaderEpoch, source.Sum(record)
 		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordBytes+headerBytes*len(record.Headers)
 		bytes += len(record.Key) + len(record.Value)
 		if len(p.held) >= heldDays {
@@ -93,7 +97,7 @@ func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
 			}
 		}
 	}
-	p.to.Offsets[i], p.to.Epochs[i] = chunk.Next, chunk.Epoch
+	p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = chunk.Next, chunk.Epoch, chunk.Sum
 	p.bytes += int64(bytes)
 	s.Stats.Records.Add(int64(len(chunk.Records)))
 	s.Stats.Bytes.Add(int64(bytes))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"strandline/table/columns"
@@ -20,15 +21,21 @@ type session struct {
 	// first is the topic as the session found it. Its ends are the goal of the first copy.
 	first    rules.Log
 	caughtUp bool
-	pending  pending
-	shapes   columns.Shapes
-	plain    Plain
+	hadRead  []bool // by partition: the table may have had rows of it before the session
+	// The position is complete as of endsMs once it has reached ends.
+	ends   []int64
+	endsMs int64
+
+	pending pending
+	shapes  columns.Shapes
+	plain   Plain
 
 	committed      time.Time
 	stalled        time.Duration // spent asking in vain for records that the topic has
 	shown          rules.Position
 	usesRegistry   bool
 	warnedOfFrames bool
+	warnedOfHoles  bool
 }
 
 func (c *Copier) runSession(ctx context.Context) (err error) {
@@ -89,16 +96,7 @@ func (s *session) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = s.patiently(writing, func() error {
-		err := s.table.Load(ctx)
-		if errors.Is(err, warehouse.ErrNoTable) {
-			if err = s.table.Create(ctx, rules.Start(s.first.TopicID, s.first.Starts)); err == nil {
-				err = s.table.Load(ctx)
-			}
-		}
-		return err
-	})
-	if err != nil {
+	if err := s.patiently(writing, func() error { return s.openTable(ctx) }); err != nil {
 		return err
 	}
 	if !s.started {
@@ -106,6 +104,13 @@ func (s *session) open(ctx context.Context) error {
 	}
 	s.started, s.committed = true, time.Now()
 	s.pending, s.usesRegistry = newPending(s.table.Position()), s.table.UsesRegistry()
+	hasGaps := s.table.Gaps() != nil
+	for _, epoch := range s.pending.from.Epochs {
+		s.hadRead = append(s.hadRead, epoch != rules.NoEpoch || hasGaps)
+	}
+	if !slices.Contains(s.hadRead, true) {
+		s.pending.to.CompleteMs = time.Now().UnixMilli() // an empty table needs no earlier tombstone
+	}
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
 	if err := s.label(ctx); err != nil {
@@ -120,12 +125,38 @@ func (s *session) open(ctx context.Context) error {
 	return s.choosePlain(ctx)
 }
 
+// openTable loads the table, after any commits that must come before its first records.
+func (s *session) openTable(ctx context.Context) error {
+	for created := false; ; {
+		err := s.table.Load(ctx)
+		switch gaps, rolledBack := errors.AsType[rules.Gaps](err); {
+		case errors.Is(err, warehouse.ErrNoTable) && !created:
+			created, err = true, s.table.Create(ctx, rules.Start(s.first.TopicID, s.first.Starts))
+		case rolledBack && !s.AcceptGap:
+			return &rules.StopError{Err: gaps}
+		case rolledBack:
+			if err = s.table.Append(ctx, nil, s.table.Position(), gaps); err == nil {
+				s.logAccepted(gaps)
+			}
+		case err == nil:
+			files, err := s.table.MendBounds(ctx)
+			if err != nil || files == 0 {
+				return err
+			}
+			s.log.Warn("mended the table's manifests: an earlier release wrote bounds with which filters could miss rows, and DELETE could drop others", "files", files)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
 func (s *session) refuseCompacted(ctx context.Context) error {
 	if s.KeepHistory {
 		return nil
 	}
-	compacted, err := s.topic.Compacted(ctx)
-	if compacted {
+	cleanup, err := s.topic.Cleanup(ctx)
+	if cleanup.Compacted {
 		return rules.Stopf("the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that")
 	}
 	return err
@@ -139,7 +170,8 @@ func (s *session) read(ctx context.Context) error {
 	if errors.As(err, new(rules.Gaps)) || errors.Is(err, errStuck) {
 		return err
 	}
-	ends := s.reader.Ends()
+	ends, endsMs := s.reader.Ends()
+	s.noteEnds(ends, endsMs)
 	if s.reader.Checked() {
 		s.Stats.lag.Store(s.pending.from.Lag(ends))
 	}
@@ -149,6 +181,7 @@ func (s *session) read(ctx context.Context) error {
 		if err := s.add(ctx, chunk); err != nil {
 			return err
 		}
+		s.noteEnds(ends, endsMs)
 		s.stalled = 0
 		s.track(reading, began, trouble) // the other partitions move, so --timeout does not apply
 		return nil
@@ -168,27 +201,12 @@ func (s *session) read(ctx context.Context) error {
 	return nil
 }
 
-// pass stops the table at gaps, or records them (T7). The commit before that keeps what was read.
-// It also shows whether another process is past the gaps, having read those records in time.
-func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
-	if err := s.commit(ctx); err != nil {
-		return err
+// noteEnds advances the position's CompleteMs, also for a writer that always lags a little.
+func (s *session) noteEnds(ends []int64, millis int64) {
+	to := &s.pending.to
+	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
+		to.CompleteMs, s.ends, s.endsMs = max(to.CompleteMs, s.endsMs), ends, millis
 	}
-	if !s.AcceptGap {
-		return gaps
-	}
-	var log rules.Log
-	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil {
-		return err
-	}
-	s.pending.to, s.pending.gaps = s.pending.to.Past(gaps, log), gaps
-	if err := s.commit(ctx); err != nil {
-		return err
-	}
-	for _, gap := range gaps {
-		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
-	}
-	return errAgain
 }
 
 // sideTimeout bounds a request to the cluster that a commit can do without.
@@ -238,6 +256,7 @@ func (s *session) commit(ctx context.Context) error {
 		}
 		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
 	}
+	s.logAccepted(p.gaps)
 	s.pending = newPending(p.to)
 	return s.showPosition(ctx)
 }
@@ -259,7 +278,7 @@ func (s *session) showPosition(ctx context.Context) error {
 }
 
 // maintain runs for about an interval at most, and to its end before the process exits at the
-// end. A failure never holds records back: the next commit tries again. It returns only errStuck.
+// end. A failure never holds records back: the next commit tries again. Its errors end the session.
 func (s *session) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -267,6 +286,9 @@ func (s *session) maintain(ctx context.Context) error {
 	began, err := time.Now(), s.bounded(expiring, func() error { return s.table.Expire(ctx, time.Now()) })
 	if errors.Is(err, errStuck) {
 		return err
+	}
+	if errors.As(err, new(rules.Gaps)) {
+		return errOvertaken
 	}
 	if ctx.Err() == nil && !errors.Is(err, warehouse.ErrConflict) {
 		s.track(expiring, began, err)

@@ -4,10 +4,12 @@
 //
 // Invariants of the whole module:
 //
-//   - T1 The table holds the position: the topic id, and each partition's next offset and leader
-//     epoch. Files and position are one commit. Only committed records are read.
+//   - T1 The table holds the position: the topic id, and each partition's next offset, leader
+//     epoch and last record's checksum. Files and position are one commit.
+//     Only committed records are read.
 //   - T2 The position is in each of the writer's snapshots and in a table property. It comes from
-//     the current snapshot or its nearest ancestor. The property counts when those have expired.
+//     the current snapshot or its nearest ancestor, if need be in earlier metadata files. Otherwise
+//     the property counts if the number of rows is unchanged, and else there is a Gap.
 //   - T3 A commit names its parent snapshot. The table is loaded before each attempt, and Judge
 //     compares its position. Two processes on one table are thus safe without a coordinator.
 //   - T4 No library repeats a commit. It would add the files again on the new parent.
@@ -19,6 +21,7 @@
 //   - T8 A table never holds retention back. Its position is copied to a group, and never read there.
 //   - T9 The writer merges small files and manifests, and expires snapshots. It deletes a file
 //     only if no snapshot has it and it is older than OrphanAge.
+//   - T10 A bound of a file's column covers all its values, or is absent.
 //
 // Goroutines: none.
 package rules

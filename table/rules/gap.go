@@ -3,26 +3,32 @@ package rules
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // Cause says why a topic does not continue at a table's position.
 type Cause string
 
 const (
-	Expired   Cause = "expired"   // the log start has passed the position
-	Cut       Cause = "cut"       // the log has lost records that the table has
-	Recreated Cause = "recreated" // another topic has the name now
+	Expired    Cause = "expired"     // the log start has passed the position
+	Cut        Cause = "cut"         // the log has lost records that the table has
+	Recreated  Cause = "recreated"   // another topic has the name now
+	Removed    Cause = "removed"     // the log has holes after the position, where tombstones may have been
+	RolledBack Cause = "rolled_back" // the table may have lost rows, and its position then is unknown
 )
 
 // Gap is a break between a table and its topic (T7). Offset is the table's position, and Resume
 // is where the log continues. Recreated concerns all partitions, and has the topic ids instead.
+// RolledBack has the oldest known ancestor of the current snapshot, and the offsets of the last commit.
 type Gap struct {
-	Cause     Cause  `json:"cause"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
-	Resume    int64  `json:"resume"`
-	OldID     string `json:"old_topic_id,omitempty"`
-	NewID     string `json:"new_topic_id,omitempty"`
+	Cause     Cause   `json:"cause"`
+	Partition int32   `json:"partition"`
+	Offset    int64   `json:"offset"`
+	Resume    int64   `json:"resume"`
+	OldID     string  `json:"old_topic_id,omitempty"`
+	NewID     string  `json:"new_topic_id,omitempty"`
+	Snapshot  int64   `json:"snapshot_id,omitempty"`
+	Offsets   []int64 `json:"offsets,omitempty"`
 }
 
 func (g Gap) String() string {
@@ -31,8 +37,13 @@ func (g Gap) String() string {
 		return fmt.Sprintf("retention or a trim has deleted offsets %d to %d of partition %d before the table had them; the log starts at %d",
 			g.Offset, g.Resume-1, g.Partition, g.Resume)
 	case Cut:
-		return fmt.Sprintf("the log of partition %d was cut at offset %d, as by a recovery, but the table has read up to %d; the offsets between get new records",
+		return fmt.Sprintf("the log of partition %d was cut at offset %d, as by a recovery or restored disks, but the table has read up to %d; the offsets between get new records",
 			g.Partition, g.Resume, g.Offset)
+	case Removed:
+		return fmt.Sprintf("compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
+			g.Offset, g.Resume-1, g.Partition)
+	case RolledBack:
+		return fmt.Sprintf("the table may have been rolled back: it descends from another engine's snapshot %d, whose ancestors have expired; rows before the offsets %v may be missing", g.Snapshot, g.Offsets)
 	default:
 		return fmt.Sprintf("the topic was deleted and created again: the table has topic id %s, and the cluster has %s; offsets begin again", g.OldID, g.NewID)
 	}
@@ -86,9 +97,39 @@ func (p Position) Past(gaps Gaps, log Log) Position {
 		if g.Cause == Recreated {
 			return Start(log.TopicID, log.Starts)
 		}
-		p.Offsets[g.Partition], p.Epochs[g.Partition] = g.Resume, NoEpoch
+		p.Offsets[g.Partition], p.Epochs[g.Partition], p.Sums[g.Partition] = g.Resume, NoEpoch, 0
 	}
 	return p
+}
+
+// FindCut returns the offset in [start, end] from which a log has records that the table lacks.
+// has says whether [from, to) has a record, and the table has the first. The search begins at the
+// end, because old rows may have been deleted. Deleted rows can only make the result too low.
+func FindCut(start, end int64, has func(from, to int64) (bool, error)) (int64, error) {
+	for step := int64(1); start < end; step = min(2*step, end) {
+		at := max(end-step, start+(end-start)/2)
+		switch found, err := has(at, end); {
+		case err != nil:
+			return 0, err
+		case found:
+			start = at + 1
+		default:
+			end = at
+		}
+	}
+	return end, nil
+}
+
+// Cleanup holds a topic's cleanup.policy and delete.retention.ms.
+type Cleanup struct {
+	Compacted   bool
+	TombstoneMs int64
+}
+
+// HasEveryTombstone reports whether a hole after the position can only be of records that later
+// ones have replaced. A tombstone there was written after CompleteMs, and is too young to be removed.
+func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
+	return c.Compacted && now.UnixMilli()-p.CompleteMs < c.TombstoneMs
 }
 
 // StopError is a failure that waiting does not mend. Its text names the remedy.

@@ -12,14 +12,17 @@ const NoEpoch = -1
 
 // Position says how far a table has copied its topic. Its slices are indexed by partition.
 type Position struct {
-	TopicID string  `json:"topic_id"`
-	Offsets []int64 `json:"offsets"` // the next offset to read
-	Epochs  []int32 `json:"epochs"`  // the leader epoch of the batch before that offset
+	TopicID string   `json:"topic_id"`
+	Offsets []int64  `json:"offsets"` // the next offset to read
+	Epochs  []int32  `json:"epochs"`  // the leader epoch of the batch before that offset
+	Sums    []uint32 `json:"sums"`    // the checksum of the record before that offset, or 0
+	// CompleteMs is a Unix time at which the topic had no committed record beyond the position.
+	CompleteMs int64 `json:"complete_ms,omitempty"`
 }
 
 // Start is the position of a table that has read nothing of a topic.
 func Start(topicID string, logStarts []int64) Position {
-	return Position{TopicID: topicID, Offsets: slices.Clone(logStarts), Epochs: slices.Repeat([]int32{NoEpoch}, len(logStarts))}
+	return Position{TopicID: topicID, Offsets: slices.Clone(logStarts), Epochs: slices.Repeat([]int32{NoEpoch}, len(logStarts)), Sums: make([]uint32, len(logStarts))}
 }
 
 // ParsePosition reads the text of String.
@@ -30,6 +33,9 @@ func ParsePosition(text string) (p Position, err error) {
 	if err != nil {
 		return Position{}, fmt.Errorf("the position in the table cannot be read: %w", err)
 	}
+	if len(p.Sums) != len(p.Offsets) { // earlier releases stored none
+		p.Sums = make([]uint32, len(p.Offsets))
+	}
 	return p, nil
 }
 
@@ -38,6 +44,7 @@ func (p Position) String() string {
 	return string(text)
 }
 
+// Equal compares the places in the log, and not what was seen there.
 func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
@@ -46,7 +53,7 @@ func (p Position) Equal(q Position) bool {
 // not at its log start, so that retention there is a Gap too.
 func (p Position) Grown(partitions int) Position {
 	added := Start("", make([]int64, max(0, partitions-len(p.Offsets))))
-	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs)}
+	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs}
 }
 
 // Lag counts the offsets between the position and the ends of the partitions.

@@ -12,7 +12,7 @@ import (
 func at(offsets ...int64) Position { return Start("id", offsets) }
 
 func TestPosition(t *testing.T) {
-	p := Position{"id", []int64{5, 9}, []int32{1, 2}}
+	p := Position{"id", []int64{5, 9}, []int32{1, 2}, []uint32{7, 8}, 3}
 	parsed, err := ParsePosition(p.String())
 	require.NoError(t, err)
 	require.Equal(t, p, parsed)
@@ -20,7 +20,7 @@ func TestPosition(t *testing.T) {
 		_, err := ParsePosition(text)
 		require.Error(t, err, text)
 	}
-	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}}, p.Grown(3))
+	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3}, p.Grown(3))
 	require.Equal(t, int64(2+4), p.Lag([]int64{7, 3, 4}), "a partition that is ahead hides no other's lag")
 }
 
@@ -29,13 +29,13 @@ func TestJudge(t *testing.T) {
 	require.Equal(t, Commit, Judge(from, from, to))
 	require.Equal(t, Committed, Judge(to, from, to))
 	require.Equal(t, Committed, Judge(from, from, from))
-	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}}} {
+	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0}} {
 		require.Equal(t, Overtaken, Judge(other, from, to), other)
 	}
 }
 
 func TestGaps(t *testing.T) {
-	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}}
+	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}, []uint32{1, 2, 3, 4}, 0}
 	log := Log{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
 	gaps := p.Gaps(log)
 	require.Equal(t, Gaps{
@@ -49,6 +49,27 @@ func TestGaps(t *testing.T) {
 
 	log.TopicID = "new"
 	require.Equal(t, Start("new", log.Starts), p.Past(p.Gaps(log), log))
+}
+
+func TestAPositionOfAnEarlierRelease(t *testing.T) {
+	p, err := ParsePosition(`{"topic_id":"id","offsets":[4,2],"epochs":[-1,-1]}`)
+	require.NoError(t, err)
+	require.Equal(t, at(4, 2), p)
+}
+
+func TestFindCut(t *testing.T) {
+	const start, end = 100, 1000
+	for cut := int64(start); cut <= end; cut++ {
+		find := func(deleted func(int64) bool) int64 {
+			probes := 0
+			found, err := FindCut(start, end, func(from, _ int64) (bool, error) { probes++; return from < cut && !deleted(from), nil })
+			require.NoError(t, err)
+			require.LessOrEqual(t, probes, 20)
+			return found
+		}
+		require.Equal(t, cut, find(func(offset int64) bool { return offset < cut-2*(end-cut+1) }), "old rows are deleted")
+		require.LessOrEqual(t, find(func(offset int64) bool { return offset%3 == 0 }), cut, "nothing is skipped")
+	}
 }
 
 func TestDays(t *testing.T) {

@@ -4,6 +4,9 @@
 // so a re-created topic or a cut log can never be read as if it continued the table (T7). The
 // position also passes markers, aborted records and compacted ranges.
 //
+// Epochs repeat after disks were restored. So at its start, and after an error or a pause, the reader
+// also fetches the last record again and compares it.
+//
 // Goroutines: one for each request in flight, at most one for each leader. Reader.Close cancels them.
 //
 // Errors: rules.Gaps where the log does not continue. Any other error of a read may pass.

@@ -24,6 +24,9 @@ const (
 	// troublePause is the rest of a partition after an error.
 	troublePause = 500 * time.Millisecond
 
+	// After a pause of watchPause, a broker may have restarted without a request having failed.
+	watchPause = 2 * time.Second
+
 	// These bound the memory of an answer and of a chunk. One batch may exceed them.
 	fetchBytes        = 4 << 20
 	partitionBytes    = 2 << 20
@@ -35,9 +38,12 @@ const (
 type Chunk struct {
 	Partition int32
 	Records   []*kgo.Record
-	// Next and Epoch are the partition's position after the chunk.
+	// Next, Epoch and Sum are the partition's position after the chunk.
 	Next  int64
 	Epoch int32
+	Sum   uint32
+	// Hole, if set, spans the chunk's offsets at which the log has no record.
+	Hole *rules.Gap
 	// Bytes is the memory that the records keep.
 	Bytes int
 }
@@ -60,11 +66,13 @@ type Reader struct {
 }
 
 type part struct {
-	asked   bool  // it is in a request, or in an answer that is unread
-	checked bool  // the leader has accepted its position
-	end     int64 // the last stable offset of its latest answer
-	trouble error
-	since   time.Time // of the trouble
+	asked          bool  // it is in a request, or in an answer that is unread
+	checked        bool  // the leader has accepted its position
+	end            int64 // the last stable offset of its latest answer
+	compared       bool  // its last record was compared, and no error or pause has followed
+	askedMs, endMs int64 // the Unix times of the latest request, and of the one that told the end
+	trouble        error
+	since          time.Time // of the trouble
 }
 
 type answer struct {
@@ -84,12 +92,14 @@ func (t Topic) Read(from rules.Position) *Reader {
 // Close cancels the requests in flight. It does not wait for them.
 func (r *Reader) Close() { r.end() }
 
-// Ends returns the last stable offsets, as far as brokers have told them.
-func (r *Reader) Ends() (ends []int64) {
+// Ends returns the last stable offsets as far as brokers have told them, and a Unix time at which
+// none was higher.
+func (r *Reader) Ends() (ends []int64, millis int64) {
+	millis = time.Now().UnixMilli()
 	for _, p := range r.parts {
-		ends = append(ends, p.end)
+		ends, millis = append(ends, p.end), min(millis, p.endMs)
 	}
-	return ends
+	return ends, millis
 }
 
 // Checked reports whether the log of every partition continues at the position.
@@ -155,6 +165,7 @@ func (r *Reader) receive(ctx context.Context) error {
 // answer may have room for only a few.
 func (r *Reader) ask() {
 	byLeader := map[int32][]int32{}
+	now := time.Now().UnixMilli()
 	r.turn++
 	for n := range r.layout.leaders {
 		i := int32((n + r.turn) % len(r.layout.leaders))
@@ -163,26 +174,33 @@ func (r *Reader) ask() {
 		case leader < 0:
 			r.troubled(i, kerr.LeaderNotAvailable)
 		default:
+			p.compared, p.askedMs = p.compared && now-p.askedMs < watchPause.Milliseconds(), now
 			p.asked, byLeader[leader] = true, append(byLeader[leader], i)
 		}
 	}
 	for leader, partitions := range byLeader {
-		topic := kmsg.FetchRequestTopic{Topic: r.topic.Name, TopicID: r.layout.id}
+		var asked []kmsg.FetchRequestTopicPartition
 		for _, i := range partitions {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, partitionBytes, r.layout.epochs[i]
 			p.FetchOffset, p.LastFetchedEpoch = r.position.Offsets[i], r.position.Epochs[i]
-			topic.Partitions = append(topic.Partitions, p)
+			asked = append(asked, p)
 		}
-		req := kmsg.NewPtrFetchRequest()
-		req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
-		req.IsolationLevel, req.SessionEpoch, req.Topics = readCommitted, -1, []kmsg.FetchRequestTopic{topic}
+		req := r.request(asked)
 		if !r.parts[partitions[0]].checked {
 			req.MaxWaitMillis = 0
 		}
 		r.busy[leader] = true
 		go r.fetch(req, leader, partitions)
 	}
+}
+
+func (r *Reader) request(partitions []kmsg.FetchRequestTopicPartition) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
+	req.IsolationLevel, req.SessionEpoch = readCommitted, -1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.Name, TopicID: r.layout.id, Partitions: partitions}}
+	return req
 }
 
 // fetch delivers one answer, even if the client library misses its own deadlines.
@@ -201,7 +219,7 @@ func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32)
 }
 
 func (r *Reader) troubled(partition int32, err error) {
-	r.parts[partition].trouble, r.parts[partition].since = err, time.Now()
+	r.parts[partition].trouble, r.parts[partition].since, r.parts[partition].compared = err, time.Now(), false
 	r.laidOut = time.Time{}
 }
 
@@ -223,12 +241,12 @@ func (r *Reader) accept(a answer) {
 			r.unread = append(r.unread, p)
 		} else {
 			r.parts[i].asked = false
-			r.troubled(i, cmp.Or(a.err, errors.New("the leader's answer lacks the partition")))
+			r.troubled(i, cmp.Or(a.err, errNoPartition))
 		}
 	}
 }
 
-// take reads one partition's answer. It returns no chunk if the position stays.
+// take reads one partition's answer. It returns no chunk if it has made no progress.
 func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) (*Chunk, error) {
 	i := u.Partition
 	offset, err := r.position.Offsets[i], kerr.ErrorForCode(u.ErrorCode)
@@ -246,7 +264,31 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 		r.position.Epochs[i] = u.DivergingEpoch.Epoch
 		return nil, nil //nolint:nilnil // see the comment
 	}
-	r.parts[i].checked, r.parts[i].trouble, r.parts[i].end = true, nil, max(r.parts[i].end, u.LastStableOffset)
+	p := &r.parts[i]
+	// An idle partition is compared only once, because its last record may be in the tier.
+	compare := !p.compared && r.position.Sums[i] != 0 && (!p.checked || len(u.RecordBatches) > 0)
+	if compare {
+		switch differs, err := r.differs(ctx, i); {
+		case err != nil:
+			r.troubled(i, err)
+			return nil, nil //nolint:nilnil // see the comment
+		case differs:
+			return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: offset - 1}}
+		}
+	}
+	p.compared = p.compared || compare || r.position.Sums[i] == 0
+	p.checked, p.trouble, p.end, p.endMs = true, nil, max(p.end, u.LastStableOffset), p.askedMs
+	chunk := r.unpack(u)
+	if chunk.Next == offset && (!compare || p.trouble != nil) {
+		return nil, nil //nolint:nilnil // see the comment
+	}
+	r.position.Offsets[i], r.position.Epochs[i], r.position.Sums[i] = chunk.Next, chunk.Epoch, chunk.Sum
+	return chunk, nil
+}
+
+func (r *Reader) unpack(u *kmsg.FetchResponseTopicPartition) *Chunk {
+	i, offset := u.Partition, r.position.Offsets[u.Partition]
+	chunk := &Chunk{Partition: i, Next: offset, Epoch: r.position.Epochs[i], Sum: r.position.Sums[i]}
 	fetched := len(u.RecordBatches)
 	var batches []batch
 	batches, u.RecordBatches = firstBatches(u.RecordBatches)
@@ -260,15 +302,27 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 		next = offset
 	}
 	if next <= offset {
-		return nil, nil //nolint:nilnil // see the comment
+		return chunk
 	}
+	chunk.Records, chunk.Next, chunk.Bytes = read.Records, next, fetched+unpacker.bytes
 	for _, b := range batches {
-		if b.base < next {
-			r.position.Epochs[i] = b.epoch
+		if b.base >= next || b.next <= offset {
+			continue
 		}
+		if thinned := b.records < b.next-b.base; thinned || b.base > offset {
+			chunk.Hole = cmp.Or(chunk.Hole, &rules.Gap{Cause: rules.Removed, Partition: i, Offset: offset})
+			if chunk.Hole.Resume = b.base; thinned {
+				chunk.Hole.Resume = b.next
+			}
+		}
+		chunk.Epoch, offset = b.epoch, b.next
 	}
-	r.position.Offsets[i] = next
-	return &Chunk{Partition: i, Records: read.Records, Next: next, Epoch: r.position.Epochs[i], Bytes: fetched + unpacker.bytes}, nil
+	if n := len(read.Records); n > 0 && read.Records[n-1].Offset == next-1 {
+		chunk.Sum = Sum(read.Records[n-1])
+	} else {
+		chunk.Sum = sumAt(u, next-1)
+	}
+	return chunk
 }
 
 // outOfRange returns the gaps of all partitions, so that the operator sees them at once.
@@ -287,29 +341,31 @@ func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
 }
 
 type batch struct {
-	base  int64
-	epoch int32
+	base, next, records int64
+	epoch               int32
 }
 
 // firstBatches cuts an answer after chunkRecords, and returns the headers of what is left.
 func firstBatches(in []byte) (batches []batch, _ []byte) {
-	const lengthAt, epochAt, magicAt, countAt, headerBytes = 8, 12, 16, 57, 61
+	const lengthAt, epochAt, magicAt, lastDeltaAt, countAt, headerBytes = 8, 12, 16, 23, 57, 61
 	at, records := 0, 0
 	for len(in)-at >= headerBytes && in[at+magicAt] == 2 {
 		if records >= chunkRecords {
 			return batches, in[:at]
 		}
 		header := in[at:]
-		batches = append(batches, batch{int64(binary.BigEndian.Uint64(header)), int32(binary.BigEndian.Uint32(header[epochAt:]))})
-		records += int(binary.BigEndian.Uint32(header[countAt:]))
+		base, count := int64(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint32(header[countAt:]))
+		next := base + int64(binary.BigEndian.Uint32(header[lastDeltaAt:])) + 1
+		batches, records = append(batches, batch{base, next, int64(count), int32(binary.BigEndian.Uint32(header[epochAt:]))}), records+count
 		at += epochAt + int(binary.BigEndian.Uint32(header[lengthAt:]))
 	}
 	return batches, in
 }
 
 var (
-	errEnough    = errors.New("the chunk is full")
-	decompressor = kgo.DefaultDecompressor()
+	errNoPartition = errors.New("the leader's answer lacks the partition")
+	errEnough      = errors.New("the chunk is full")
+	decompressor   = kgo.DefaultDecompressor()
 )
 
 // unpacker ends a chunk after decompressedBytes. The next request gets the rest again.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -106,24 +107,27 @@ func (t Topic) offsets(ctx context.Context, l layout, timestamp int64) ([]int64,
 	return offsets, nil
 }
 
-// Compacted reports whether the topic erases old values.
-func (t Topic) Compacted(ctx context.Context) (bool, error) {
+// Cleanup tells whether and when the topic erases old values.
+func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	ctx, cancel := t.bounded(ctx)
 	defer cancel()
 	described, err := t.Conn.Admin().DescribeTopicConfigs(ctx, t.Name)
 	if err != nil {
-		return false, err
+		return cleanup, err
 	}
 	topic, err := described.On(t.Name, nil)
 	if err = cmp.Or(err, topic.Err); err != nil {
-		return false, client.TopicError(t.Name, err)
+		return cleanup, client.TopicError(t.Name, err)
 	}
 	for _, c := range topic.Configs {
-		if c.Key == "cleanup.policy" {
-			return strings.Contains(c.MaybeValue(), "compact"), nil
+		switch c.Key {
+		case "cleanup.policy":
+			cleanup.Compacted = strings.Contains(c.MaybeValue(), "compact")
+		case "delete.retention.ms":
+			cleanup.TombstoneMs, _ = strconv.ParseInt(c.MaybeValue(), 10, 64)
 		}
 	}
-	return false, nil
+	return cleanup, nil
 }
 
 // ShowPosition copies a table's position to its group, where tools that watch lag find it (T8).

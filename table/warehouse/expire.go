@@ -46,7 +46,8 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	if updates == nil {
 		return nil
 	}
-	return cmp.Or(t.commit(ctx, updates, requirements...), t.Load(ctx))
+	err = t.commit(ctx, updates, requirements...)
+	return cmp.Or(t.Load(ctx), err)
 }
 
 func (t *Table) keep() (keep rules.Keep, _ error) {

@@ -28,6 +28,7 @@ type folder struct {
 	writes, prunes bool
 	probed         bool
 
+	older  []version
 	newest version
 	meta   table.Metadata // of newest
 }
@@ -99,7 +100,7 @@ func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
 		}
 		f.meta = loaded.Metadata()
 	}
-	f.newest = newest
+	f.older, f.newest = all[:len(all)-1], newest
 	if key, _ := f.files.key(f.meta.Location()); strings.TrimSuffix(key, "/") != f.root {
 		return nil, "", rules.Stopf("the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then", f.files.url(f.root), f.meta.Location())
 	}
@@ -112,6 +113,13 @@ func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
 		_ = f.files.Delete(ctx, old...) // the next load tries again
 	}
 	return f.meta, url, nil
+}
+
+func (f *folder) earlier(table.Metadata) (urls []string) {
+	for _, v := range f.older {
+		urls = append(urls, f.files.url(v.Key))
+	}
+	return urls
 }
 
 // probe lets the driver find out whether the store honours conditional writes.

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/util"
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/compress"
+	"github.com/apache/arrow-go/v18/parquet/metadata"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
@@ -24,13 +25,15 @@ type DataFile struct {
 	schema *iceberg.Schema
 	url    string
 	out    buffer
-	writer *pqarrow.FileWriter // nil before the first batch
-	group  int64               // the Arrow bytes in the current row group
+	writer *pqarrow.FileWriter    // nil before the first batch
+	group  int64                  // the Arrow bytes in the current row group
+	nans   map[int]int64          // by field id
+	footer *metadata.FileMetaData // nil until the file has ended
 }
 
 // NewFile begins a file for batches that have a schema of this table.
 func (t *Table) NewFile(day rules.Day, schema *iceberg.Schema) *DataFile {
-	return &DataFile{Day: day, schema: schema, url: t.Location() + "/data/" + day.String() + "/" + t.newName(".parquet")}
+	return &DataFile{Day: day, schema: schema, nans: map[int]int64{}, url: t.Location() + "/data/" + day.String() + "/" + t.newName(dataSuffix)}
 }
 
 // Bytes is an upper estimate of the file's memory.
@@ -51,8 +54,21 @@ func (f *DataFile) Write(batch arrow.RecordBatch) (err error) {
 	if err != nil {
 		return err
 	}
+	for i, field := range batch.Schema().Fields() {
+		countNaNs(field, batch.Column(i), f.nans)
+	}
 	f.group += util.TotalRecordSize(batch)
 	return f.writer.WriteBuffered(batch)
+}
+
+func (f *DataFile) end() (err error) {
+	if err = f.writer.Close(); err != nil || f.footer != nil {
+		return err
+	}
+	if f.footer, err = f.writer.FileMetadata(); err == nil && dropPartialBounds(f.footer, f.nans) {
+		err = appendFooter(&f.out, f.footer)
+	}
+	return err
 }
 
 // Upload ends a file and puts it into the store. It may be repeated after an error.
@@ -60,18 +76,17 @@ func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, erro
 	if f.writer == nil {
 		return nil, errors.New("the data file has no rows")
 	}
-	if err := f.writer.Close(); err != nil {
+	if err := f.end(); err != nil {
 		return nil, &rules.StopError{Err: err}
 	}
-	footer, err := f.writer.FileMetadata()
-	if err != nil {
-		return nil, err
-	}
 	described, err := table.DataFileFromMetadata(table.DataFileArgs{
-		Schema: f.schema, Spec: t.spec, Format: iceberg.ParquetFile, Metadata: footer, FilePath: f.url, FileSize: f.out.Size(),
+		Schema: f.schema, Spec: t.spec, Format: iceberg.ParquetFile, Metadata: f.footer, FilePath: f.url, FileSize: f.out.Size(),
 		Content: iceberg.EntryContentData, PartitionValues: map[int]any{t.spec.Field(0).FieldID: iceberg.Date(f.Day)},
 		Properties: t.meta.Properties(), FormatVersion: 2,
 	})
+	if err == nil {
+		described, err = t.redescribe(described, f.nans, nil)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -84,6 +84,13 @@ func (r *restCatalog) load(ctx context.Context) (meta table.Metadata, url string
 	return meta, url, r.explainName(err)
 }
 
+func (*restCatalog) earlier(loaded table.Metadata) (urls []string) {
+	for file := range loaded.PreviousFiles() {
+		urls = append(urls, file.MetadataFile)
+	}
+	return urls
+}
+
 func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
 	err := r.call(ctx, func(ctx context.Context) error {
 		// The login may lack the right to create a namespace that exists.

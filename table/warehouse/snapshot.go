@@ -3,6 +3,7 @@ package warehouse
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -25,6 +26,7 @@ type entry struct {
 	schemaID  int32 // the lowest of its rows, or 0
 	day       rules.Day
 	byDay     bool // false if another engine has partitioned the file in its own way
+	doubtful  bool // it has doubtfulBounds
 }
 
 // currentManifests leaves out those without a live file.
@@ -58,7 +60,7 @@ func (t *Table) inventory(ctx context.Context) (all []entry, _ error) {
 }
 
 func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []entry, _ error) {
-	reason := t.layout.Own(columns.Error)
+	reason, schema := t.layout.Own(columns.Error), t.Schema()
 	for listed, err := range m.Entries(reader{ctx, t.files}, true) {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", m.FilePath(), err)
@@ -78,6 +80,7 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 			e.day, e.byDay = rules.Day(day), true
 		}
 		e.byDay = e.byDay && int(m.PartitionSpecID()) == t.spec.ID()
+		e.doubtful = e.byDay && t.doubtfulBounds(schema, f) != nil
 		entries = append(entries, e)
 	}
 	return entries, nil
@@ -88,6 +91,7 @@ type change struct {
 	operation  table.Operation
 	added      []iceberg.DataFile
 	removed    map[string]entry // by path, from the latest inventory
+	mended     map[string]bool  // the manifests with doubtful bounds
 	position   rules.Position
 	properties iceberg.Properties // of the table
 }
@@ -121,7 +125,8 @@ func (t *Table) commitSnapshot(ctx context.Context, c change) error {
 	if err := t.files.put(ctx, snapshot.ManifestList, &list); err != nil {
 		return err
 	}
-	c.properties[positionKey] = c.position.String()
+	text, _ := json.Marshal(stamp{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]}) //nolint:errchkjson // only strings and numbers
+	c.properties[positionKey] = string(text)
 	return t.commit(ctx, []table.Update{
 		table.NewAddSnapshotUpdate(snapshot),
 		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs), orZero(ref.MaxSnapshotAgeMs), orZero(ref.MinSnapshotsToKeep)),
@@ -140,7 +145,7 @@ func orZero[T any](p *T) (v T) {
 // and replaces small manifests and those with a removed file.
 func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c change) ([]iceberg.ManifestFile, error) {
 	manifests, err := t.currentManifests(ctx)
-	if err != nil || len(c.added)+len(c.removed) == 0 {
+	if err != nil || len(c.added)+len(c.removed)+len(c.mended) == 0 {
 		return manifests, err
 	}
 	replaced := t.replacedManifests(manifests, c)
@@ -158,7 +163,7 @@ func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c change) (
 	for _, m := range manifests {
 		if !replaced[m.FilePath()] {
 			kept = append(kept, m)
-		} else if err := copyEntries(reader{ctx, t.files}, m, w, c.removed); err != nil {
+		} else if err := t.copyEntries(reader{ctx, t.files}, m, w, c.removed); err != nil {
 			return nil, fmt.Errorf("copy %s: %w", m.FilePath(), err)
 		}
 	}
@@ -179,7 +184,7 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) ma
 	for _, m := range manifests {
 		switch {
 		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
-		case len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e entry) bool { return c.removed[e.Path].byDay }):
+		case c.mended[m.FilePath()], len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e entry) bool { return c.removed[e.Path].byDay }):
 			replaced[m.FilePath()] = true
 		case !t.warehouse.NoMaintenance:
 			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})
@@ -191,10 +196,19 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) ma
 	return replaced
 }
 
-func copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]entry) error {
+// copyEntries drops doubtful bounds on the way.
+func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]entry) error {
+	schema := t.Schema()
 	for e, err := range from.Entries(r, true) {
 		if err != nil {
 			return err
+		}
+		if ids := t.doubtfulBounds(schema, e.DataFile()); ids != nil {
+			f, err := t.redescribe(e.DataFile(), nil, ids)
+			if err != nil {
+				return err
+			}
+			e = iceberg.NewManifestEntry(e.Status(), new(e.SnapshotID()), new(e.SequenceNum()), e.FileSequenceNum(), f)
 		}
 		write := to.Existing
 		if _, gone := removed[e.DataFile().FilePath()]; gone {

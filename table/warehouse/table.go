@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,6 +61,8 @@ type Warehouse struct {
 
 type catalog interface {
 	load(ctx context.Context) (meta table.Metadata, url string, _ error)
+	// earlier returns the URLs of the metadata files before the loaded one, the oldest first.
+	earlier(loaded table.Metadata) []string
 	create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error
 	commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error
 }
@@ -74,13 +75,14 @@ type Table struct {
 	catalog   catalog
 	files     files
 
-	meta      table.Metadata
-	layout    *columns.Layout
-	metaURL   string
-	spec      iceberg.PartitionSpec // by day
-	position  rules.Position
-	manifests map[string][]entry // the live files of the manifests that were read
-	swept     time.Time
+	meta       table.Metadata
+	layout     *columns.Layout
+	metaURL    string
+	spec       iceberg.PartitionSpec // by day
+	position   rules.Position
+	positionAt int64              // the snapshot that is known to have the position, or 0
+	manifests  map[string][]entry // the live files of the manifests that were read
+	swept      time.Time
 }
 
 // Table makes no request.
@@ -128,7 +130,8 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 	return t.catalog.create(ctx, schema, &spec, properties)
 }
 
-// Load reads the table's current state.
+// Load reads the table's current state. After rules.Gaps the table is loaded too, but the only
+// commit that may follow is an Append that records them.
 func (t *Table) Load(ctx context.Context) error {
 	meta, url, err := t.catalog.load(ctx)
 	switch {
@@ -141,9 +144,12 @@ func (t *Table) Load(ctx context.Context) error {
 	case meta.Properties().Get(topicKey, t.topic) != t.topic:
 		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table", meta.Location(), meta.Properties()[topicKey], topicKey)
 	}
-	position, err := positionOf(meta)
-	if err != nil {
-		return rules.Stopf("%w; rename or drop the table at %s, or use another --warehouse", err, meta.Location())
+	if err := t.reach(ctx, meta.Location()); err != nil {
+		return err
+	}
+	position, gap := t.findPosition(ctx, meta)
+	if gap != nil && !errors.As(gap, new(rules.Gaps)) {
+		return gap
 	}
 	layout := layoutOf(meta)
 	timestamp := layout.Own(columns.Timestamp)
@@ -154,12 +160,11 @@ func (t *Table) Load(ctx context.Context) error {
 	if byDay < 0 {
 		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
 	}
-	if err := t.reach(ctx, meta.Location()); err != nil {
-		return err
+	t.meta, t.layout, t.metaURL, t.position, t.spec = meta, layout, url, position, specs[byDay]
+	if t.positionAt = 0; gap == nil {
+		t.positionAt = orZero(meta.CurrentSnapshot()).SnapshotID
 	}
-	t.layout = layout
-	t.meta, t.metaURL, t.position, t.spec = meta, url, position, specs[byDay]
-	return nil
+	return gap
 }
 
 func layoutOf(meta table.Metadata) *columns.Layout {
@@ -187,21 +192,6 @@ func (t *Table) reach(ctx context.Context, location string) error {
 
 // EscapeDirectory writes a directory as the path of a store's URL.
 var EscapeDirectory = strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace
-
-// positionOf follows T2. The snapshots come first, so that a rollback takes the position back too.
-func positionOf(meta table.Metadata) (rules.Position, error) {
-	if current := meta.CurrentSnapshot(); current != nil {
-		for _, s := range table.AncestorsOf(current.SnapshotID, meta.SnapshotByID) {
-			if s.Summary != nil && s.Summary.Properties[positionKey] != "" {
-				return rules.ParsePosition(s.Summary.Properties[positionKey])
-			}
-		}
-	}
-	if text := meta.Properties()[positionKey]; text != "" {
-		return rules.ParsePosition(text)
-	}
-	return rules.Position{}, fmt.Errorf("the table has no property %s, so another program made it", positionKey)
-}
 
 func (t *Table) Position() rules.Position { return t.position }
 func (t *Table) Layout() *columns.Layout  { return t.layout }

@@ -2,11 +2,13 @@
 
 engines.py read LOCATION [COLUMN...]   prints the rows that pyiceberg and DuckDB see
 engines.py query SQL                   prints the rows of a query in DuckDB
+engines.py filter LOCATION WHERE...    prints the offsets that DuckDB finds with each condition
 engines.py rewrite LOCATION            rewrites all files, and expires all other snapshots
 engines.py rollback LOCATION           makes the current snapshot's parent current
 
 S3_ENDPOINT, S3_KEY and S3_SECRET name an S3 server.
 """
+import functools
 import glob
 import importlib
 import json
@@ -20,7 +22,8 @@ if endpoint:
                   "s3.access-key-id": os.environ["S3_KEY"], "s3.secret-access-key": os.environ["S3_SECRET"]}
 
 
-def query(sql, *parameters):
+@functools.cache
+def connect():
     import duckdb
     db = duckdb.connect(config={"autoinstall_known_extensions": False})
     for name in ["avro", "iceberg"] + ["httpfs"] * bool(endpoint):
@@ -30,7 +33,11 @@ def query(sql, *parameters):
     if endpoint:
         db.execute(f"CREATE SECRET (TYPE s3, ENDPOINT '{endpoint}', URL_STYLE 'path', USE_SSL false, "
                    f"KEY_ID '{os.environ['S3_KEY']}', SECRET '{os.environ['S3_SECRET']}')")
-    return db.execute(sql, parameters).to_arrow_table().to_pylist()
+    return db
+
+
+def query(sql, *parameters):
+    return connect().execute(sql, parameters).to_arrow_table().to_pylist()
 
 
 def load(location):
@@ -70,6 +77,9 @@ if command == "read":
           "duckdb": ordered(query(f"SELECT {', '.join(columns)} FROM iceberg_scan(?)", location.removeprefix("file://")))})
 elif command == "query":
     show(query(location))
+elif command == "filter":
+    show([[row["_offset"] for row in query(f"SELECT _offset FROM iceberg_scan(?) WHERE {condition} ORDER BY 1", location.removeprefix("file://"))]
+          for condition in columns])
 elif command == "rewrite":
     table = writable(location)
     table.overwrite(table.scan().to_arrow())

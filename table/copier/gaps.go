@@ -1,0 +1,101 @@
+package copier
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"strandline/cmd/strandline/client"
+	"strandline/table/rules"
+	"strandline/table/source"
+)
+
+// pass stops the table at gaps, or records them (T7). The commit before that keeps what was read.
+// It also shows whether another process is past the gaps, having read those records in time.
+func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	var log rules.Log
+	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil {
+		return err
+	}
+	for i, gap := range gaps {
+		if gap.Cause == rules.Cut && int(gap.Partition) < len(log.Starts) {
+			if err := s.findCut(ctx, &gaps[i], log); err != nil {
+				return err
+			}
+		}
+	}
+	if !s.AcceptGap {
+		return gaps
+	}
+	s.pending.to, s.pending.gaps = s.pending.to.Past(gaps, log), gaps
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	return errAgain
+}
+
+// findCut lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
+// tell that offset, because they repeat after disks were restored.
+func (s *session) findCut(ctx context.Context, gap *rules.Gap, log rules.Log) (err error) {
+	i := gap.Partition
+	gap.Resume, err = rules.FindCut(log.Starts[i], min(gap.Resume, log.Ends[i]), func(from, to int64) (bool, error) {
+		found := false
+		err := s.patiently(reading, func() error {
+			record, err := s.reader.First(ctx, i, from, to)
+			if record != nil {
+				found, err = s.table.Has(ctx, record)
+			}
+			return err
+		})
+		return err == nil && found, err
+	})
+	return err
+}
+
+// checkHoles decides about the offsets that a chunk passes without a record.
+func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
+	p, hole := &s.pending, chunk.Hole
+	if hole == nil {
+		return nil
+	}
+	if p.cleanup == nil {
+		err := s.patiently(reading, func() error {
+			cleanup, err := s.topic.Cleanup(ctx)
+			if p.cleanup = &cleanup; client.Denied(err) {
+				return nil // each hole is then a gap
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	i := int(hole.Partition)
+	firstCopy := (i >= len(s.hadRead) || !s.hadRead[i]) && i < len(s.first.Ends) && hole.Offset < s.first.Ends[i]
+	switch harmless := p.to.HasEveryTombstone(*p.cleanup, time.Now()); {
+	case harmless && firstCopy:
+	case harmless || firstCopy:
+		if !s.warnedOfHoles {
+			s.log.Warn("the log has lost records before the table had them, as by compaction", "partition", i, "from", hole.Offset, "to", hole.Resume-1)
+			s.warnedOfHoles = true
+		}
+	case !s.AcceptGap:
+		return rules.Gaps{*hole}
+	default:
+		if n := slices.IndexFunc(p.gaps, func(g rules.Gap) bool { return g.Partition == hole.Partition }); n >= 0 {
+			p.gaps[n].Resume = hole.Resume
+		} else {
+			p.gaps = append(p.gaps, *hole)
+		}
+	}
+	return nil
+}
+
+func (s *session) logAccepted(gaps rules.Gaps) {
+	for _, gap := range gaps {
+		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
+	}
+}

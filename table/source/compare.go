@@ -1,0 +1,92 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Sum is a checksum of a record's timestamp, key and value. It is never 0. Tables store it, so it
+// must not change.
+func Sum(r *kgo.Record) uint32 {
+	return max(1, crc32.Update(crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Key), crc32.IEEETable, r.Value))
+}
+
+// sumAt also covers markers and aborted records. It returns 0 if the answer has no record at the offset.
+func sumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
+	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u, new(unpacker), nil)
+	if len(read.Records) == 0 || read.Records[0].Offset != offset {
+		return 0
+	}
+	return Sum(read.Records[0])
+}
+
+// batchAt fetches the one batch that holds or follows an offset. It returns nil outside the log.
+func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	ctx, cancel := r.topic.bounded(ctx)
+	defer cancel()
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, offset, 1, r.layout.epochs[i]
+	req := r.request([]kmsg.FetchRequestTopicPartition{p})
+	// The batch may come from the tier. If that is down, the other partitions wait for it only once.
+	if req.MaxWaitMillis = 20; r.Trouble() == nil {
+		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
+	}
+	resp, err := req.RequestWith(ctx, r.topic.Conn.Broker(int(r.layout.leaders[i])))
+	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
+		err = cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errNoPartition)
+	}
+	if err != nil {
+		return nil, err
+	}
+	u := &resp.Topics[0].Partitions[0]
+	switch err := kerr.ErrorForCode(u.ErrorCode); {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return nil, nil //nolint:nilnil // see the comment
+	case err == nil && len(u.RecordBatches) == 0:
+		return nil, fmt.Errorf("the leader does not send offset %d, which the writer compares with the table; `strandline tier status` shows whether it can read the tier", offset)
+	default:
+		return u, err
+	}
+}
+
+// differs reports whether the log has another record before the position than the one that was
+// read there. A record that retention or compaction has removed proves nothing.
+func (r *Reader) differs(ctx context.Context, i int32) (bool, error) {
+	last := r.position.Offsets[i] - 1
+	u, err := r.batchAt(ctx, i, last)
+	if err != nil || u == nil {
+		return false, err
+	}
+	sum := sumAt(u, last)
+	return sum != 0 && sum != r.position.Sums[i], nil
+}
+
+// First returns the first committed record of a partition in [from, to), or nil.
+func (r *Reader) First(ctx context.Context, i int32, from, to int64) (_ *kgo.Record, err error) {
+	if r.layout, err = r.topic.layout(ctx); err != nil || int(i) >= len(r.layout.leaders) {
+		return nil, err
+	}
+	for from < to {
+		u, err := r.batchAt(ctx, i, from)
+		if err != nil || u == nil {
+			return nil, err
+		}
+		read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from, Partition: i, IsolationLevel: kgo.ReadCommitted()}, u, decompressor, nil)
+		if read.Err != nil {
+			return nil, read.Err
+		}
+		if len(read.Records) > 0 && read.Records[0].Offset < to {
+			return read.Records[0], nil
+		}
+		from = max(next, from+1)
+	}
+	return nil, nil //nolint:nilnil // see the comment
+}

@@ -1,0 +1,136 @@
+package warehouse
+
+import (
+	"context"
+	"encoding/binary"
+	"maps"
+	"math"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/parquet/metadata"
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+)
+
+// dataSuffix ends the name of a data file whose bounds were checked (T10). A name outlasts
+// rollbacks and other engines' rewrites of manifests, which a mark on the table would not.
+const dataSuffix = "-v2.parquet"
+
+// countNaNs leaves out lists and maps, on whose contents no engine skips files.
+func countNaNs(field arrow.Field, column arrow.Array, counts map[int]int64) {
+	var value func(int) float64
+	switch column := column.(type) {
+	case *array.Struct:
+		for i, member := range field.Type.(*arrow.StructType).Fields() {
+			countNaNs(member, column.Field(i), counts)
+		}
+		return
+	case *array.Float32:
+		value = func(i int) float64 { return float64(column.Value(i)) }
+	case *array.Float64:
+		value = column.Value
+	default:
+		return
+	}
+	var nans int64
+	for i := range column.Len() {
+		if math.IsNaN(value(i)) && column.IsValid(i) {
+			nans++
+		}
+	}
+	text, _ := field.Metadata.GetValue(table.ArrowParquetFieldIDKey)
+	id, _ := strconv.Atoi(text)
+	counts[id] += nans
+}
+
+// dropPartialBounds removes a column's bounds from all row groups, unless they cover every value.
+// Parquet omits the bound of a long value. It also ignores NaN, which engines sort above all
+// numbers. The result says whether the footer has changed.
+func dropPartialBounds(footer *metadata.FileMetaData, nans map[int]int64) (changed bool) {
+	for i := range footer.Schema.NumColumns() {
+		partial := nans[int(footer.Schema.Column(i).SchemaNode().FieldID())] > 0
+		for _, group := range footer.RowGroups {
+			chunk := group.Columns[i].MetaData
+			s := chunk.Statistics
+			partial = partial || s == nil || s.GetNullCount() < chunk.NumValues && (s.MinValue == nil || s.MaxValue == nil)
+		}
+		for _, group := range footer.RowGroups {
+			if s := group.Columns[i].MetaData.Statistics; partial && s != nil {
+				s.Min, s.Max, s.MinValue, s.MaxValue, changed = nil, nil, nil, nil, true
+			}
+		}
+	}
+	return changed
+}
+
+// appendFooter supersedes the footer of a closed file: readers take the last one.
+func appendFooter(out *buffer, footer *metadata.FileMetaData) error {
+	n, err := footer.WriteTo(out, nil)
+	if err == nil {
+		_, err = out.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(n)), "PAR1"...))
+	}
+	return err
+}
+
+// doubtfulBounds returns the columns whose bounds an earlier release may have got wrong in a file.
+func (t *Table) doubtfulBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids []int) {
+	if name := path.Base(f.FilePath()); !strings.HasPrefix(name, t.namePrefix()) || strings.HasSuffix(name, dataSuffix) {
+		return nil
+	}
+	for _, bounds := range []map[int][]byte{f.LowerBoundValues(), f.UpperBoundValues()} {
+		for id := range bounds {
+			switch field, _ := schema.FindFieldByID(id); field.Type.(type) {
+			case iceberg.Float32Type, iceberg.Float64Type:
+				ids = append(ids, id)
+			case iceberg.StringType, iceberg.BinaryType, iceberg.FixedType:
+				if len(f.SplitOffsets()) != 1 {
+					ids = append(ids, id)
+				}
+			}
+		}
+	}
+	return ids
+}
+
+// redescribe copies the description of one of the writer's files, with counts of NaN and without some bounds.
+func (t *Table) redescribe(f iceberg.DataFile, nans map[int]int64, unbounded []int) (iceberg.DataFile, error) {
+	b, err := iceberg.NewDataFileBuilder(t.spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(),
+		map[int]string{t.spec.Field(0).FieldID: "date"}, nil, f.Count(), f.FileSizeBytes())
+	if err != nil {
+		return nil, err
+	}
+	lower, upper := maps.Clone(f.LowerBoundValues()), maps.Clone(f.UpperBoundValues())
+	for _, id := range unbounded {
+		delete(lower, id)
+		delete(upper, id)
+	}
+	return b.ColumnSizes(f.ColumnSizes()).ValueCounts(f.ValueCounts()).NullValueCounts(f.NullValueCounts()).NaNValueCounts(nans).
+		LowerBoundValues(lower).UpperBoundValues(upper).SplitOffsets(f.SplitOffsets()).Build(), nil
+}
+
+// MendBounds replaces some manifests that have doubtful bounds. It returns the number of files
+// that it has mended, which is 0 once none is left.
+func (t *Table) MendBounds(ctx context.Context) (files int, _ error) {
+	if _, err := t.inventory(ctx); err != nil {
+		return 0, err
+	}
+	c := change{operation: table.OpReplace, mended: map[string]bool{}, position: t.position, properties: iceberg.Properties{}}
+	for url, entries := range t.manifests {
+		for _, e := range entries {
+			if e.doubtful {
+				c.mended[url], files = true, files+1
+			}
+		}
+		if files >= stepFiles {
+			break
+		}
+	}
+	if files == 0 {
+		return 0, nil
+	}
+	return files, t.commitSnapshot(ctx, c)
+}

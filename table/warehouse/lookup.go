@@ -1,0 +1,68 @@
+package warehouse
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/table/columns"
+)
+
+// Has reports whether the table has a row with the partition, offset, time and key of a record.
+// It compares the value too, unless that was split into columns.
+func (t *Table) Has(ctx context.Context, r *kgo.Record) (bool, error) {
+	var names []string
+	for _, own := range []string{columns.Partition, "_offset", columns.Timestamp, "_key", "_value"} {
+		if name := t.layout.Own(own).Name; name != "" {
+			names = append(names, name)
+		}
+	}
+	readable := table.New(nil, t.meta, t.metaURL, t.files.reader, nil)
+	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.Own(columns.Timestamp).Name), iceberg.Timestamp(columns.Millis(r)*1000))
+	tasks, err := readable.Scan(table.WithRowFilter(sameTime)).PlanFiles(ctx)
+	if err != nil {
+		return false, err
+	}
+	found := false
+	for _, task := range tasks {
+		task.Residual = nil
+		scan := readable.Scan(table.WithSelectedFields(names...), table.WithMaxConcurrency(1), table.WithArrowBatchSize(batchRows(task.File)))
+		_, batches, err := scan.ReadTasks(ctx, []table.FileScanTask{task})
+		if err != nil {
+			return false, err
+		}
+		for batch, err := range batches {
+			if err != nil {
+				return false, err
+			}
+			for row := range int(batch.NumRows()) {
+				found = found || !slices.ContainsFunc(batch.Columns(), func(c arrow.Array) bool { return !matches(c, row, r) })
+			}
+			batch.Release()
+		}
+	}
+	return found, ctx.Err()
+}
+
+// matches knows each of the columns that Has reads by its type.
+func matches(column arrow.Array, row int, r *kgo.Record) bool {
+	switch c := column.(type) {
+	case *array.Int32:
+		return c.Value(row) == r.Partition
+	case *array.Int64:
+		return c.Value(row) == r.Offset
+	case *array.Timestamp:
+		return int64(c.Value(row)) == columns.Millis(r)*1000
+	case *array.Binary:
+		return bytes.Equal(c.Value(row), r.Key)
+	case *array.String:
+		return c.IsNull(row) || c.Value(row) == string(r.Value)
+	}
+	return false
+}

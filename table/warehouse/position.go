@@ -1,0 +1,97 @@
+package warehouse
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"strandline/table/rules"
+	"strandline/tiering/objstore"
+)
+
+// stamp is the table's property: the position of the writer's last snapshot, with that snapshot's
+// id and rows. Earlier releases stored only the position.
+type stamp struct {
+	rules.Position
+	Snapshot int64  `json:"snapshot_id"`
+	Rows     string `json:"rows"`
+}
+
+func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
+
+// findPosition follows T2. With rules.Gaps, it returns the position of the writer's last commit.
+func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
+	parse := func(text string, millis int64) (rules.Position, error) {
+		p, err := rules.ParsePosition(text)
+		if text == "" {
+			err = fmt.Errorf("the table has no property %s, so another program made it", positionKey)
+		}
+		if err != nil {
+			return p, rules.Stopf("%w; rename or drop the table at %s, or use another --warehouse", err, meta.Location())
+		}
+		p.CompleteMs = cmp.Or(p.CompleteMs, millis)
+		return p, nil
+	}
+	var last stamp
+	property := meta.Properties()[positionKey]
+	_ = json.Unmarshal([]byte(property), &last) // parse reports that
+	oldest := orZero(meta.CurrentSnapshot())
+	next := oldest.SnapshotID
+	for version, err := range t.history(ctx, meta) {
+		if err != nil {
+			return rules.Position{}, err
+		}
+		for _, oldest = range table.AncestorsOf(next, version.SnapshotByID) {
+			if text := summaryOf(&oldest)[positionKey]; text != "" {
+				return parse(text, oldest.TimestampMs)
+			}
+			// Some engines forget a parent when it expires. An earlier version still names it.
+			next = cmp.Or(orZero(oldest.ParentSnapshotID), oldest.SnapshotID)
+			if oldest.SnapshotID == t.positionAt || next == t.positionAt {
+				return t.position, nil
+			}
+		}
+		if next == last.Snapshot {
+			break
+		}
+	}
+	position, err := parse(property, meta.LastUpdatedMillis())
+	sameRows := last.Snapshot == 0 || last.Rows != "" && last.Rows == summaryOf(meta.CurrentSnapshot())["total-records"]
+	undone := slices.ContainsFunc(meta.Snapshots(), func(s table.Snapshot) bool {
+		return s.SequenceNumber > oldest.SequenceNumber && summaryOf(&s)[positionKey] != ""
+	})
+	if err == nil && (undone || next != last.Snapshot && !sameRows) {
+		err = rules.Gaps{{Cause: rules.RolledBack, Snapshot: oldest.SnapshotID, Offsets: position.Offsets}}
+	}
+	return position, err
+}
+
+// history yields the metadata and then its earlier versions, which still have expired snapshots.
+// It skips those that are gone or out of reach.
+func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[table.Metadata, error] {
+	return func(yield func(table.Metadata, error) bool) {
+		if !yield(meta, nil) {
+			return
+		}
+		for _, url := range slices.Backward(t.catalog.earlier(meta)) {
+			if _, err := t.files.key(url); err != nil {
+				continue
+			}
+			switch loaded, err := table.NewFromLocation(ctx, nil, url, t.files.reader, nil); {
+			case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrAccess):
+			case err != nil:
+				yield(nil, fmt.Errorf("read %s: %w", url, err))
+				return
+			case !yield(loaded.Metadata(), nil):
+				return
+			}
+		}
+	}
+}
