@@ -94,7 +94,10 @@ func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
 		if !ok || !v.kids[i].set {
 			continue
 		}
-		if kid, held := x.first(holders[i], f.node, f.node, &v.kids[i]); held {
+		if h, of := holders[i], f.plain(); h != nil && h[0].holdsAll(of) && h[0].admits(of, of) { // most fields
+			v.kids[i].at = h[0].at
+			out.kids = append(out.kids, v.kids[i])
+		} else if kid, held := x.first(holders[i], f.node, f.node, &v.kids[i]); held {
 			out.kids = append(out.kids, kid)
 		} else if x.lost == nil {
 			x.lost = inField(f.name, errNoColumn)

@@ -29,7 +29,8 @@ type Reading struct {
 type Rows struct {
 	layout  *Layout
 	builder *array.RecordBuilder
-	count   int // since the last Take
+	count   int         // since the last Take
+	own     [][]*column // for each field of own
 	conversion
 	// Bytes estimates the memory of the rows since the last Take.
 	Bytes int
@@ -43,6 +44,9 @@ func NewRows(layout *Layout) (*Rows, error) {
 	}
 	r := &Rows{layout: layout, builder: array.NewRecordBuilder(memory.DefaultAllocator, withIDs)}
 	r.routes, r.readers = map[route][][]*column{}, map[*column]*node{}
+	for _, f := range own.fields {
+		r.own = append(r.own, layout.root.holders[source{f.name, true}])
+	}
 	return r, nil
 }
 
@@ -86,8 +90,10 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 	r.count++
 	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // these values do not expand
 	for i, f := range own.fields {
-		for _, c := range r.layout.root.holders[source{f.name, true}] {
-			if v, ok := r.convert(c, f.node, f.node, &row.kids[i]); ok {
+		for _, c := range r.own[i] {
+			if c.holdsAll(f.node) {
+				write(r.builder.Field(int(c.at)), &row.kids[i])
+			} else if v, ok := r.convert(c, f.node, f.node, &row.kids[i]); ok {
 				write(r.builder.Field(int(c.at)), &v)
 			}
 		}

@@ -216,12 +216,17 @@ func (d *decoding) spend(values, bytes int) error {
 
 // orNull pays for a scalar. One that is outside its type's range becomes null, so the row's other fields stay.
 func (d *decoding) orNull(v value, err error) (value, error) {
-	d.lost = cmp.Or(d.lost, err)
+	if d.lost == nil {
+		d.lost = err
+	}
 	return v, d.spend(0, len(v.bytes))
 }
 
 // in names the field that has just been decoded, in its failure or its loss.
 func (d *decoding) in(name string, err error) error {
+	if err == nil && d.lost == nil {
+		return nil
+	}
 	d.lost = inField(name, d.lost)
 	return inField(name, err)
 }
