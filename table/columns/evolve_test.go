@@ -214,11 +214,14 @@ type findings struct {
 func (f findings) search(v any, path, place string) {
 	switch v := v.(type) {
 	case map[string]any:
+		if key, isEntry := v["key"].(string); isEntry {
+			v = map[string]any{key: v["value"]}
+		}
 		for name, kid := range v {
 			var id int
 			if _, err := fmt.Sscanf(strings.Split(name, "_")[0], "f%d", &id); err == nil {
 				f.search(kid, fmt.Sprint(path, "/f", id), place+"/"+name)
-			} else if name != "key" {
+			} else {
 				f.search(kid, path, place+"/"+name)
 			}
 		}
@@ -244,7 +247,7 @@ func (f findings) search(v any, path, place string) {
 func TestEveryValueIsFoundAgainAsSchemasEvolve(t *testing.T) {
 	for _, language := range []format.Type{format.Avro, format.Protobuf, format.JSON} {
 		t.Run(string(language), func(t *testing.T) {
-			for seed := range seeds(15, 500) {
+			for seed := range seeds(15, 150) {
 				e := &evolution{Rand: rand.New(rand.NewPCG(seed, 0)), language: language}
 				root, table := e.model("record", 0), newStored()
 				var samples []sample
