@@ -15,6 +15,7 @@ import (
 	"strandline/broker/quota"
 	"strandline/broker/wire"
 	"strandline/internal/keystore"
+	"strandline/internal/peer"
 )
 
 // coalesceBytes is the size at which buffered responses are written even if more
@@ -84,6 +85,8 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	return c
 }
 
+var errNode = errors.New("the caller is a node: its greeting came too late, or this listener is only for clients")
+
 // source wraps the socket for the Reader and counts received bytes as activity.
 type source struct{ c *conn }
 
@@ -94,6 +97,9 @@ func (s source) Read(b []byte) (int, error) {
 		s.c.activity.Add(1)
 		if !s.c.greeted && keystore.LooksLikeTLS(b[:n]) {
 			return 0, errWantsTLS
+		}
+		if !s.c.greeted && peer.LooksLikeNode(b[:n]) {
+			return 0, errNode
 		}
 		s.c.greeted = true
 	}

@@ -95,7 +95,7 @@ var table = map[string][]string{
 	"broker/forward":               {"broker/bundle", "broker/partition", "broker/traffic", "internal/peer", "internal/varint", "metadata/image"},
 	"broker/wire":                  {"internal/disk"},
 	"broker/api":                   {"broker/queue", "broker/queuecoord", "broker/forward", "broker/zone", "broker/traffic", "broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit", "internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch", "broker/partition", "broker/storage/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":                {"internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "broker/wire", "broker/api", "broker/security/sasl"},
+	"broker/server":                {"internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer", "broker/wire", "broker/api", "broker/security/sasl"},
 	"broker/admin":                 {"internal/keystore"},
 	"broker/security/sasl":         {"broker/security/audit", "internal/keystore"},
 

@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	// silenceMax is how long a new connection may be silent before it counts as a
-	// Kafka client. A node sends its greeting at once.
-	silenceMax = 500 * time.Millisecond
+	// crowdedSilence is how long a new connection may be silent on a crowded listener.
+	crowdedSilence = 500 * time.Millisecond
 	// unservedMax is how long a Kafka client waits for a node that is starting. It is
 	// then disconnected, so that it tries another broker.
 	unservedMax = time.Second
@@ -103,7 +102,11 @@ func (s *split) run() {
 // returns the function that serves its stream.
 func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c, first, err := peekWithin(raw, silenceMax)
+	limit := greetingMax
+	if s.guard.TLS != nil || s.guard.NodesOnly {
+		limit = crowdedSilence // identify goes on waiting
+	}
+	c, first, err := s.firstByte(raw, limit)
 	kept := stop()
 	silent := errors.Is(err, os.ErrDeadlineExceeded)
 	switch {
@@ -168,11 +171,7 @@ func (s *split) decrypt(ctx context.Context, raw net.Conn) (caller, byte, error)
 		}
 		return caller{}, 0, err
 	}
-	silence := silenceMax
-	if s.guard.NodesOnly {
-		silence = greetingMax
-	}
-	if c, first, err = peekWithin(inner, silence); errors.Is(err, os.ErrDeadlineExceeded) {
+	if c, first, err = s.firstByte(inner, greetingMax); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = nil
 	}
 	return caller{conn: encrypted{c, raw, principal}, encrypted: true, principal: principal}, first, err
@@ -190,6 +189,24 @@ func (e encrypted) Principal() string { return e.principal }
 
 // NetConn returns the socket under TLS.
 func (e encrypted) NetConn() net.Conn { return e.socket }
+
+// firstByte waits for a connection's first byte. A node gives up after greetingMax, so only
+// a Kafka client is silent for longer. On a crowded listener the wait ends early, so
+// that silent clients neither delay other connections nor lose their place.
+func (s *split) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
+	for range limit / crowdedSilence {
+		c, first, err = peekWithin(raw, crowdedSilence)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.strangers.count() > min(s.mesh.strangersMax(), unsortedMax)/2 {
+			break
+		}
+	}
+	return c, first, err
+}
+
+// LooksLikeNode reports whether a connection's first bytes are those of a node.
+func LooksLikeNode(first []byte) bool {
+	return len(first) > 2 && first[0] == magic && first[1] == 0 && first[2] == 0
+}
 
 func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
 	_ = raw.SetReadDeadline(time.Now().Add(limit))

@@ -45,3 +45,9 @@ func (s *strangers) enter(parent context.Context, c io.Closer, limit int) (ctx c
 		s.ends.Remove(place)
 	}
 }
+
+func (s *strangers) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ends.Len()
+}

@@ -1,0 +1,80 @@
+package peer
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// pipes is a listener in memory.
+type pipes chan net.Conn
+
+func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
+func (p pipes) Close() error   { close(p); return nil }
+
+func (p pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) dial() net.Conn {
+	near, far := net.Pipe()
+	p <- far
+	return near
+}
+
+func TestALateGreetingIsStillANodes(t *testing.T) {
+	oneByte := func(_ context.Context, c net.Conn) (net.Conn, string, error) {
+		_, err := c.Read(make([]byte, 1))
+		return c, Anonymous, err
+	}
+	for _, g := range []Guard{{}, {NodesOnly: true}, {TLS: oneByte}} {
+		for _, late := range []time.Duration{700 * time.Millisecond, greetingMax - time.Millisecond} {
+			synctest.Test(t, func(t *testing.T) {
+				m, l := New(nil, Identity{Node: 1}), make(pipes)
+				defer m.Close()
+				m.Split(l, InterBroker, g)
+				d := dialogue{conn: l.dial(), prefix: []byte{magic}}
+				defer d.conn.Close()
+				if g.TLS != nil {
+					_, err := d.conn.Write([]byte{tlsHandshake})
+					require.NoError(t, err)
+				}
+				time.Sleep(late)
+				answer, err := d.ask(greeting{Stream: callStream})
+				require.NoError(t, err)
+				require.Equal(t, callStream, answer.Stream)
+			})
+		}
+	}
+}
+
+func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, l := New(nil, Identity{Node: 1}), make(pipes)
+		defer m.Close()
+		others, served := m.Split(l, InterBroker, Guard{}), make(chan net.Conn, 2*unsortedMax)
+		go func() {
+			for c, err := others.Accept(); err == nil; c, err = others.Accept() {
+				served <- c
+			}
+		}()
+		began := time.Now()
+		for range cap(served) {
+			l.dial()
+		}
+		d := dialogue{conn: l.dial(), prefix: []byte{magic}}
+		defer d.conn.Close()
+		_, err := d.ask(greeting{Stream: callStream})
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), greetingMax/2)
+		time.Sleep(2 * greetingMax)
+		require.Len(t, served, cap(served))
+	})
+}
