@@ -16,6 +16,5 @@ func (n *Node) followPeers(context.Context) error {
 		unsubscribe()
 		return nil
 	})
-	n.descriptors.WarnOfShortage(n.cfg.Logger)
 	return nil
 }

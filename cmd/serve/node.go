@@ -199,6 +199,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.ReplicasMax))
+	if err := n.descriptors.CheckTotal(cfg.Logger); err != nil {
+		return nil, &ExitError{Code: ExitConfig, Err: err}
+	}
 	n.audit = audit.New(cfg.Logger, n.registry)
 	n.authorizer = n.newAuthorizer()
 	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)

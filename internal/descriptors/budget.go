@@ -2,6 +2,7 @@ package descriptors
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"math"
 	"sync/atomic"
@@ -71,12 +72,16 @@ func (b *Budget) SetPeers(n int) { b.peers.Store(int64(n)) }
 // SetClients records the number of open client connections.
 func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }
 
-// WarnOfShortage logs what the operator should change.
-func (b *Budget) WarnOfShortage(logger *slog.Logger) {
-	if b.total < Few {
-		logger.Warn("few file descriptors (ulimit -n): busy replicas and connections share them",
-			"limit", b.total, "replica_limit", b.ReplicaLimit())
+// CheckTotal refuses fewer than Least descriptors, and warns of fewer than Few.
+func (b *Budget) CheckTotal(logger *slog.Logger) error {
+	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)", Few)
+	if b.total < Least {
+		return fmt.Errorf("the process may open %d file descriptors, and a node needs at least %d: %s", b.total, Least, remedy)
 	}
+	if b.total < Few {
+		logger.Warn("few file descriptors: under load, uploads can fail and replicas can go offline for a while", "limit", b.total, "remedy", remedy)
+	}
+	return nil
 }
 
 // Handles returns how many files may stay open between reads.

@@ -81,9 +81,11 @@ func TestLowestFreeIsTheNextDescriptor(t *testing.T) {
 func TestWarningsOfAShortage(t *testing.T) {
 	warnings := func(total int) string {
 		var log bytes.Buffer
-		New(total, 0).WarnOfShortage(slog.New(slog.NewTextHandler(&log, nil)))
+		require.NoError(t, New(total, 0).CheckTotal(slog.New(slog.NewTextHandler(&log, nil))))
 		return log.String()
 	}
-	require.Empty(t, warnings(Few))
-	require.Contains(t, warnings(Few-1), "few file descriptors")
+	require.Empty(t, warnings(512))
+	require.Contains(t, warnings(511), "ulimit -n")
+	require.Contains(t, warnings(128), "few file descriptors")
+	require.ErrorContains(t, New(127, 0).CheckTotal(slog.New(slog.DiscardHandler)), "ulimit -n")
 }

@@ -8,15 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Few is a number of descriptors below which a broker should warn.
-const Few = 4096
+const (
+	// Few is the number of descriptors below which uploads can fail under load.
+	Few = 512
+	// Least is the number below which a node cannot serve.
+	Least = 128
+	// assumed stands in for a limit that cannot be read.
+	assumed = 4096
+)
 
 // OfProcess returns how many descriptors this process may open. Go has raised the soft
 // limit to the hard one.
 func OfProcess() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return Few
+		return assumed
 	}
 	return int(min(limit.Cur, math.MaxInt32))
 }
