@@ -51,8 +51,8 @@
 //     never mistakes its offset gaps for a torn write.
 //   - L8 Opening a log syncs only if it truncates the log, repairs or removes files, or
 //     finds more than a few unsynced segments. Otherwise data past the recovery point stays
-//     above FlushedOffset until the first sync, which also covers the folder. An unchanged
-//     log closes without a sync.
+//     above FlushedOffset until the first sync, which also covers the folder. Writers runs
+//     it if no append comes. An unchanged log closes without a sync.
 //   - L10 The file SyncMarkName exists from before a sync of records until that sync
 //     has succeeded. An Open that finds it writes the records past the recovery point
 //     again, so that the next sync carries them to the disk.

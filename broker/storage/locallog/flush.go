@@ -171,23 +171,33 @@ func syncSegments(l *Log, sealed []unsynced, active *segment.Segment) (cluster.O
 	return bound, nil
 }
 
-// syncFiles syncs what must be synced before the files are closed. It leaves the folder and
-// the leader epochs to Flush. Syncing those here would slow a burst over new logs fivefold.
+// syncFiles syncs the files that are open for writing, and closes those of sealed segments.
+// It needs no descriptor, because it leaves the folder, the indexes and the leader epochs to
+// Flush. Syncing those here would also slow a burst over new logs fivefold.
 func syncFiles(l *Log) error {
-	own := l.claim()
+	defer l.land(l.claim())
+	if err := l.usable(); err != nil || !l.FlushNeeded() {
+		return err
+	}
 	l.mu.Lock()
-	rolled, active := len(l.mu.unsynced) > 0, l.active()
+	all := append(slices.Clone(l.mu.unsynced), unsynced{segment: l.active()})
 	l.mu.Unlock()
-	err := l.usable()
-	if err == nil && !rolled && l.FlushNeeded() {
-		_, err = syncSegments(l, nil, active)
-		err = syncFailed(l, err)
+	for i, u := range all {
+		if _, done := u.segment.LogSynced(); !done && u.segment.FileOpen() {
+			if err := l.markSync(); err != nil {
+				return l.refused("sync: create "+SyncMarkName, err)
+			}
+			if _, err := u.segment.SyncLog(); err != nil && !u.segment.Removed() {
+				return syncFailed(l, err)
+			}
+		}
+		if i < len(all)-1 {
+			u.segment.CloseFile()
+		} else if i == 0 && !l.settings.Load().syncsOften() { // else Flush has sealed segments to confirm
+			l.unmarkSync()
+		}
 	}
-	l.land(own)
-	if rolled {
-		return l.Flush(context.Background())
-	}
-	return err
+	return nil
 }
 
 // syncFailed takes the log offline, unless the sync can be repeated. The caller holds the flight.

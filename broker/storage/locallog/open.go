@@ -92,8 +92,11 @@ func (l *Log) open() error {
 		l.writing.Lock()
 		defer l.writing.Unlock()
 		holdPlace(l)
-	} else {
-		l.active().CloseFile()
+		return nil
+	}
+	l.active().CloseFile()
+	if l.FlushNeeded() && l.config.Writers != nil { // a killed process left records unsynced
+		l.config.Writers.flushLater(l)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"path"
+
+	"strandline/internal/disk"
 )
 
 // SyncMarkName is an empty file that exists while a sync of the log's records may
@@ -22,9 +24,16 @@ func (l *Log) markSync() error {
 	if l.syncMarked {
 		return nil
 	}
-	f, err := l.config.FS.Create(path.Join(l.config.Dir, SyncMarkName))
+	name := path.Join(l.config.Dir, SyncMarkName)
+	f, err := l.config.FS.Create(name)
 	if err == nil {
 		err = f.Close()
+	} else if disk.NoDescriptor(err) {
+		// Only the name counts, and making a folder needs no descriptor. Stat keeps MkdirAll
+		// from bringing back a log's folder that is gone.
+		if _, err = l.config.FS.Stat(l.config.Dir); err == nil {
+			err = l.config.FS.MkdirAll(name)
+		}
 	}
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return err

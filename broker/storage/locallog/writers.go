@@ -32,6 +32,7 @@ type Writers struct {
 	// The lists hold *Log, the oldest first. Those in busy and idle have a place, and so do
 	// the logs that closers have taken from them, which closing counts.
 	busy, idle, unflushed list.List
+	postponed             list.List // these join unflushed at the next check
 	closing, closers      int
 	refusals              int         // syncs that a full disk or a lack of descriptors has prevented
 	refused               bool        // closers rest after a refusal, until the next append or check
@@ -75,6 +76,15 @@ func (w *Writers) leave(l *Log) {
 	w.room.Signal()
 }
 
+// flushLater has a log flushed after the next check, unless an append has given it a place.
+func (w *Writers) flushLater(l *Log) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if l.place.in == nil && l.usable() == nil {
+		w.queueLocked(&w.postponed, l)
+	}
+}
+
 func (p *place) remove() {
 	if p.in != nil {
 		p.in.Remove(p.at)
@@ -102,6 +112,9 @@ func (w *Writers) findIdle() {
 		if e = e.Next(); !l.written.Swap(false) {
 			w.queueLocked(&w.idle, l)
 		}
+	}
+	for w.postponed.Len() > 0 {
+		w.queueLocked(&w.unflushed, w.postponed.Front().Value.(*Log))
 	}
 	if w.queuedLocked()+w.unflushed.Len() == 0 {
 		w.check = nil
@@ -152,7 +165,9 @@ func (w *Writers) runCloser() {
 		w.startCloserLocked()
 		if from == &w.unflushed {
 			w.mu.Unlock()
-			_ = l.Flush(context.Background()) // after a refusal, the next append or Close syncs
+			if l.Flush(context.Background()) != nil {
+				w.flushLater(l)
+			}
 			l.config.OnSync()
 			w.mu.Lock()
 		} else if !w.closeLocked(l) {

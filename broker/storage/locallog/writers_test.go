@@ -214,3 +214,56 @@ func TestFilesStayOpenWhileAFullDiskRefusesSyncs(t *testing.T) {
 		require.Zero(t, c.files.closedDirty.Load())
 	})
 }
+
+// noDescriptor refuses every call that needs a new descriptor.
+func noDescriptor(op disktest.Op) error {
+	switch op.Kind {
+	case disktest.OpCreate, disktest.OpOpen, disktest.OpOpenReadOnly, disktest.OpSyncDir, disktest.OpList:
+		return syscall.EMFILE
+	}
+	return nil
+}
+
+func TestClosingFilesNeedsNoDescriptor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrowd(t, 3, 10)
+		for _, l := range c.logs {
+			require.NoError(t, appendOne(l))
+		}
+		for _, l := range c.logs[1:] {
+			_, err := l.Roll()
+			require.NoError(t, err)
+		}
+		require.NoError(t, appendOne(c.logs[2]))
+		c.fault.SetInjector(noDescriptor)
+		c.rest()
+		require.Zero(t, c.files.open.Load())
+		require.Zero(t, c.files.closedDirty.Load())
+		c.fault.SetInjector(nil)
+		c.rest()
+		for _, l := range c.logs {
+			require.False(t, l.FlushNeeded())
+			names, err := c.crash.List(l.config.Dir)
+			require.NoError(t, err)
+			require.NotContains(t, names, SyncMarkName)
+		}
+	})
+}
+
+func TestRecordsOfAKilledProcessAreSyncedWithoutAnAppend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrowd(t, 1, 10)
+		require.NoError(t, appendOne(c.logs[0]))
+		require.NoError(t, c.logs[0].Close(false))
+		l := openLog(t, c.logs[0].config)
+		c.fault.SetInjector(noDescriptor)
+		c.rest()
+		require.Zero(t, l.FlushedOffset())
+		c.fault.SetInjector(nil)
+		c.rest()
+		require.EqualValues(t, 1, l.FlushedOffset())
+		cfg := config(c.crash.Clone(nil))
+		cfg.Dir = l.config.Dir
+		require.EqualValues(t, 1, openLog(t, cfg).EndOffset(), "after a power loss")
+	})
+}

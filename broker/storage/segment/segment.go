@@ -305,12 +305,16 @@ func (s *Segment) IndexFull(limitBytes int) bool {
 	return (st.indexCount+1)*OffsetEntryBytes > limitBytes || (st.timeCount+2)*TimeEntryBytes > limitBytes
 }
 
+// FileOpen reports whether the .log file is open for writing.
+func (s *Segment) FileOpen() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.mu.handle != nil
+}
+
 // OpenFile opens the .log file for writing again after CloseFile.
 func (s *Segment) OpenFile() error {
-	s.mu.RLock()
-	open := s.mu.handle != nil
-	s.mu.RUnlock()
-	if open {
+	if s.FileOpen() {
 		return nil
 	}
 	f, err := s.where.FS.Open(s.logName)
