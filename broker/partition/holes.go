@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 )
 
@@ -40,4 +41,9 @@ func (p *Partition) reportHole() {
 			"partition", p.name, "from", end, "to", local-1,
 			"remedy", "if a backup has the segment files, stop the broker and copy them into the partition's folder")
 	}
+}
+
+// ChangedRange is locallog.ChangedRange for a closed replica, which does not need what the tier has.
+func ChangedRange(p *Partition) (locallog.Missing, error) {
+	return locallog.ChangedRange(p.log.log.Load(), max(p.log.StartOffset(), p.remoteEnd()))
 }

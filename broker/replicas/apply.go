@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math"
+	"path"
 	"runtime"
 	"slices"
 	"sync"
@@ -278,12 +279,16 @@ type opening struct {
 	// are as reliable as checkpoints. NoOffset means unknown.
 	again                bool
 	flushed, start, mark cluster.Offset
+	// changed marks such a replica whose files were changed. Its log reached end, and is
+	// known to lack the records from hole on.
+	changed   bool
+	hole, end cluster.Offset
 }
 
 var (
 	openMade  = opening{made: true}
 	openFound = opening{}
-	openAgain = opening{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, mark: cluster.NoOffset}
+	openAgain = opening{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, mark: cluster.NoOffset, hole: cluster.NoOffset, end: cluster.NoOffset}
 )
 
 // openReplica opens a folder's log and hosts it; a log that does not open is
@@ -293,21 +298,17 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
-	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
+	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
 	log, err := openLog(cfg)
 	if err != nil {
-		r.err = err
-		m.cfg.Logger.Error("replica cannot be opened", "partition", f.Key.String(), "dir", f.dir.Path, "err", err, "remedy", openRemedy(f, err))
-		m.dirTrouble(f.dir, err)
-		if noSpace(err) || disk.NoDescriptor(err) {
-			m.inbox.failed(tp, err)
-		}
+		openFailed(m, r, o, cfg.Replicated, err)
 	} else {
 		m.reportMissing(settings, f, log)
-		if o == openFound {
+		if o == openFound || o.changed {
 			m.reportLostHead(settings, f, cfg, log)
 		}
-		r.role = &roleState{hole: firstHole(settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role = &roleState{hole: earlier(firstHole(settings, cfg, log), knownHole(o, cfg, log)), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role.incomplete.Store(o.changed && r.role.hole != cluster.NoOffset)
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.Key.Topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
@@ -334,6 +335,31 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		m.cfg.Hosting.Hosted(r.p)
 	}
 	return r
+}
+
+// openFailed reports why a replica's log did not open, and plans another try if one can help.
+func openFailed(m *Manager, r *replica, o opening, replicated bool, err error) {
+	r.err, r.from = err, openAgain
+	if o.again {
+		r.from = o
+	}
+	_, damaged := damagedSegment(err)
+	again, remedy := noSpace(err) || disk.NoDescriptor(err), openRemedy(r.folder, err)
+	switch {
+	case replicated && damaged && (o.changed || errors.Is(err, segment.ErrTornTail)):
+		r.from.changed, remedy = true, "the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
+	case o.changed && segment.Changed(err):
+		remedy = "leave the folder alone; the replica is opened again by itself"
+	default:
+		r.from.changed = o.changed && again
+	}
+	m.cfg.Logger.Error("replica cannot be opened", "partition", r.Key.String(), "dir", r.dir.Path, "err", err, "remedy", remedy)
+	if again || !r.from.changed {
+		m.dirTrouble(r.dir, err)
+	}
+	if again || r.from.changed {
+		m.inbox.failed(r.TopicPartition(), err)
+	}
 }
 
 // openLog opens a replica's log. With flush.messages=1 the high watermark cannot pass
@@ -433,7 +459,8 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 }
 
 // replicaFailed takes the directory offline unless only the replica is corrupt,
-// or had no room or no file descriptor: then it comes back once there is one.
+// or had no room or no file descriptor: then it comes back once there is one. A replica
+// whose files were changed is opened again too, if the directory itself is still there.
 func (m *Manager) replicaFailed(f failure) {
 	r := m.hosted.lookup(f.tp)
 	switch {
@@ -443,6 +470,8 @@ func (m *Manager) replicaFailed(f failure) {
 		r.dir.hadNoSpace(f.err)
 	case disk.NoDescriptor(f.err):
 		m.starved[f.tp] = m.cfg.Now().Add(retryEvery)
+	case r.changed():
+		m.starved[f.tp] = m.cfg.Now().Add(retryEvery) // whatever changes the files may not be done
 	default:
 		m.dirTrouble(r.dir, f.err)
 	}
@@ -479,8 +508,8 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 }
 
 // revive opens the replicas again that went offline for want of room, once there
-// is some, or of a file descriptor, after a pause, and of nothing else. It
-// returns those that have a log again.
+// is some, or of a file descriptor, after a pause. It does the same for those whose files
+// were changed, and for no others. It returns those that have a log again.
 func (m *Manager) revive() []cluster.TopicPartition {
 	var back []cluster.TopicPartition
 	now := m.cfg.Now()
@@ -494,20 +523,36 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		if !ok || r.dir.room.full.Load() || now.Before(at) {
 			continue
 		}
-		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
-			continue // the log may come back shorter, so it leaves the ISR and its epoch first
+		opened, err := reopen(m, r, m.settings.topic(m.cfg.Watch.Image(), topic), p)
+		if err != nil {
+			m.dirTrouble(r.dir, err)
+		}
+		if opened == nil {
+			continue
 		}
 		delete(m.starved, tp) // a new failure enters it again
-		from := openAgain
-		if r.p != nil {
-			_ = r.p.Close(false)
-			last := r.p.Checkpoints()
-			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
-		}
-		if m.openReplica(m.settings.topic(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
+		if opened.p != nil {
 			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
 			back = append(back, tp)
 		}
 	}
 	return back
+}
+
+// reopen opens a failed replica's log again. It returns nil if it must wait.
+func reopen(m *Manager, r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
+	if _, err := m.fs.Stat(path.Join(r.dir.Path, logdir.MetaName)); err != nil {
+		return nil, err // no folder is made on a disk that is not mounted (M4)
+	}
+	if (len(p.Replicas) > 1 || r.changed()) && p.Dir(m.self) != cluster.LostDirectory || r.changed() && p.Leader == m.self {
+		return nil, nil // the log may come back shorter, so it leaves the ISR and its epoch first
+	}
+	r, err := closeFailed(m, r)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.from.changed:
+		return reopenChanged(m, r, settings, p)
+	}
+	return m.openReplica(settings, r.folder, r.from), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 )
 
@@ -81,6 +82,10 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
 			ok = err == nil && (orderly || !abandoned && online && partition.Synced(r.p))
+			if !abandoned && r.dir.offlineErr() == nil && (r.changed() || segment.Changed(err)) {
+				_, unrecorded := recordLoss(m, r) // the next start finds the damage in this log alone
+				ok = unrecorded == nil && partition.Synced(r.p)
+			}
 			if err != nil {
 				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.Key.String(), "err", err)
 			}

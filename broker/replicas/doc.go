@@ -78,6 +78,7 @@
 //
 //   - M10 A replica that has lost records takes no role before the controller knows:
 //     from the registration (Missing, Incomplete), or from a report of its directory as lost.
+//     It stays lost until another replica leads, or the controller has it down as incomplete.
 //
 // # Errors
 //

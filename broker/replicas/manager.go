@@ -50,7 +50,7 @@ type Config struct {
 	// that log starts rise when its disk is full. Disks in memory need none.
 	Ballast bool
 	// Assign, if set, reports the replicas' directories to the controller.
-	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error
+	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error
 	// OnDirOffline is called when a log directory fails, and Failed when the last
 	// one does. Both are optional and must not block.
 	OnDirOffline func()
@@ -152,7 +152,7 @@ type Manager struct {
 	settled  bool            // unknown has been dealt with
 	retry    map[cluster.TopicPartition]struct{}
 	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
-	starved  map[cluster.TopicPartition]time.Time // offline for want of room or a descriptor, not tried again before
+	starved  map[cluster.TopicPartition]time.Time // offline for want of room or a descriptor, or with changed files; not tried again before
 	removals []removal
 	leading  bool         // as of the last image applied: M1
 	last     *image.Image // the last image applied

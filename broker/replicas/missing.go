@@ -101,13 +101,15 @@ func (m *Manager) mendHole(r *replica, want *image.Partition) error {
 		}
 	}
 	r.role.hole = cluster.NoOffset
+	r.role.incomplete.Store(false)
 	return nil
 }
 
 // reportedDir returns the directory that the controller should have on record. A
 // replica that failed alone is reported as lost, so that a peer takes over.
+// Without peers that is done only for changed files, so that the log gets a new leader epoch.
 func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
-	if len(p.Replicas) > 1 && r.dir.offlineErr() == nil && (r.p == nil || r.p.LogState().Offline != nil) {
+	if err := r.failure(); err != nil && r.dir.offlineErr() == nil && (len(p.Replicas) > 1 || r.changed()) {
 		return cluster.LostDirectory
 	}
 	return r.dir.ID

@@ -207,7 +207,9 @@ func (m *Moves) blame(r *replica, mv *move, err error) {
 	switch {
 	case errors.Is(err, locallog.ErrOvertaken), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage):
 	case errors.As(err, &source):
-		m.host.dirTrouble(r.dir, err)
+		if !segment.Changed(err) { // else the replica alone has gone offline
+			m.host.dirTrouble(r.dir, err)
+		}
 	default:
 		m.host.dirTrouble(mv.to, err)
 	}

@@ -160,7 +160,7 @@ func TestMoveToldToTheController(t *testing.T) {
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		var mu sync.Mutex
 		told := map[cluster.TopicPartition]cluster.DirectoryID{}
-		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error {
+		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition) error {
 			mu.Lock()
 			defer mu.Unlock()
 			for tp, d := range dirs {

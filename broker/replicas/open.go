@@ -166,6 +166,8 @@ func unique(found []folder) (kept, former []folder, err error) {
 	return kept, former, nil
 }
 
+const folderGone = "the folder of a partition is gone, with its local records; it is made anew"
+
 // reportLostFolders names the replicas that had records in d, by its recovery
 // points, and have no folder any more. They begin anew, those of a tier where it
 // ends.
@@ -186,7 +188,7 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 			!slices.Contains(topic.Partitions[k.Partition].Replicas, m.self) {
 			continue
 		}
-		m.cfg.Logger.Error("the folder of a partition is gone, with its local records; it is made anew", "partition", k.String(), "dir", d.Path, "records_below", point)
+		m.cfg.Logger.Error(folderGone, "partition", k.String(), "dir", d.Path, "records_below", point)
 	}
 }
 

@@ -33,12 +33,12 @@ func (m *Manager) runAssigner() {
 		if m.cfg.Assign == nil || m.epoch.Load() < 0 || !m.misplaced.Swap(false) {
 			continue
 		}
-		wrong := m.wrongDirs()
+		wrong, incomplete := m.wrongDirs()
 		if len(wrong) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, stepMax)
-		err := m.cfg.Assign(ctx, wrong)
+		err := m.cfg.Assign(ctx, wrong, incomplete)
 		cancel()
 		if err != nil && m.ctx.Err() == nil {
 			m.cfg.Logger.Warn("the controller was not told where replicas are; trying again", "replicas", len(wrong), "err", err)
@@ -56,17 +56,22 @@ func (m *Manager) reportDirsNow() {
 	}
 }
 
-func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
+func (m *Manager) wrongDirs() (wrong map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) {
 	img := m.cfg.Watch.Image()
-	wrong := map[cluster.TopicPartition]cluster.DirectoryID{}
+	wrong = map[cluster.TopicPartition]cluster.DirectoryID{}
 	for tp, r := range m.hosted.all() {
-		if _, p, ok := img.Partition(tp); ok && r.dir.Unlisted == nil && p.Dir(m.self) != r.reportedDir(p) && slices.Contains(p.Replicas, m.self) {
-			if wrong[tp] = r.reportedDir(p); len(wrong) == assignMax {
-				break
-			}
+		switch _, p, ok := img.Partition(tp); {
+		case !ok || r.dir.Unlisted != nil || !slices.Contains(p.Replicas, m.self):
+		case r.unreportedLoss(m.self, p):
+			wrong[tp], incomplete = cluster.LostDirectory, append(incomplete, tp)
+		case p.Dir(m.self) != r.reportedDir(p):
+			wrong[tp] = r.reportedDir(p)
+		}
+		if len(wrong) == assignMax {
+			break
 		}
 	}
-	return wrong
+	return wrong, incomplete
 }
 
 // chooseDir takes the directory for a replica that has no folder, and counts it

@@ -19,6 +19,7 @@ type replica struct {
 	folder
 	p    *partition.Partition // nil: could not be opened
 	err  error                // why not
+	from opening              // how to try again
 	home *atomic.Pointer[dir] // folder.dir, for p, which outlives a move
 	keep *disk.RWMutex        // held over writing a log start; a move holds it alone
 	role *roleState           // set with p

@@ -138,7 +138,7 @@ func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, tp := withPeer(t, disktest.NewCrash(1))
 		reports := make(chan cluster.DirectoryID, 1)
-		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error {
+		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition) error {
 			reports <- dirs[tp]
 			return nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"strandline/broker/partition"
@@ -29,6 +30,8 @@ type roleState struct {
 	told      partition.Leadership
 	promoting bool           // a goroutine runs promote
 	hole      cluster.Offset // see firstHole
+	// incomplete says that the hole was found after the registration. It needs no lock.
+	incomplete atomic.Bool
 }
 
 // runRoles applies leadership changes to the open replicas. The applier does so too,

@@ -50,12 +50,12 @@ func (l logDirs) Describe() []api.LogDir {
 }
 
 // assignDirs tells the controller where replicas of this broker are.
-func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error {
+func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error {
 	l := n.registered.Load()
 	if l == nil {
 		return errors.New("not registered yet")
 	}
-	_, err := n.meta.Submit(ctx, request.AssignDirs{Broker: cluster.BrokerID(n.cfg.Broker.NodeID), Epoch: l.Epoch(), Dirs: dirs})
+	_, err := n.meta.Submit(ctx, request.AssignDirs{Broker: cluster.BrokerID(n.cfg.Broker.NodeID), Epoch: l.Epoch(), Dirs: dirs, Incomplete: incomplete})
 	return err
 }
 

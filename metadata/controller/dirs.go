@@ -33,7 +33,7 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 			return nil, request.Refuse(request.ErrInvalidRequest, "broker %d has no log directory %s", b.ID, dir)
 		}
 		_, p, ok := c.img.Partition(tp)
-		if ok && slices.Contains(p.Replicas, b.ID) && p.Dir(b.ID) != dir {
+		if ok && slices.Contains(p.Replicas, b.ID) && (p.Dir(b.ID) != dir || slices.Contains(r.Incomplete, tp)) {
 			record.Assignments = append(record.Assignments, command.DirAssignment{Partition: tp, Dir: dir})
 		}
 	}
@@ -46,10 +46,13 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == cluster.LostDirectory && pass.clustered {
 			d := pass.draft(t, a.Partition.Partition)
 			d.setDir(b.ID, cluster.LostDirectory)
+			if slices.Contains(r.Incomplete, a.Partition) {
+				d.distrust(b.ID)
+			}
 			pass.add(d)
 		}
 	}
-	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory })
+	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory && pass.clustered })
 	if err := pass.propose(); err != nil || len(record.Assignments) == 0 {
 		return nil, err
 	}

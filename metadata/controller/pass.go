@@ -136,7 +136,7 @@ func (p *pass) quiet(part *image.Partition, settings config.Election) bool {
 	}
 	return !slices.ContainsFunc(part.ISR, func(id cluster.BrokerID) bool {
 		b := p.brokers[id]
-		return b == nil || !b.Active() || len(b.OfflineDirs) > 0
+		return b == nil || !b.Active() || len(b.OfflineDirs) > 0 || part.FailedOn(b)
 	})
 }
 

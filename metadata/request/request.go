@@ -236,6 +236,8 @@ type AssignDirs struct {
 	Broker cluster.BrokerID
 	Epoch  cluster.BrokerEpoch
 	Dirs   map[cluster.TopicPartition]cluster.DirectoryID
+	// Incomplete lists the lost replicas in Dirs that lack records, as in RegisterBroker.
+	Incomplete []cluster.TopicPartition
 }
 
 // PartitionState answers ChangeISR.

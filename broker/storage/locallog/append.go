@@ -227,6 +227,9 @@ func (l *Log) roll(base cluster.Offset) error {
 	if err := l.syncIfMany(); err != nil {
 		return err
 	}
+	if err := old.Check(); err != nil {
+		return l.refused("roll: check segment", err)
+	}
 	if err := old.Finish(); err != nil {
 		return l.refused("roll: write indexes", err)
 	}

@@ -71,8 +71,8 @@ type Config struct {
 	// Writers closes the active segment's file; shared between the logs of one disk.
 	// Where nil the file stays open from an append until the segment is sealed and synced.
 	Writers *Writers
-	// OnSync, if set, is called after Writers has flushed the log, or a sync has taken it
-	// offline. It must not block or append.
+	// OnSync, if set, is called after Writers has flushed the log, or a sync or a changed file
+	// has taken it offline. It must not block or append.
 	OnSync func()
 	// Recent tells which regions are in the page cache for sure; shared between
 	// the logs of a machine. Where nil the log has one of its own.

@@ -200,6 +200,9 @@ func (l *Log) fail(doing string, cause error) error {
 	err := fmt.Errorf("%w: %s: %s: %w", ErrStorage, l.config.Partition, doing, cause)
 	if l.failure.CompareAndSwap(nil, &err) {
 		l.logger().Error("log is offline", "doing", doing, "error", cause)
+		if segment.Changed(cause) { // an upload or a compaction would not tell the log's owner
+			l.config.OnSync()
+		}
 	}
 	if s := l.segments.Load(); s != nil {
 		l.publish(s.row) // wakes readers that wait for a change

@@ -48,3 +48,20 @@ func (l *Log) checkEnd(start, end cluster.Offset) error {
 		Cause: fmt.Errorf("%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)", errShort, end, point-1),
 	}
 }
+
+// ChangedRange returns the offsets from the first to the last segment of a closed log whose
+// file has lost batches. Both are NoOffset if none has. Below needed, only a file with
+// wrong bytes counts.
+func ChangedRange(l *Log, needed cluster.Offset) (Missing, error) {
+	lost := Missing{cluster.NoOffset, cluster.NoOffset}
+	for _, s := range slices.Backward(l.segments.Load().row) {
+		switch err := s.Check(); {
+		case err == nil, s.Removed(), s.Bytes() == 0, errors.Is(err, segment.ErrLonger):
+		case !segment.Changed(err):
+			return lost, err
+		case s.Next() > needed || errors.Is(err, segment.ErrReplaced):
+			lost = Missing{s.Base(), max(lost.To, s.Next())}
+		}
+	}
+	return lost, nil
+}

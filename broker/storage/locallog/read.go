@@ -94,6 +94,9 @@ func (l *Log) consistently(fn func(s *segments) error) error {
 			if errors.As(err, &corrupt) {
 				return err
 			}
+			if segment.Changed(err) {
+				return l.fail("read", err)
+			}
 			return fmt.Errorf("%w: %w", ErrStorage, err)
 		}
 	}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // load opens the segments, and recovers those that need it: after an unclean
@@ -193,16 +195,28 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 // tearOff removes segments that follow a torn end, from the last.
 func (l *Log) tearOff(bases []cluster.Offset, end cluster.Offset) error {
 	l.logger().Warn("segments after the torn end are removed", "end", end, "segments", len(bases), "first", bases[0])
-	for i := len(bases) - 1; i >= 0; i-- {
+	return RemoveFrom(l.config.FS, l.config.Dir, bases[0])
+}
+
+// RemoveFrom removes the segments from base on of a log that is not open, the last one first.
+func RemoveFrom(fs disk.FS, dir string, base cluster.Offset) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(names) {
+		o, suffix, ok := segment.ParseName(name)
+		if !ok || suffix != segment.LogSuffix || o < base {
+			continue
+		}
 		// The log goes first: an index alone is a leftover that Open removes.
 		for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix} {
-			err := l.config.FS.Remove(path.Join(l.config.Dir, segment.Name(bases[i], suffix)))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
+			if err := fs.Remove(path.Join(dir, segment.Name(o, suffix))); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
 		}
 	}
-	return l.config.FS.SyncDir(l.config.Dir)
+	return fs.SyncDir(dir)
 }
 
 // visitor updates the producer state and tells epochs about each batch of a

@@ -105,6 +105,8 @@ func (l *Log) trouble(doing string, err error) error {
 	switch {
 	case l.usable() != nil:
 		return l.usable()
+	case segment.Changed(err):
+		return l.fail(doing, err)
 	case noSpace(err):
 		return fmt.Errorf("%w: %s: %w", ErrNoSpace, doing, err)
 	case disk.NoDescriptor(err):

@@ -24,6 +24,8 @@ func CopySuffix(l *Log, from cluster.Offset) (*Rewrite, error) {
 	err := out.copyFrom(old[0])
 	if errors.Is(err, segment.ErrRemoved) {
 		err = ErrOvertaken
+	} else if segment.Changed(err) {
+		err = l.trouble("copy a suffix", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, out.Abort())

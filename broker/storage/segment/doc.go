@@ -32,4 +32,6 @@
 //     headers from where the index points and compares the offset there.
 //   - S5 A lookup compares the time index entry that it uses with its batch. Verify
 //     and CheckTimes confirm the segment's maximum, which a cut index would lower.
+//   - S6 A .log file that is opened again is used only if its size and its last batch's
+//     offset and checksum are as they were. Otherwise Changed is true of the error.
 package segment

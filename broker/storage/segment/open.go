@@ -146,7 +146,7 @@ func OpenSealed(w Where, base, next cluster.Offset, intervalBytes int) (*Segment
 	if st.offsetOfMaxTimestamp >= next && st.timeCount > 0 {
 		return nil, needsRecovery(s.timeName, "last entry at offset %d, the next segment starts at %d", st.offsetOfMaxTimestamp, next)
 	}
-	if st.dataEnd, err = s.sealedEnd(last, st); err != nil {
+	if st.dataEnd, err = s.sealedEnd(last, &st); err != nil {
 		return nil, err
 	}
 	if st.dataEnd > next {
@@ -157,8 +157,8 @@ func OpenSealed(w Where, base, next cluster.Offset, intervalBytes int) (*Segment
 }
 
 // sealedEnd walks from the last index entry to the end of the file and returns
-// one past its last offset.
-func (s *Segment) sealedEnd(last OffsetEntry, st state) (cluster.Offset, error) {
+// one past its last offset. It notes the last batch in st.
+func (s *Segment) sealedEnd(last OffsetEntry, st *state) (cluster.Offset, error) {
 	if st.bytes == 0 {
 		return s.base, nil
 	}
@@ -177,6 +177,7 @@ func (s *Segment) sealedEnd(last OffsetEntry, st state) (cluster.Offset, error) 
 	if w.err != nil {
 		err = s.walkError(w.err)
 	}
+	st.last = lastBatch{w.h.Position, w.h.Base, w.h.crc}
 	return w.h.Next, errors.Join(err, f.Close())
 }
 
@@ -483,6 +484,9 @@ func holds(f disk.File, image []byte) (bool, error) {
 // segment is retired, and opened anew after that. Whatever of an index cannot be
 // read is cut too: opening finds out whether it is missed.
 func (s *Segment) TruncateFiles(position int64, next cluster.Offset) error {
+	if err := s.Check(); err != nil {
+		return err
+	}
 	st := state{maxTimestamp: noTimestamp}
 	index, err := s.OffsetIndex()
 	for _, e := range index {

@@ -339,6 +339,8 @@ func TestReadsOfALookup(t *testing.T) {
 	require.Len(t, index, 3999)
 	require.Equal(t, OffsetEntry{base + 1, s.Bytes() / 4000}, index[0], "none for the first batch")
 	size := s.Bytes() / 4000
+	_, _, err = s.FindBatch(base) // opens and checks the file
+	require.NoError(t, err)
 	for o := cluster.Offset(0); o < 4000; o += 7 {
 		clear(read)
 		h, ok, err := s.FindBatch(base + o)

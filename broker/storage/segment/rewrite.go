@@ -67,7 +67,7 @@ func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *S
 	st := s.state()
 	s.Close()
 	fresh := newSegment(s.where, s.base)
-	st.handle, st.sealed = nil, true
+	st.handle, st.sealed, st.txnSum = nil, true, sumOfTxns(st.txns)
 	st.dataEnd, st.next = st.next, next
 	st.created, st.modified = created, modified
 	st.index, st.timeIndex, st.txns = nil, nil, nil

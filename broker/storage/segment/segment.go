@@ -65,6 +65,8 @@ type Segment struct {
 	// openedWith is the last entry that the time index file had at opening.
 	openedWith    TimeEntry
 	checkingTimes disk.Mutex
+	// checkedLog and checkedTxns are the cached handles that checkCached has passed.
+	checkedLog, checkedTxns atomic.Pointer[disk.Handle]
 
 	// Of the writer alone: how much of the images is in the files, the bytes
 	// since the last index entry, and whether the indexes are to be synced.
@@ -90,6 +92,7 @@ type state struct {
 	sealed bool
 	bytes  int64
 	next   cluster.Offset
+	last   lastBatch
 	// dataEnd is one past the last offset that OpenSealed found.
 	dataEnd cluster.Offset
 
@@ -105,6 +108,7 @@ type state struct {
 	indexCount, timeCount int
 	txns                  []producerstate.AbortedTxn
 	txnCount              int
+	txnSum                uint32 // of a sealed segment's transaction index; 0: unknown
 }
 
 // versions counts the segments, for Segment.version.
@@ -277,12 +281,16 @@ func (s *Segment) cached(name string) (*disk.Handle, error) {
 		return nil, ErrRemoved
 	}
 	h, err := s.where.Handles.Get(disk.HandleKey{Name: name, Version: s.version})
+	if err == nil {
+		err = s.checkCached(name, h)
+	}
 	if s.removed.Load() || s.closed.Load() {
-		if err == nil {
-			h.Release()
-		}
+		err = ErrRemoved
+	}
+	if err != nil && h != nil {
+		h.Release()
 		s.drop(name)
-		return nil, ErrRemoved
+		return nil, err
 	}
 	return h, err
 }
@@ -320,6 +328,9 @@ func (s *Segment) OpenFile() error {
 	f, err := s.where.FS.Open(s.logName)
 	if err != nil {
 		return err
+	}
+	if err := s.checkLog(f); err != nil {
+		return errors.Join(err, f.Close())
 	}
 	s.mu.Lock()
 	s.mu.handle = disk.NewHandle(f, nil)
@@ -375,7 +386,7 @@ func headerOf(b recordbatch.Batch, position int64) Header {
 	return Header{
 		Position: position, Bytes: int64(len(b)), Base: b.BaseOffset(), Next: b.NextOffset(),
 		LeaderEpoch: b.PartitionLeaderEpoch(), MaxTimestamp: b.MaxTimestamp(),
-		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0,
+		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0, crc: b.CRC(),
 	}
 }
 
@@ -395,7 +406,7 @@ func (s *Segment) take(st *state, h Header, intervalBytes int) {
 		s.sinceEntryBytes = 0
 	}
 	s.sinceEntryBytes += h.Bytes
-	st.bytes, st.next = h.End(), h.Next
+	st.bytes, st.next, st.last = h.End(), h.Next, lastBatch{h.Position, h.Base, h.crc}
 }
 
 // addTimeEntry enters the maximum so far where it is not the last entry (S2).
@@ -455,7 +466,13 @@ func (s *Segment) writeIndex(name string, image []byte, written *int) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(image[*written:], int64(*written))
+	size, err := f.Size()
+	if err == nil && size != int64(*written) { // the file was changed
+		*written, err = 0, f.Truncate(0)
+	}
+	if err == nil {
+		_, err = f.WriteAt(image[*written:], int64(*written))
+	}
 	if err == nil {
 		*written = len(image)
 	}
@@ -489,7 +506,7 @@ func (s *Segment) Seal(next cluster.Offset) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.sealed, s.mu.next = true, next
+	s.mu.sealed, s.mu.next, s.mu.txnSum = true, next, sumOfTxns(s.mu.txns)
 	s.mu.index, s.mu.timeIndex, s.mu.txns = nil, nil, nil
 	return nil
 }
@@ -536,7 +553,7 @@ func (s *Segment) syncIndexFiles() error {
 		names = append(names, s.txnName)
 	}
 	for _, name := range names {
-		if err := syncFile(s.where.FS, name); err != nil {
+		if err := syncFile(s.where.FS, name); err != nil && !errors.Is(err, os.ErrNotExist) { // a missing index is rebuilt (S4)
 			return err
 		}
 	}

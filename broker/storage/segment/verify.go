@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 
@@ -31,8 +32,10 @@ func (s *Segment) Summary() Summary {
 func (s *Segment) summary() (Summary, error) {
 	st := s.state()
 	txns, err := s.Aborted()
-	return Summary{s.base, st.bytes, TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}, crc32.ChecksumIEEE(encodeTxns(txns))}, err
+	return Summary{s.base, st.bytes, TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}, sumOfTxns(txns)}, err
 }
+
+func sumOfTxns(txns []producerstate.AbortedTxn) uint32 { return crc32.ChecksumIEEE(encodeTxns(txns)) }
 
 var errTimesLie = errors.New("time index does not match the batches")
 
@@ -44,6 +47,9 @@ func (s *Segment) Verify(stored Summary) error {
 	if err != nil && !s.AbortedDamaged(err) {
 		return err
 	}
+	s.mu.Lock()
+	s.mu.txnSum = got.AbortedChecksum
+	s.mu.Unlock()
 	st := s.state()
 	known := got.Bytes > 0 && stored.Base == got.Base && stored.Bytes == got.Bytes
 	if !known {

@@ -24,6 +24,7 @@ type Header struct {
 	ProducerID cluster.ProducerID
 	Control    bool
 	Empty      bool // no record is left of it
+	crc        uint32
 }
 
 // End is the position of the next batch.
@@ -80,7 +81,7 @@ func (w *headerWalk) next() bool {
 	h := Header{
 		Position: w.pos, Bytes: int64(size), Base: b.BaseOffset(), Next: b.NextOffset(),
 		LeaderEpoch: b.PartitionLeaderEpoch(), MaxTimestamp: b.MaxTimestamp(),
-		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0,
+		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0, crc: b.CRC(),
 	}
 	if h.End() > w.limit {
 		return w.corrupt(fmt.Errorf("%w: %d bytes of %d", ErrTornTail, w.limit-w.pos, h.Bytes))

@@ -1,0 +1,153 @@
+package replicas
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// failure returns why the replica is offline, or nil.
+func (r *replica) failure() error {
+	if r.p == nil {
+		return r.err
+	}
+	return r.p.LogState().Offline
+}
+
+// changed reports a replica that is offline until its changed files are opened again.
+func (r *replica) changed() bool { return r.from.changed || r.p != nil && segment.Changed(r.failure()) }
+
+// closeFailed closes a failed replica's log and hosts the replica as offline, with all that
+// its next opening must know.
+func closeFailed(m *Manager, r *replica) (*replica, error) {
+	if r.p == nil {
+		return r, nil
+	}
+	cause := r.failure()
+	_ = r.p.Close(false)
+	last, from := r.p.Checkpoints(), openAgain
+	from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
+	r.role.Lock()
+	from.hole = r.role.hole
+	r.role.Unlock()
+	if from.changed = segment.Changed(cause) || from.hole != cluster.NoOffset; from.changed {
+		m.Moves.stop(r.TopicPartition())
+		lost, err := recordLoss(m, r)
+		if err != nil {
+			return nil, err
+		}
+		from.hole, from.end = earlier(from.hole, lost), r.p.LogEndOffset()
+	}
+	closed := &replica{folder: r.folder, err: cause, from: from, home: r.home, keep: r.keep}
+	m.hosted.put(closed)
+	return closed, nil
+}
+
+// recordLoss returns the first offset that a closed replica has lost, or NoOffset. It stores
+// a recovery point past the loss, since only that shows a lost tail to the next opening.
+func recordLoss(m *Manager, r *replica) (cluster.Offset, error) {
+	lost, err := partition.ChangedRange(r.p)
+	if err != nil {
+		return cluster.NoOffset, err
+	}
+	r.dir.Recovery.Raise(r.Key, func() (cluster.Offset, bool) { return lost.To, lost.To > 0 })
+	m.raise(recoveryPoints, r)
+	return lost.From, r.dir.Recovery.WriteChanges()
+}
+
+// earlier returns the lower offset, of which NoOffset is none.
+func earlier(a, b cluster.Offset) cluster.Offset {
+	if a == cluster.NoOffset || b == cluster.NoOffset {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// knownHole returns from where a log that was opened again differs from what this process
+// wrote, or NoOffset. The files alone do not show a replaced segment, or a lost one that was compacted.
+func knownHole(o opening, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+	if !o.changed || !cfg.Replicated {
+		return cluster.NoOffset
+	}
+	hole := o.hole
+	if log.EndOffset() > o.end {
+		hole = earlier(hole, o.end)
+	}
+	if hole != cluster.NoOffset && hole < log.LocalStartOffset() {
+		return max(cfg.LogStart, 0)
+	}
+	return min(hole, log.EndOffset())
+}
+
+// reopenChanged treats the folder of a closed replica as a start would, and opens its log.
+// The controller has the replica on record as lost. It returns nil if it must wait.
+func reopenChanged(m *Manager, r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
+	from, alone := r.from, len(p.Replicas) == 1
+	if base, ok := damagedSegment(r.err); ok && !alone {
+		if !m.leading || p.Leader == cluster.NoBroker {
+			return nil, nil // the files may hold the only copy of other records
+		}
+		m.cfg.Logger.Warn("a damaged segment is removed with those after it, and copied from the leader", "partition", r.Key.String(), "from", base)
+		if err := locallog.RemoveFrom(m.fs, r.Path(), base); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, err
+		}
+	}
+	f, empty, err := m.identifyFolder(r.dir, r.Key)
+	if empty || errors.Is(err, os.ErrNotExist) {
+		m.cfg.Logger.Error(folderGone, "partition", r.Key.String(), "dir", r.dir.Path, "records_below", from.end)
+		if alone { // else the checkpoints show the loss until a leader is chosen
+			from = openMade
+			for _, file := range r.dir.Checkpoints() {
+				file.Drop(r.Key)
+			}
+		}
+		if err = r.dir.WriteDropped(); err == nil {
+			err = logdir.MakeFolder(m.fs, r.Folder)
+		}
+	} else if err == nil && f.Meta.Topic != r.Meta.Topic {
+		err = f.BadPartitionMeta(fmt.Errorf("%w: it names the topic id %s", logdir.ErrBadPartitionMeta, f.Meta.Topic))
+	}
+	switch {
+	case isDamaged(err):
+		m.hostOffline(damagedFolder{r.folder, err})
+		return m.hosted.lookup(r.TopicPartition()), nil
+	case segment.Changed(err): // the folder is still being changed
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return m.openReplica(settings, r.folder, from), nil
+}
+
+// damagedSegment returns the base offset of the .log file that an error calls corrupt.
+func damagedSegment(err error) (cluster.Offset, bool) {
+	corrupt, ok := errors.AsType[*segment.CorruptError](err)
+	if !ok {
+		return 0, false
+	}
+	base, suffix, ok := segment.ParseName(path.Base(corrupt.File))
+	return base, ok && suffix == segment.LogSuffix
+}
+
+// unreportedLoss reports a replica that was opened again with a hole, while the controller
+// could still elect it as the last leader (M10).
+func (r *replica) unreportedLoss(self cluster.BrokerID, p *image.Partition) bool {
+	if r.p == nil || !r.role.incomplete.Load() || p.Dir(self) != cluster.LostDirectory {
+		return false
+	}
+	for _, c := range p.OutOfSync {
+		if c.Broker == self {
+			return c.Dir != cluster.LostDirectory
+		}
+	}
+	return true
+}

@@ -1,0 +1,104 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+var (
+	// ErrChanged: something other than this process has changed a file of the log.
+	ErrChanged = errors.New("a file of the log was changed")
+	// ErrLonger is an ErrChanged that has left the segment's batches in place.
+	ErrLonger = fmt.Errorf("%w: it is longer", ErrChanged)
+	// ErrReplaced is an ErrChanged after which the file holds other bytes.
+	ErrReplaced = fmt.Errorf("%w: it does not hold the batch that was written last", ErrChanged)
+)
+
+// Changed reports whether an error shows that a log's files are not as this process left
+// them. The disk itself may be sound.
+func Changed(err error) bool {
+	return errors.Is(err, ErrChanged) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrExist) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// lastBatch tells a segment's file from another one of the same size.
+type lastBatch struct {
+	position int64
+	base     cluster.Offset
+	crc      uint32
+}
+
+// Check compares the closed .log file with what was written to it (S6).
+func (s *Segment) Check() error {
+	if s.FileOpen() {
+		return nil
+	}
+	f, err := s.where.FS.OpenReadOnly(s.logName)
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.checkLog(f), f.Close())
+}
+
+// checkLog may run beside the writer, which makes the file longer before it says so.
+func (s *Segment) checkLog(f disk.File) error {
+	st := s.state()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if size < st.bytes {
+		return fmt.Errorf("%s: %w: it has %d bytes of %d", s.logName, ErrChanged, size, st.bytes)
+	}
+	if st.bytes > 0 {
+		b := make(recordbatch.Batch, recordbatch.HeaderBytes)
+		if err := readFull(f, b, st.last.position); err != nil {
+			return fmt.Errorf("%s: %w", s.logName, err)
+		}
+		if b.BaseOffset() != st.last.base || b.CRC() != st.last.crc {
+			return fmt.Errorf("%s: %w", s.logName, ErrReplaced)
+		}
+	}
+	if st = s.state(); size > st.bytes && st.handle == nil {
+		return fmt.Errorf("%s: %w, with %d bytes instead of %d", s.logName, ErrLonger, size, st.bytes)
+	}
+	return nil
+}
+
+// checkTxns compares a transaction index with its checksum. Unlike the entries of the other
+// indexes, a lookup cannot tell a wrong one.
+func (s *Segment) checkTxns(f disk.File) error {
+	st, sum := s.state(), crc32.NewIEEE()
+	if st.txnSum == 0 {
+		return nil
+	}
+	_, err := io.Copy(sum, io.NewSectionReader(f, 0, int64(st.txnCount)*TxnEntryBytes))
+	if err == nil && sum.Sum32() != st.txnSum {
+		return &CorruptError{s.txnName, 0, ErrChanged}
+	}
+	return err
+}
+
+// checkCached checks a file of the handle cache once, and again after a send from it has failed.
+func (s *Segment) checkCached(name string, h *disk.Handle) error {
+	checked, check := &s.checkedLog, s.checkLog
+	if name == s.txnName {
+		checked, check = &s.checkedTxns, s.checkTxns
+	} else if name != s.logName {
+		return nil
+	}
+	if checked.Load() == h && h.Failed() == nil {
+		return nil
+	}
+	err := check(h.File())
+	if err == nil {
+		checked.Store(h)
+	}
+	return err
+}
