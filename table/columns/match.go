@@ -19,7 +19,7 @@ func (l *Layout) spreads(t, root *node) bool {
 	return t.kind == kindStruct && l.root.Spread && !wrapped
 }
 
-// holdersOf returns the columns of a field. A field without any takes the column that somebody has renamed for it.
+// holdersOf returns the columns of a field. A field without any takes the column that a user has renamed for it.
 func (c *column) holdersOf(s source, record *node) []*column {
 	kid := c.taken[strings.ToLower(s.Field)]
 	if c.holders[s] == nil && !s.Own && kid != nil && kid.Name == s.Field && !kid.Own && !kid.Further &&

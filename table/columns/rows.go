@@ -85,7 +85,8 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 	copy(row.kids, []value{
 		integer(int64(record.Partition)), integer(record.Offset), integer(Millis(record) * 1000), blob(record.Key), headers,
 		{set: reading.SchemaID != 0, n: int64(reading.SchemaID)},
-		boolean(record.Value == nil), reason, raw, plain, {set: name != "", bytes: []byte(name)},
+		boolean(record.Value == nil), reason, raw, plain,
+		{set: name != "", bytes: []byte(name)},
 	})
 	r.count++
 	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // these values do not expand
