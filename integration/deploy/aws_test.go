@@ -120,9 +120,17 @@ func TestAWSSmallest(t *testing.T) {
 		return
 	}
 	r := motoOpen(t, "smallest")
-	r.edit("keep_deleted_objects_days = 7")
+	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"")
 	r.apply()
 	r.expectEmptyPlan()
+
+	lake, tables := tfOutput[string](r.tfRoot, "bucket"), tfOutput[map[string]string](r.tfRoot, "tables")
+	assert.Equal(t, "s3://"+lake+"/lake/tables", tables["warehouse"])
+	assert.Equal(t, "arn:aws:s3:::"+lake+"/lake/tables/* arn:aws:s3:::"+lake,
+		r.aws("PolicyVersion.Document.Statement[].Resource", "iam get-policy-version --version-id v1 --policy-arn "+tables["policy_arn"]))
+	assert.Equal(t, "lake/tables/ 1 7 None", r.aws(
+		"Rules[?ID=='tables'].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
+		"s3api get-bucket-lifecycle-configuration --bucket "+lake))
 
 	// A broker has its new volume before the old one's snapshot begins, which may take hours.
 	old := r.brokers()["1"]
@@ -154,7 +162,7 @@ func TestAWSSmallest(t *testing.T) {
 		`create aws_vpc_security_group_ingress_rule.group["brokers-brokers-9094"]`,
 	})
 	delete(r.vars, "security_url")
-	r.edit(`keep_deleted_objects_days = 7
+	r.edit(`keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"
 volume = { size_gib = 40 }
 volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)
 	assert.Equal(t, []string{`update aws_ebs_volume.data["1"]`}, r.changes("plan"))

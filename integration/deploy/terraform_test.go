@@ -140,6 +140,8 @@ func TestTerraformAWSInputs(t *testing.T) {
 	r.run("plan", "-var=security_url=s3://keys/1", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
 	for input, message := range map[string]string{
 		`name=Orders`:                        "lower-case",
+		`tables_prefix=tier/tables`:          "belongs to the brokers",
+		`tables_prefix=`:                     "like lake/tables",
 		`zones=[]`:                           "either zones",
 		`zones=["us-east-1"]`:                "zones like",
 		`vpc_cidr=127.0.0.0/16`:              "vpc_cidr must be a private",

@@ -8,6 +8,11 @@ output "bucket" {
   value       = module.strandline.bucket
 }
 
+output "tables" {
+  description = "The table writer's warehouse and IAM policy, if main.tf sets tables_prefix."
+  value       = module.strandline.tables
+}
+
 output "admin_urls" {
   description = "The URL of health checks and metrics, by node id."
   value       = module.strandline.admin_urls

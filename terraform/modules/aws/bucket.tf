@@ -103,5 +103,28 @@ resource "aws_s3_bucket_lifecycle_configuration" "tier" {
     }
   }
 
+  # The table writer deletes the files that no snapshot needs, so current objects stay here too.
+  dynamic "rule" {
+    for_each = var.tables_prefix[*]
+
+    content {
+      id     = "tables"
+      status = "Enabled"
+
+      filter {
+        prefix = "${rule.value}/"
+      }
+      abort_incomplete_multipart_upload {
+        days_after_initiation = 1
+      }
+      noncurrent_version_expiration {
+        noncurrent_days = max(1, var.keep_deleted_objects_days)
+      }
+      expiration {
+        expired_object_delete_marker = true
+      }
+    }
+  }
+
   depends_on = [aws_s3_bucket_versioning.tier]
 }

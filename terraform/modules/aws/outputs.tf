@@ -8,6 +8,14 @@ output "bucket" {
   value       = aws_s3_bucket.tier.bucket
 }
 
+output "tables" {
+  description = "The table writer's --warehouse, and the policy to attach to its role. Null without tables_prefix."
+  value = var.tables_prefix == null ? null : {
+    warehouse  = "s3://${aws_s3_bucket.tier.bucket}/${var.tables_prefix}"
+    policy_arn = aws_iam_policy.tables[0].arn
+  }
+}
+
 output "schema_registry_url" {
   description = "The clients' schema.registry.url, or null without schema_registry."
   value       = module.machines.schema_registry_url

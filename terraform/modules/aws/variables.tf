@@ -253,6 +253,21 @@ variable "keep_deleted_objects_days" {
   }
 }
 
+variable "tables_prefix" {
+  description = "A folder of the bucket for the table writer, such as tables. It gets lifecycle rules and an IAM policy; see the output tables."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.tables_prefix == null || can(regex("^\\w[\\w.-]*(/\\w[\\w.-]*)*$", var.tables_prefix))
+    error_message = "Write tables_prefix like lake/tables: letters, digits, dots, hyphens and underscores, without a slash at either end."
+  }
+  validation {
+    condition     = !can(regex("^tier(/|$)", var.tables_prefix))
+    error_message = "tables_prefix must be outside the folder tier, which belongs to the brokers."
+  }
+}
+
 variable "deletion_protection" {
   description = "Whether to refuse the removal of brokers and data. Once false has been applied, a destroy deletes the volumes and all objects."
   type        = bool
