@@ -162,7 +162,8 @@ func TestAWSSmallest(t *testing.T) {
 		`create aws_vpc_security_group_ingress_rule.group["brokers-brokers-9094"]`,
 	})
 	delete(r.vars, "security_url")
-	r.edit(`keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"
+	r.edit(`keep_deleted_objects_days = 7
+tables_prefix = "lake/tables"
 volume = { size_gib = 40 }
 volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)
 	assert.Equal(t, []string{`update aws_ebs_volume.data["1"]`}, r.changes("plan"))
