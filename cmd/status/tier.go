@@ -14,6 +14,7 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
+	"strandline/tiering/manifest"
 )
 
 const deletionFails finding.Code = "deletion-fails"
@@ -132,8 +133,12 @@ func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, e
 }
 
 func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
+	base, ok := manifest.SegmentBase(s.Key) // a recovery widens a segment over lost offsets before it
+	if !ok {
+		base = s.Base
+	}
 	return report.TierSegment{
-		Topic: topic, Partition: tp.Partition, BaseOffset: s.Base, LastOffset: s.End - 1,
+		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLast(base),
 		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
 	}
 }

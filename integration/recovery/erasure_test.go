@@ -52,6 +52,7 @@ func TestErasedValuesLeaveTheStoreAfterARecovery(t *testing.T) {
 		require.Equal(t, topic.Name != "intact", topic.Partitions[0].ErasedMayRemain, topic.Name)
 	}
 	require.NotEmpty(t, holding(t, dir, "secret-intact"), "nothing is deleted before tier resume")
+	require.Regexp(t, `intact +0 +0 +1 +\d+ +replaced`, s.run("tier", "ls", "intact"))
 	s.run("tier", "resume")
 	kit.Eventually(t, kit.ClusterPatience, "the replaced object is deleted", func() bool { return len(holding(t, dir, "secret-intact")) == 0 })
 	require.Len(t, s.records("intact")["intact-0"], 1)

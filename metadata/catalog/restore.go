@@ -74,3 +74,24 @@ func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error)
 	}
 	return e, nil
 }
+
+// MoveLeftover gives an object that is about to be retired a range and epochs that continue
+// the tier. It keeps the object's own end in FilteredAt, which no dead segment uses, and marks
+// that with NoLeaderEpoch.
+func MoveLeftover(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
+	s.Base, s.End, s.FilteredAt = base, end, s.End
+	s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = cluster.NoLeaderEpoch, epoch, epoch
+	return s
+}
+
+// ObjectLast returns the last offset of the segment's object, given the base offset in its key.
+// It is NoOffset for a leftover that an earlier release has moved.
+func (s Segment) ObjectLast(base cluster.Offset) cluster.Offset {
+	switch {
+	case s.State == Replaced && s.LeaderEpoch == cluster.NoLeaderEpoch:
+		return s.FilteredAt - 1
+	case s.State == Replaced && (s.Base != base || s.DeadlineMs == s.ChangedMs):
+		return cluster.NoOffset
+	}
+	return s.End - 1
+}

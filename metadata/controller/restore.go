@@ -141,8 +141,7 @@ func retiredBy(reset catalog.ResetEvent, remote *overlay, objects []request.Rest
 		} else if known {
 			continue
 		}
-		s.Base, s.End = end, max(end, sum.LogStart)+1
-		s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = reset.LeaderEpoch, reset.LeaderEpoch, reset.LeaderEpoch
+		s = catalog.MoveLeftover(s, end, max(end, sum.LogStart)+1, reset.LeaderEpoch)
 		events, end = append(events, catalog.RestoredEvent{LeaderEpoch: reset.LeaderEpoch, Segment: s}), s.End
 	}
 	return events, nil
