@@ -1,0 +1,67 @@
+// Package outage keeps an outage of the object store from filling the log. Every task that
+// uses the store then fails for each of its partitions, and all for the same reason.
+//
+// Goroutines: none.
+package outage
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+)
+
+// quietFor is how long no warning must have had a cause before that cause is news again.
+const quietFor = 5 * time.Minute
+
+// Logger returns a logger that passes on the first warning about a partition whose error is
+// a failure of the whole store. Further ones become debug lines.
+func Logger(l *slog.Logger) *slog.Logger {
+	return slog.New(handler{Handler: l.Handler(), last: new(sync.Map)})
+}
+
+type handler struct {
+	slog.Handler
+	last *sync.Map // the time of the latest warning, by cause
+}
+
+func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return handler{h.Handler.WithAttrs(attrs), h.last}
+}
+
+func (h handler) WithGroup(name string) slog.Handler {
+	return handler{h.Handler.WithGroup(name), h.last}
+}
+
+func (h handler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level == slog.LevelWarn && h.repeats(r) {
+		if r.Level = slog.LevelDebug; !h.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h handler) repeats(r slog.Record) bool {
+	var cause error
+	partition := false
+	for a := range r.Attrs {
+		// The group offsets are saved in one series for each partition of their topic.
+		partition = partition || a.Key == "partition" || a.Key == "series"
+		switch err, _ := a.Value.Any().(error); {
+		case errors.Is(err, objstore.ErrAccess), errors.Is(err, objstore.ErrNoBucket):
+			cause = objstore.ErrAccess
+		case objstore.IsRetriable(err), errors.Is(err, location.ErrUnsettled):
+			cause = objstore.ErrUnavailable
+		}
+	}
+	if !partition || cause == nil {
+		return false
+	}
+	before, seen := h.last.Swap(cause, r.Time)
+	return seen && r.Time.Sub(before.(time.Time)) < quietFor
+}
