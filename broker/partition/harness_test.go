@@ -364,3 +364,7 @@ func become(ctx context.Context, p *Partition, l Leadership) error {
 	}
 	return err
 }
+
+func (*fakeRemote) Repairing(cluster.TopicPartition, cluster.Offset, cluster.Offset) bool {
+	return false
+}

@@ -28,8 +28,10 @@ type RemoteLog interface {
 	// RemoteEndOffset. It is NoLeaderEpoch if no other replica can have published one.
 	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)
 	// ReachableEnd returns how far this broker is known to reach the objects from an
-	// offset on. It is at most RemoteEndOffset, and falls when an object is replaced.
+	// offset on. It is at most RemoteEndOffset, and falls when an object is replaced or found bad.
 	ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset
+	// Repairing reports whether this broker needs local records in [from, to) to upload a bad object again.
+	Repairing(tp cluster.TopicPartition, from, to cluster.Offset) bool
 	// LiveBytes returns the bytes of the live remote segments, 0 if unknown.
 	LiveBytes(tp cluster.TopicPartition) int64
 	// Read returns whole batches from the one that holds the offset on. It

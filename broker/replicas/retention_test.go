@@ -449,3 +449,5 @@ func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
 		n.stop()
 	})
 }
+
+func (*tier) Repairing(cluster.TopicPartition, cluster.Offset, cluster.Offset) bool { return false }

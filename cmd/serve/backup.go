@@ -16,7 +16,7 @@ func (n *Node) startBackup(context.Context) error {
 		Replicas: replicasAs(n, func(p *partition.Partition) backup.Replica { return p }),
 		Replica:  replicaAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.dueReplicas(),
 		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, Queues: n.groups.AllQueues, OffsetsTopic: groupcoord.Topic,
-		Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Damage: n.remote.Damage, Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint, OnFullDisks: n.replicas.Space.OnFullDisks}
 	n.flushes.Answer()

@@ -37,7 +37,7 @@ func (n *Node) startCompactor(context.Context) error {
 		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
 		Replica:  replicaAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }), Due: n.dueReplicas(),
 		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.Pace,
-		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, Urge: n.archiver.Urge,
+		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, Urge: n.archiver.Urge, Suspect: n.remote.Suspect,
 		IndexRoom: n.replicas.Compaction.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))

@@ -57,9 +57,11 @@ import (
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
+	"strandline/tiering/outage"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"
 	"strandline/tiering/remotelog"
+	"strandline/tiering/repair"
 	"strandline/tiering/sweep"
 )
 
@@ -131,6 +133,7 @@ type Node struct {
 	location   *location.Gate
 	ownership  *location.Ownership
 	remote     *remotelog.Log
+	repairs    *repair.Repairer
 	bundles    *bundlestore.Store
 	replicas   *replicas.Manager
 	authorizer *authorizer.Authorizer // nil without authorizer.class.name
@@ -190,6 +193,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	cfg.Logger = outage.Logger(cfg.Logger)
 	n := &Node{cfg: cfg, registry: cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)), coordinated: coordinator.Runtimes{}}
 	defer func() {
 		if err != nil {
@@ -227,6 +231,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openViews,
 		n.openKeyIndex,
 		n.startTier,
+		n.openRepairs,
 		n.openBundles,
 		n.startGuard,
 		n.startRouter,

@@ -3,18 +3,34 @@ package serve
 import (
 	"context"
 
+	"strandline/broker/partition"
+	"strandline/tiering/repair"
 	"strandline/tiering/verify"
 )
 
-// newVerifier prepares `tier verify`. It needs the sweeper.
+// newVerifier prepares `tier verify`, and starts the repairs. It needs the sweeper.
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
 		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
-		Remote: n.remote, Self: n.status.Self, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		Remote: n.remote, Save: n.repairs.Save, Self: n.status.Self, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
 	})
 	n.onClose("verify", func(context.Context) error {
 		v.Close()
 		return nil
 	})
+	n.repairs.Start(n.sweeper, v)
+	n.onClose("repairs", n.repairs.Close)
 	return v
+}
+
+// openRepairs learns of bad objects. It comes before the replicas, which would delete their copies.
+func (n *Node) openRepairs(context.Context) error {
+	n.repairs = repair.Open(repair.Config{
+		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),
+		Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint, Files: n.storeFiles(),
+		Replica: replicaAs(n, func(p *partition.Partition) *partition.Partition { return p }),
+		Permit:  n.location.MayUpload, Limit: &n.tierLimits.copy, Scratch: n.scratch.Create, UploadDeadline: n.cfg.Broker.TierUploadDeadline,
+		Logger: n.cfg.Logger, Now: n.cfg.Now,
+	})
+	return nil
 }

@@ -111,6 +111,8 @@ var table = map[string][]string{
 	"tiering/compaction":    append([]string{"tiering/upload", "internal/background", "broker/storage/keyindex"}, archive...),
 	"tiering/backup":        append([]string{"broker/group", "internal/peer"}, archive...),
 	"tiering/verify":        append([]string{"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep"}, archive...),
+	"tiering/repair":        append([]string{"internal/peer", "internal/ratelimit", "tiering/remotelog", "tiering/sweep", "tiering/upload", "tiering/verify"}, archive...),
+	"tiering/outage":        {"tiering/location", "tiering/objstore"},
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/storage/logdir", "broker/group", "metadata/moves", "internal/peer", "tiering/backup"}, archive...),
 	"tiering/location":      {"internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
@@ -137,7 +139,7 @@ var table = map[string][]string{
 		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition", "broker/storage/recordbatch", "broker/replicas",
 		"broker/queuecoord", "broker/security/nodeauth", "broker/replication", "broker/throttles", "broker/security/sasl", "broker/server", "broker/txncoord", "broker/txn", "broker/txnroute", "broker/wire",
 		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction", "tiering/location", "tiering/objstore",
-		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
+		"tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
 	"cmd/console": append([]string{
@@ -158,7 +160,7 @@ var table = map[string][]string{
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement",
 		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
-		"tiering/backup", "tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
+		"tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"cmd/status/metrics": {
 		"broker/group",

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/cmd/report"
 	"strandline/integration/kit"
 )
 
@@ -75,9 +77,14 @@ func TestPagesShowWhatVerifyFound(t *testing.T) {
 	dir := t.TempDir()
 	c := newCluster(t, map[string]string{"remote.store.url": "file://" + dir})
 	c.Start()
-	c.CreateTopic("orders", 1, 3)
+	c.CreateTopic("orders", 1, 1, "local.retention.ms=1")
 	c.Write("orders", 0, "a")
 	cli(t, c, "tier", "flush", "--timeout", "1m")
+	kit.Eventually(t, kit.ClusterPatience, "no local copy is left for a repair", func() bool {
+		var status report.Tier
+		require.NoError(t, json.Unmarshal([]byte(cli(t, c, "tier", "status", "orders", "-o", "json")), &status))
+		return status.Partitions[0].LocalStartOffset == 1
+	})
 	objects, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*", "0", "*.seg"))
 	require.Len(t, objects, 1)
 	require.NoError(t, os.Remove(objects[0]))

@@ -54,6 +54,7 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	s.flush("t")
 	segments := filesIn(t, dir, ".seg")
 	require.Len(t, segments, 7)
+	kit.Eventually(t, kit.ClusterPatience, "no local copy is left for a repair", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 5 })
 	s.create("other", 1)
 	s.fill("other", 1, 1, "first")
 	s.flush("other")
@@ -97,7 +98,7 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, segments[1]+" at byte ")
 
-	s.run("tier", "flush")
+	s.refused("the flush is incomplete", "tier", "flush")
 	for _, files := range [][]string{filesIn(t, folder, "manifest-"), filesIn(t, dir, "cluster-")} {
 		latest := files[len(files)-1]
 		rewriteFile(t, latest, flipOneBit)

@@ -151,8 +151,13 @@ func (c *cluster) act(path string, into any) {
 	req.UnknownTags.Set(api.OwnTag, []byte(path))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
+	c.readPage(path, &resp.UnknownTags, into)
+}
+
+func (c *cluster) readPage(path string, tags *kmsg.Tags, into any) {
+	c.t.Helper()
 	var page report.Page
-	require.NoError(c.t, json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page))
+	require.NoError(c.t, json.Unmarshal(api.OwnTagOf(tags), &page))
 	require.Empty(c.t, page.Error, "%s on %s", path, c.name)
 	require.NoError(c.t, json.Unmarshal(page.Body, into))
 }

@@ -201,6 +201,7 @@ func TestCompactionInTheTierIsShown(t *testing.T) {
 		return c.Activity == "min_compaction_lag" && c.WaitSeconds != nil && c.UnindexedBytes > 30_000
 	})
 
+	b.localOnlyTail("t", 0) // else the object would be repaired
 	key := b.liveKeys()[1]
 	object := filepath.Join(b.Dir, "tier", key)
 	require.NoError(t, os.Rename(object, filepath.Join(b.Dir, "hidden")))

@@ -6,6 +6,7 @@ import (
 )
 
 // SwappedEvent replaces adjacent live segments with a started one over the same offsets.
+// Unless the object is a rewrite, it repairs a single segment, and the floor stays.
 type SwappedEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Inputs      []cluster.SegmentID
@@ -46,7 +47,7 @@ func swap(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
 	if err != nil {
 		return Edit{}, err
 	}
-	if out.Object.Rewritten && out.Object == ev.Object && out.StartEpoch == ev.LeaderEpoch {
+	if out.Generation > 0 && out.Object == ev.Object && out.StartEpoch == ev.LeaderEpoch {
 		return Edit{Summary: sum}, nil
 	}
 	if err := checkIntent(ctx, out, ev.LeaderEpoch); err != nil {
@@ -61,6 +62,7 @@ func swap(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
 	}
 	first, last := inputs[0], inputs[len(inputs)-1]
 	switch o := ev.Object; {
+	case len(inputs) == 1 && ev.FilteredAt == 0 && first.RepairedBy(o, sum.LogStart):
 	case !o.Rewritten || ev.FilteredAt < 0 || ev.FilteredAt > sum.RemoteEnd:
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"segment %s is rewritten: %t, at index position %d of %d", ev.Output, o.Rewritten, ev.FilteredAt, sum.RemoteEnd)
@@ -70,7 +72,9 @@ func swap(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
 	}
 	e := Edit{Summary: sum}
 	e.Summary.Generation++
-	e.Summary.Floor = max(sum.Floor, out.End)
+	if ev.Object.Rewritten {
+		e.Summary.Floor = max(sum.Floor, out.End)
+	}
 	for _, s := range inputs {
 		e.retire(s, Replaced, ctx.NowMs)
 	}

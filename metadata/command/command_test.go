@@ -29,6 +29,9 @@ var (
 
 // samples has one record of every kind and version.
 var samples = map[string]Record{
+	"segment_repaired": SegmentChanged{Event: catalog.SwappedEvent{
+		LeaderEpoch: 3, Inputs: []cluster.SegmentID{{1}}, Output: cluster.SegmentID{2}, Object: request.ObjectSummary{SegmentBytes: 7},
+	}},
 	"controller_started": ControllerStarted{Node: 1},
 	"cluster_created":    ClusterCreated{ClusterID: "abc"},
 	"feature_set":        FeatureSet{Name: "strandline.version", Level: 1},
@@ -167,6 +170,7 @@ func TestLevels(t *testing.T) {
 		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
 		2: " 4.2 7.2 8.2 16.1 17.1",
 		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1 40.1 41.1 50.1",
+		6: " 25.2",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})
@@ -213,7 +217,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 6 of strandline.version")
+		require.ErrorContains(t, err, "supports level 7 of strandline.version")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Level is the highest metadata level (feature "strandline.version") that this build
 // reads. It writes the level that the cluster has finalised.
-const Level cluster.FeatureLevel = 5
+const Level cluster.FeatureLevel = 6
 
 // ErrAboveLevel is returned by Encode for a record that the command's level lacks.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")
@@ -41,6 +41,8 @@ var levels = map[form]cluster.FeatureLevel{
 	{KindTopicHeld, 1}:          4,
 	{KindRecoveryMarked, 1}:     4,
 	{KindMovementSet, 1}:        4,
+
+	{KindSegmentsSwapped, 2}: 6,
 }
 
 // LevelOf returns the lowest level that can hold a record.
@@ -62,6 +64,8 @@ func versionOf(r Record) uint64 {
 			extended = ev.Rewrite || ev.Ahead
 		case catalog.PublishedEvent:
 			extended = ev.Object.Rewritten || ev.Object.Imported
+		case catalog.SwappedEvent:
+			extended = !ev.Object.Rewritten
 		}
 	}
 	if extended {

@@ -164,7 +164,6 @@ func TestDefaultPolicyCannotCompactATieredTopic(t *testing.T) {
 func TestOnlyACompactedTopicIsRewritten(t *testing.T) {
 	f := tieredFleet(t)
 	start, swap := f.rewriteOfA()
-	require.ErrorContains(t, f.ask(start), "not compacted in the tier")
 	f.must(setting(policyKey, "compact"))
 	f.must(start)
 	f.must(setting(policyKey, "delete"))
@@ -287,4 +286,28 @@ func TestUploadsOverlapByThemselvesOnlyInANewCluster(t *testing.T) {
 	raised, _, err := upgraded.Apply(image.Position{}, command.Command{Level: 4, ControllerEpoch: 1, Sequence: 1, Records: image.RaiseLevel(4, 2)})
 	require.NoError(t, err)
 	require.True(t, raised.UploadsMayOverlap())
+}
+
+func TestARepairWaitsForEveryNodeAndLeavesTheFloor(t *testing.T) {
+	f := tieredFleet(t)
+	_, segments, _ := f.Partition(f.tp())
+	bad, _, _ := segments.Segment(segmentID("a"))
+	start, swap := f.rewriteOfA()
+	swap.Object = bad.Object
+	f.must(start)
+	old := node7OfLevel3
+	old.Node.MaxLevel = image.RepairLevel - 1
+	f.must(old)
+	require.ErrorContains(t, f.ask(swap), "level 6 of strandline.version on every node: upgrade node 7")
+	f.must(request.UnregisterBroker{Broker: 7})
+
+	other := swap
+	other.Object.RecordCount++
+	require.ErrorIs(t, f.ask(other), request.ErrInvalidRequest)
+	require.Less(t, f.img.Level(), image.RepairLevel)
+	f.must(swap)
+	f.must(swap)
+	require.Equal(t, image.RepairLevel, f.img.Level())
+	require.EqualValues(t, 1, f.summary().Generation)
+	require.Zero(t, f.summary().Floor)
 }

@@ -48,6 +48,8 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	}
 	purpose := "transactions; releases without them"
 	switch level {
+	case image.RepairLevel:
+		purpose = "repairs of objects; releases without them"
 	case image.BucketLevel:
 		purpose = "bucket topics, share groups and Streams groups; releases without them"
 	case image.CompactionLevel:
@@ -58,13 +60,18 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	return nil
 }
 
-// allowCompaction raises the level to image.CompactionLevel, or names the nodes that lack it.
-func (c *Controller) allowCompaction() error {
-	if why := c.img.CompactionObstacle(); why != "" {
+// allowTierLevel raises the level to image.CompactionLevel or image.RepairLevel, or names the
+// nodes that lack it.
+func (c *Controller) allowTierLevel(level cluster.FeatureLevel) error {
+	why := c.img.CompactionObstacle()
+	if level == image.RepairLevel {
+		why = c.img.RepairObstacle()
+	}
+	if why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
-	return c.raiseLevel(image.CompactionLevel, version)
+	return c.raiseLevel(level, version)
 }
 
 // refusal says why a level cannot be finalised; empty: it can.
@@ -111,6 +118,8 @@ func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 		return c.img.TransactionsObstacle()
 	case want == image.CompactionLevel:
 		return c.img.CompactionObstacle()
+	case want == image.RepairLevel:
+		return c.img.RepairObstacle()
 	case want == image.BucketLevel:
 		return c.img.BucketObstacle()
 	case want > now:

@@ -51,11 +51,11 @@ func (c *Controller) publishSegments(r request.PublishSegments) error {
 func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
 	var tiered, compacted bool
 	switch ev := ev.(type) {
-	case catalog.StartedEvent:
-		tiered, compacted = true, ev.Rewrite
-	case catalog.ImportEvent:
+	case catalog.StartedEvent, catalog.ImportEvent:
 		tiered = true
-	case catalog.SwappedEvent, catalog.CleanPointEvent:
+	case catalog.SwappedEvent:
+		compacted = ev.Object.Rewritten
+	case catalog.CleanPointEvent:
 		compacted = true
 	}
 	switch {
@@ -93,7 +93,7 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.E
 		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 		record := command.SegmentChanged{Partition: tp, Event: ev}
 		if err == nil && edit.Changed && command.LevelOf(record) > c.img.Level() {
-			err = c.allowCompaction()
+			err = c.allowTierLevel(command.LevelOf(record))
 		}
 		if refusal = err; err != nil {
 			break
@@ -131,7 +131,7 @@ func (c *Controller) proposeTopics(records []command.Record) error {
 		return err
 	}
 	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.compactsInTier) {
-		if err := c.allowCompaction(); err != nil {
+		if err := c.allowTierLevel(image.CompactionLevel); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,13 @@ func (i *Image) CompactionObstacle() string {
 	return i.obstacle("Compacted logs in the tier need", CompactionLevel)
 }
 
+// RepairLevel is the level of VersionFeature from which a bad object may be replaced by a new
+// upload of its records. The first repair raises the level.
+const RepairLevel cluster.FeatureLevel = 6
+
+// RepairObstacle says why no object can be repaired yet, or "".
+func (i *Image) RepairObstacle() string { return i.obstacle("Repairs of objects need", RepairLevel) }
+
 // obstacle names the nodes that lack a level. A node that is down counts with the build
 // that it ran last.
 func (i *Image) obstacle(whatNeeds string, level cluster.FeatureLevel) string {

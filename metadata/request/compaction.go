@@ -10,7 +10,8 @@ import (
 // them. Each can be repeated, and each answer is nil.
 
 // SwapSegments replaces adjacent live segments with one over the same offsets. It
-// raises the partition's generation by one, and its floor to the output's end.
+// raises the partition's generation by one, and its floor to the output's end. An
+// object that is not Rewritten repairs one segment and leaves the floor. Any replica may send that.
 type SwapSegments struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

@@ -23,7 +23,7 @@ import (
 const FlushPath = "/tier/flush"
 
 const (
-	// flushPatience is how long a flush waits for an open transaction or an election.
+	// flushPatience is how long a flush waits for an open transaction, an election or a repair.
 	flushPatience = 5 * time.Second
 	// runKept is how long a flush is remembered after its last request.
 	runKept = 5 * time.Minute
@@ -220,6 +220,11 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 	asking.Wait()
 	for _, broker := range slices.Sorted(maps.Keys(shares)) {
 		after = append(after, shares[broker]...)
+	}
+	for i := range after { // a leader may not have heard of a bad object yet, or run an older release
+		if it, damage := &after[i], f.Keeper.cfg.Damage(after[i].Partition); it.Done && damage != nil {
+			it.Done, it.Held, it.Damaged, it.Why = false, true, true, damage.Error()
+		}
 	}
 	return after
 }

@@ -26,6 +26,8 @@ type Item struct {
 	End    cluster.Offset `json:"end"`
 	// Generation is the catalog's at that moment. An older manifest would bring erased values back.
 	Generation int64 `json:"generation,omitempty"`
+	// Damaged says that the last step met a bad object. The manifest must then name its repair.
+	Damaged bool `json:"damaged,omitempty"`
 
 	// Bytes is the size of the segments that are still to upload.
 	Bytes int64 `json:"bytes"`
@@ -101,7 +103,12 @@ func (k *Keeper) advanceRecords(it *Item) error {
 	if !s.Leading || s.Offline != nil {
 		return errNotWriter
 	}
+	damage := k.cfg.Damage(it.Partition)
 	sum, _ := k.cfg.Catalog.Summary(it.Partition)
+	if it.Damaged {
+		it.Generation = sum.Generation
+	}
+	it.Damaged = damage != nil
 	if !it.Sealed {
 		it.Sealed, it.Start, it.End, it.Generation = true, sum.LogStart, s.LogEndOffset, sum.Generation
 	}
@@ -134,6 +141,9 @@ func (k *Keeper) advanceRecords(it *Item) error {
 		if written, err := k.cfg.Manifested(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
 			return err
 		}
+	}
+	if it.Held = it.Damaged; it.Held {
+		return damage
 	}
 	if it.Done, it.Held = !held, held; held {
 		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, savedEnd(&s))

@@ -51,6 +51,8 @@ type Config struct {
 	Urge func(tp cluster.TopicPartition, below cluster.Offset)
 	// UploadError returns why a partition's last upload failed, or "".
 	UploadError func(cluster.TopicPartition) string
+	// Damage names a bad object of a partition, or returns nil.
+	Damage func(cluster.TopicPartition) error
 	// Manifested is that of the sweeper.
 	Manifested func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error)
 	Logger     *slog.Logger

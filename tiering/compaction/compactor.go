@@ -312,6 +312,10 @@ func (c *Compactor) fail(turn *turn, err error) {
 		failures := t.unread[read.id].failures + 1
 		t.unread[read.id] = unread{failures, f.At.Add(t.pause + 2*retryPause(failures, turn.downloaded))}
 		f.Object = read.key
+		if c.cfg.Suspect != nil && read.damaged() {
+			seg, _, _ := c.cfg.Catalog.Find(t.tp, read.id)
+			c.cfg.Suspect(t.tp, seg, read)
+		}
 	}
 	if f.Count&(f.Count-1) == 0 { // ever more rarely
 		c.cfg.Logger.Warn("compaction of objects failed and is tried again", "topic", t.replica.Topic(), "partition", t.tp.Partition,

@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/due"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -72,6 +73,8 @@ type Config struct {
 	Topic func(cluster.TopicID) (*image.Topic, bool)
 	// Permit returns why this broker may not upload now, or nil.
 	Permit func() error
+	// Suspect is told of each input that is damaged or missing. It may be nil.
+	Suspect func(cluster.TopicPartition, catalog.Segment, error)
 	// CheckCatalog returns why a partition's catalog may not describe the store, or nil.
 	CheckCatalog func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
 	// Urge has the sealed records below an offset uploaded.

@@ -41,6 +41,12 @@ type objectError struct {
 func (e *objectError) Error() string { return fmt.Sprintf("read %q: %v", e.key, e.err) }
 func (e *objectError) Unwrap() error { return e.err }
 
+// damaged reports whether the fault is the object's, not the store's.
+func (e *objectError) damaged() bool {
+	return errors.Is(e, segmentobject.ErrCorrupt) || errors.Is(e, objstore.ErrNotFound) || errors.Is(e, objstore.ErrRange) ||
+		errors.Is(e, io.ErrUnexpectedEOF) && !objstore.IsRetriable(e)
+}
+
 func readError(o *object, err error) error { return &objectError{o.ID, o.Key, err} }
 
 // turn is a partition's turn with a worker: at most one feed, some rewrites and one

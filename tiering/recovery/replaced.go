@@ -49,7 +49,7 @@ func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known w
 		}
 		p.staying++
 		i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].End > base })
-		if p.whole && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && p.segments[i].Object.Rewritten {
+		if p.whole && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && (p.segments[i].Object.Rewritten || p.segments[i].Generation > 0) {
 			under[i] = append(under[i], key)
 		}
 	}

@@ -48,7 +48,10 @@ func (b BadObject) Lasting() bool { return b.verified || !b.withheld }
 
 // Remedy returns the operator's remedy.
 func (b BadObject) Remedy() string {
-	const restore = "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
+	restore := "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
+	if b.Segment.Repairable() {
+		restore = "a replica that still has its records uploads it again, or logs why it cannot. Otherwise " + restore
+	}
 	switch noRecords := b.Segment.ID == (cluster.SegmentID{}); {
 	case noRecords && b.withheld:
 		return "it holds no records, but a recovery may need it"
@@ -84,6 +87,8 @@ type badObjects struct {
 	mu       sync.Mutex
 	objects  map[cluster.SegmentID]BadObject
 	findings map[string]*finding // by key
+	// unrepairable holds a bool by segment id; see SetUnrepairable.
+	unrepairable sync.Map
 }
 
 // get is why an object is not to be read now.
@@ -139,6 +144,7 @@ func (b *badObjects) well(id cluster.SegmentID, key string, from, to int64) bool
 func (b *badObjects) forget(id cluster.SegmentID) {
 	b.mu.Lock()
 	delete(b.objects, id)
+	b.unrepairable.Delete(id)
 	b.mu.Unlock()
 }
 

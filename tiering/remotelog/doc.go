@@ -38,6 +38,8 @@
 //   - R11 Nothing is read ahead past the start of the local log.
 //   - R12 A finding of `tier verify` ends with a verdict that covers it, or when its
 //     segment is no longer live. It refuses no read.
+//   - R13 (I4) ReachableEnd passes no object that is known to be damaged or missing, unless
+//     compaction has written it. The local copy is then the source of its repair.
 //
 // Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8. Close
 // cancels them and waits. Fills are the cache's own.

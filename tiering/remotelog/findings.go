@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -10,7 +11,7 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// Finding is an object that `tier verify` found bad, on any broker.
+// Finding is an object that `tier verify`, another task or another broker found bad.
 type Finding struct {
 	Key string `json:"key"`
 	// Partition has a zero topic for a snapshot and for group offsets.
@@ -43,6 +44,7 @@ const (
 // the same reason a good read does not end it, and only asks for another check (R12).
 type finding struct {
 	Finding
+	segment    catalog.Segment
 	noted, due time.Time
 	read       bool // since the last check
 }
@@ -50,7 +52,7 @@ type finding struct {
 // Found logs and remembers what a verification on this broker has found.
 func (l *Log) Found(f Finding) {
 	l.counts.badObjects.Add(1)
-	if o, inUse := l.describe(f); inUse && l.bad.note(f) {
+	if o, inUse := l.describe(f); inUse && l.bad.note(f, o.Segment, false) {
 		l.cfg.Logger.Error("a verification has found a bad object", "key", f.Key, "error", o.Err, "remedy", o.Remedy())
 	}
 }
@@ -72,7 +74,9 @@ func (l *Log) Accept(v Verdict) {
 	maps.DeleteFunc(l.bad.findings, func(key string, f *finding) bool { return mended(key, f.Partition.Topic, f.noted) })
 	l.bad.mu.Unlock()
 	for _, f := range v.Bad {
-		l.bad.note(f)
+		if o, inUse := l.describe(f); inUse {
+			l.bad.note(f, o.Segment, false)
+		}
 	}
 }
 
@@ -117,22 +121,31 @@ func (l *Log) verified() (all []BadObject) {
 		}
 		l.bad.mu.Lock()
 		delete(l.bad.findings, f.Key)
+		l.bad.unrepairable.Delete(f.Segment)
 		l.bad.mu.Unlock()
 	}
 	return all
 }
 
-// note remembers a finding if there is room, and reports whether it is new.
-func (b *badObjects) note(f Finding) bool {
+// note remembers a finding and reports whether it is new. Known damage outweighs a doubt. At the
+// limit, the latest uploads stay, because those may still have a local copy.
+func (b *badObjects) note(f Finding, seg catalog.Segment, doubtful bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.findings == nil {
 		b.findings = map[string]*finding{}
 	}
-	_, known := b.findings[f.Key]
-	if !known && len(b.findings) >= BadLimit {
+	before, known := b.findings[f.Key]
+	if known && !before.Withheld && (doubtful || f.Withheld) {
 		return false
 	}
-	b.findings[f.Key] = &finding{Finding: f, noted: time.Now()}
+	if !known && len(b.findings) >= BadLimit {
+		oldest := slices.MinFunc(slices.Collect(maps.Values(b.findings)), func(a, b *finding) int { return cmp.Compare(a.segment.UploadedMs, b.segment.UploadedMs) })
+		if oldest.segment.UploadedMs >= seg.UploadedMs {
+			return false
+		}
+		delete(b.findings, oldest.Key)
+	}
+	b.findings[f.Key] = &finding{Finding: f, segment: seg, noted: time.Now(), read: doubtful}
 	return !known
 }

@@ -47,9 +47,20 @@ type foundObject struct {
 	end cluster.Offset
 }
 
-// ReachableEnd implements partition.RemoteLog. In a cluster it starts to look up the
-// objects that it has not seen yet, so a later call returns more.
+// ReachableEnd implements partition.RemoteLog (R7, R13).
 func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
+	end := l.foundEnd(tp, from)
+	for _, s := range l.bad.damaged(tp) {
+		if s.Repairable() && s.End > from {
+			end = min(end, max(from, s.Base))
+		}
+	}
+	return end
+}
+
+// foundEnd returns the end of the objects that this broker has found. In a cluster it starts
+// to look up those that it has not seen yet, so a later call returns more.
+func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
 	sum, _ := l.summary(tp)
 	if from = max(from, sum.LogStart); from >= sum.RemoteEnd || !l.cfg.Clustered() {
 		return sum.RemoteEnd
@@ -86,7 +97,7 @@ func (l *Log) reachReplacements(tp cluster.TopicPartition) {
 // to look up the objects from there on.
 func (l *Log) reachOnLocked(tp cluster.TopicPartition, r *reached, sum catalog.Summary) {
 	if r.generation != sum.Generation {
-		r.generation, r.end = sum.Generation, r.from
+		r.generation, r.end, r.notBefore = sum.Generation, r.from, time.Time{}
 		for i, o := range r.objects {
 			if seg, ok, err := l.cfg.Catalog.Find(tp, o.id); err != nil || !ok || seg.State != catalog.Live {
 				r.objects = r.objects[:i]
@@ -139,11 +150,16 @@ func (l *Log) checkQueued() {
 			r.notBefore = time.Now().Add(backoff.Pause(r.failures, reachPauseMin, reachPauseMax))
 			r.failures++
 		}
+		if errors.Is(err, ErrMissingObject) && seg.Repairable() {
+			l.bad.add(BadObject{Partition: tp, Segment: seg, Err: err, onlyCompacted: l.onlyCompacted(tp.Topic)})
+		} else if r.busy && r.missing == seg.ID {
+			l.well(seg, 0, 0)
+		}
 		if errors.Is(err, ErrMissingObject) && r.missing != seg.ID {
 			r.missing = seg.ID
 			l.cfg.Logger.Error("this broker's store lacks a remote segment, so the replica keeps its local segments from there on",
 				"topic", l.nameOf(tp.Topic), "partition", tp.Partition, "offset", at, "store", l.cfg.Store.Location(), "error", err,
-				"remedy", "give every broker the same remote.store settings, or restore the object")
+				"remedy", "give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`")
 		}
 	}
 	l.reach.workers--

@@ -83,11 +83,16 @@ func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoc
 		return true, nil
 	}
 	s.markLocked(tp)
+	s.Hasten()
+	return false, errors.Join(s.manifestErrs[tp], s.cfg.Ownership.MayDelete())
+}
+
+// Hasten has the manifests that are out of date written at once.
+func (s *Sweeper) Hasten() {
 	select {
 	case s.hasten <- struct{}{}:
 	default:
 	}
-	return false, errors.Join(s.manifestErrs[tp], s.cfg.Ownership.MayDelete())
 }
 
 // refreshManifest writes one manifest and reports whether the round should go on.

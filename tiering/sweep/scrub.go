@@ -88,7 +88,7 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	if err := s.confirm(ctx); err != nil {
 		return ScrubReport{}, err
 	}
-	report, err := s.Compare(ctx, layout, []string{layout.Root()}, func(objstore.Info, bool) {})
+	report, err := s.Compare(ctx, layout, []string{layout.Root()}, nil)
 	if err == nil {
 		s.mu.Lock()
 		s.lastScrub = report
@@ -99,9 +99,13 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 
 // Compare is Scrub for some prefixes: the layout's root, or those of partitions. It passes
 // each object to listed, and says whether the catalog names it or, for a manifest, its partition.
+// Without listed, the bad objects go to Config.Suspect.
 func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes []string, listed func(info objstore.Info, named bool)) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &comparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
+	if listed == nil {
+		listed, c.tell = func(objstore.Info, bool) {}, s.cfg.Suspect
+	}
 	for info, err := range s.listAll(ctx, prefixes) {
 		if err != nil {
 			return ScrubReport{}, fmt.Errorf("list the location: %w", err)
@@ -126,6 +130,7 @@ func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes 
 			report.note(&report.Orphans, info.Key, "orphan")
 		case c.live[info.Key] != 0 && c.live[info.Key] != info.Bytes:
 			report.note(&report.WrongSize, info.Key, "wrong size")
+			c.suspect(info.Key, "has another size than the catalog says")
 		}
 		delete(c.live, info.Key)
 	}
@@ -161,6 +166,7 @@ type comparison struct {
 	s      *Sweeper
 	layout manifest.Layout
 	report *ScrubReport
+	tell   func(cluster.TopicPartition, catalog.Segment, error) // may be nil
 	seen   map[cluster.TopicPartition]bool
 
 	tp    cluster.TopicPartition
@@ -215,9 +221,18 @@ func (c *comparison) missing(ctx context.Context) {
 	for _, key := range keys {
 		if !c.arrived(ctx, key) {
 			c.report.note(&c.report.Missing, key, "missing")
+			c.suspect(key, "is missing")
 		}
 	}
 	c.live = nil
+}
+
+// suspect passes a bad object on.
+func (c *comparison) suspect(key, problem string) {
+	base, _ := manifest.SegmentBase(key)
+	if seg, _, _ := c.s.cfg.Catalog.FindOffset(c.tp, base); seg.Key == key && c.tell != nil {
+		c.tell(c.tp, seg, fmt.Errorf("the object %q %s", key, problem))
+	}
 }
 
 // swept reports whether a replaced object was deleted and forgotten after it was listed.

@@ -13,6 +13,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -60,6 +61,8 @@ type Config struct {
 	// Responsible tells whether this broker sees to deleted topics and scrubs:
 	// one of the cluster at a time. It is asked only when there is work.
 	Responsible func() bool
+	// Suspect is told of each live object that a scrub finds missing or of another size. It may be nil.
+	Suspect func(cluster.TopicPartition, catalog.Segment, error)
 	// Clustered reports whether there may be other brokers. Nil: never.
 	Clustered func() bool
 	// Confirm returns nil once image and catalog have all that the controller had

@@ -44,6 +44,8 @@ type Config struct {
 	Sweeper *sweep.Sweeper
 	// Remote remembers the findings.
 	Remote *remotelog.Log
+	// Save makes them durable, before a run ends.
+	Save func()
 	// Self, Mesh and Endpoint bring verdicts to the other brokers.
 	Self     cluster.BrokerID
 	Mesh     *peer.Mesh
@@ -167,6 +169,7 @@ func (s *Service) runOf(req Request) (*run, error) {
 		began := time.Now()
 		err := r.verify(ctx)
 		s.announce(r.verdict(err == nil), began)
+		s.cfg.Save()
 		s.mu.Lock()
 		s.reading[req.Capped]--
 		s.mu.Unlock()

@@ -79,13 +79,24 @@ func (s *Service) settleDoubts() {
 		case <-time.After(doubtsEvery):
 		}
 		for _, f := range s.cfg.Remote.Doubts() {
-			began := time.Now()
-			bad, err := r.recheck(s.ctx, f)
-			if err == nil && !slices.ContainsFunc(bad, func(b Finding) bool { return b.Key == f.Key }) {
-				s.announce(remotelog.Verdict{Keys: []string{f.Key}}, began)
-			}
+			_, _ = s.settle(s.ctx, r, f) // after an error the finding stays
 		}
 	}
+}
+
+// Confirm reads the object of a finding, and reports whether it is still live and bad.
+// If it is not, the finding ends on all brokers.
+func (s *Service) Confirm(ctx context.Context, f remotelog.Finding) (bad bool, _ error) {
+	return s.settle(ctx, &run{Config: s.cfg}, f)
+}
+
+func (s *Service) settle(ctx context.Context, r *run, f remotelog.Finding) (bad bool, _ error) {
+	began := time.Now()
+	found, err := r.recheck(ctx, f)
+	if bad = slices.ContainsFunc(found, func(b Finding) bool { return b.Key == f.Key }); err == nil && !bad {
+		s.announce(remotelog.Verdict{Keys: []string{f.Key}}, began)
+	}
+	return bad, err
 }
 
 // recheck reads the object of a finding as a run does.

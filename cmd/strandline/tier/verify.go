@@ -31,7 +31,8 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 		Long: "Check the object store against the catalog, and every object against its checksums.\n\n" +
 			"One broker reads the objects, past its cache, and changes none. The command names each missing\n" +
 			"or damaged object, and then exits with 1. `tier status` and `cluster status` show the damage until\n" +
-			"it is mended. Objects that the catalog does not know are named too, and are no failure.\n" +
+			"it is mended. A replica that still has the records uploads the object again by itself.\n" +
+			"Objects that the catalog does not know are named too, and are no failure.\n" +
 			"--timeout bounds a wait without progress.",
 		Example: "  strandline tier verify\n  strandline tier verify orders --rate 20MiB -o json",
 		Args:    atMostOneTopic,

@@ -1,0 +1,70 @@
+package locallog
+
+import (
+	"io"
+	"math"
+
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// Span holds the batches of a range of offsets open, whichever segments they are in.
+type Span struct {
+	Slice
+	// Epochs and ProducerSnapshot are the log's state at the end of the range.
+	Epochs           []leaderepoch.Entry
+	ProducerSnapshot []byte
+	// InTransaction says that a transaction is open there. Aborted lists it only if the log has its marker.
+	InTransaction bool
+}
+
+// OpenSpan returns what the log's files have of [from, to), also below the log start offset.
+// The caller releases the span.
+func OpenSpan(l *Log, from, to cluster.Offset) (*Span, error) {
+	v := &Span{Epochs: l.Epochs().Range(cluster.NoOffset, to).Entries()}
+	err := l.consistently(func(s *segments) error {
+		v.Release()
+		for _, seg := range s.row[s.at(from) : s.at(to-1)+1] {
+			r, err := seg.Range(max(from, seg.Base()), segment.Limits{Bound: to, MaxBytes: math.MaxInt64})
+			if err != nil {
+				return err
+			}
+			h, err := seg.Acquire()
+			if err != nil {
+				return err
+			}
+			v.Regions, v.Bytes = append(v.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start}), v.Bytes+r.End-r.Start
+		}
+		producers, err := l.producersAt(to, s.row)
+		if err != nil {
+			return err
+		}
+		v.ProducerSnapshot, v.InTransaction = producers.Snapshot(), firstOpen(producers, to) < to
+		v.Aborted, err = l.abortedIn(s, from, to, true)
+		return err
+	})
+	if err != nil {
+		v.Release()
+		return nil, err
+	}
+	return v, nil
+}
+
+// ReadAt reads the batches as if they were one file.
+func (v *Span) ReadAt(p []byte, off int64) (n int, _ error) {
+	for _, r := range v.Regions {
+		if want := int(min(int64(len(p)-n), r.Bytes-off)); want > 0 {
+			got, err := r.ReadAt(p[n:n+want], off)
+			if n += got; got < want {
+				return n, err
+			}
+		}
+		off = max(0, off-r.Bytes)
+	}
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}

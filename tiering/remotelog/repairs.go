@@ -1,0 +1,78 @@
+package remotelog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+)
+
+// Finding is the object as brokers pass it on.
+func (b BadObject) Finding() Finding {
+	return Finding{Key: b.Key, Partition: b.Partition, Segment: b.Segment.ID, Withheld: b.withheld, Problem: b.Err.Error()}
+}
+
+// Suspect takes note of an object that another task has found damaged or missing.
+func (l *Log) Suspect(tp cluster.TopicPartition, seg catalog.Segment, err error) {
+	if seg.Repairable() {
+		l.Learn([]Finding{{Key: seg.Key, Partition: tp, Segment: seg.ID, Problem: err.Error()}})
+	}
+}
+
+// Learn takes findings that may be out of date. The new ones are due for a check.
+func (l *Log) Learn(findings []Finding) {
+	for _, f := range findings {
+		if o, inUse := l.describe(f); inUse {
+			f.Key = cmp.Or(o.Segment.Key, f.Key) // the store may have moved
+			l.bad.note(f, o.Segment, true)
+		}
+	}
+}
+
+// Repairable returns the damaged and missing objects that a replica's log could replace.
+func (l *Log) Repairable() []BadObject {
+	return slices.DeleteFunc(l.BadObjects(), func(o BadObject) bool { return o.withheld || !o.Segment.Repairable() })
+}
+
+// damaged returns a partition's damaged and missing segments. They may no longer be live.
+func (b *badObjects) damaged(tp cluster.TopicPartition) (all []catalog.Segment) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, o := range b.objects {
+		if o.Partition == tp && !o.withheld {
+			all = append(all, o.Segment)
+		}
+	}
+	for _, f := range b.findings {
+		if f.Partition == tp && !f.Withheld && f.segment.State == catalog.Live {
+			all = append(all, f.segment)
+		}
+	}
+	return all
+}
+
+// Damage names one of a partition's damaged or missing objects, or returns nil.
+func (l *Log) Damage(tp cluster.TopicPartition) error {
+	for _, s := range l.bad.damaged(tp) {
+		if _, inUse := l.describe(Finding{Partition: tp, Segment: s.ID}); inUse {
+			return fmt.Errorf("the object %q with offsets %d to %d is damaged or missing; see `strandline tier status`", s.Key, s.Base, s.End-1)
+		}
+	}
+	return nil
+}
+
+// SetUnrepairable records whether this broker's replica has proved unable to repair a segment.
+func (l *Log) SetUnrepairable(id cluster.SegmentID, cannot bool) {
+	l.bad.unrepairable.Store(id, cannot)
+}
+
+// Repairing implements partition.RemoteLog.
+func (l *Log) Repairing(tp cluster.TopicPartition, from, to cluster.Offset) bool {
+	return slices.ContainsFunc(l.bad.damaged(tp), func(s catalog.Segment) bool {
+		stored, _ := l.bad.unrepairable.Load(s.ID)
+		cannot, _ := stored.(bool)
+		return s.Repairable() && from < s.End && s.End <= to && !cannot
+	})
+}

@@ -1,0 +1,23 @@
+// Package repair uploads a damaged or missing object again from a replica's log, on a leader
+// or a follower. The new object gets a new key, and a swap makes it live. So no cache and no
+// manifest can take one object for the other.
+//
+// Owns: the repairs, and the file bad-objects.json. May not touch: the logs, other than to
+// read them. It deletes no object. tiering/remotelog keeps the findings and the local copies.
+//
+// Invariants:
+//
+//   - M1 An object is replaced only after this broker has read it and found it bad.
+//   - M2 The new object has the same records and leader epochs (catalog.Segment.RepairedBy).
+//     They were uploaded once, so they are committed. The replica knows the outcome of
+//     each transaction among them.
+//   - M3 Every replica of the partition learns of a bad object. A starting broker reads its
+//     file and asks the other brokers before it opens its logs.
+//   - M4 Several replicas may repair one object. The catalog takes the first swap, and the
+//     sweeper deletes the other uploads.
+//
+// Goroutines: one shares the findings, with one more for each broker that it calls, and one
+// repairs. Close cancels them and waits.
+//
+// Errors: none are returned; they are logged and tried again.
+package repair

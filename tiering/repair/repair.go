@@ -1,0 +1,159 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
+	"strandline/internal/ratelimit"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+	"strandline/tiering/remotelog"
+	"strandline/tiering/sweep"
+	"strandline/tiering/upload"
+	"strandline/tiering/verify"
+)
+
+const (
+	// roundEvery is how often the findings are looked at.
+	roundEvery = 500 * time.Millisecond
+	// turnEvery is how much later each follower begins, so that most repairs take one upload.
+	turnEvery = time.Second
+	// pauseMax is the longest pause after a failure. Each attempt reads the records, so the
+	// pause grows by a second for each retryRate bytes.
+	pauseMax  = 5 * time.Second
+	retryRate = 8 << 20
+)
+
+// Config configures a Repairer. Every field is required.
+type Config struct {
+	Self      cluster.BrokerID
+	Store     objstore.Store
+	Ownership *location.Ownership
+	Remote    *remotelog.Log
+	Image     func() *image.Image
+	Catalog   watch.Catalog
+	Submitter watch.Submitter
+	// CatchUp returns once the metadata has all that the controller has committed.
+	CatchUp  func(context.Context) error
+	Mesh     *peer.Mesh
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Files    location.Files
+	Replica  func(cluster.TopicPartition) (*partition.Partition, bool)
+	// Permit, Limit, Scratch and UploadDeadline are those of any upload; see archive.Config.
+	Permit         func() error
+	Limit          *ratelimit.Limiter
+	Scratch        func(bytes int64) (disk.File, error)
+	UploadDeadline time.Duration
+	Logger         *slog.Logger
+	Now            func() time.Time
+}
+
+// Repairer repairs the objects of one broker's replicas.
+type Repairer struct {
+	cfg      Config
+	sweeper  *sweep.Sweeper
+	verifier *verify.Service
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     sync.WaitGroup
+
+	saving sync.Mutex
+	saved  []remotelog.Finding
+	// These belong to the goroutine that shares: the findings of its last round, and those
+	// that each broker has confirmed.
+	last []remotelog.Finding
+	told sync.Map
+	// tasks belongs to the goroutine that repairs.
+	tasks map[cluster.SegmentID]*task
+}
+
+// task is the repair of one object.
+type task struct {
+	failures int
+	due      time.Time
+	// blocks says that the last failure would meet the partition's other objects too.
+	blocks  bool
+	intent  intent
+	stretch upload.Stretch
+}
+
+// Open returns once this broker knows of the bad objects (M3).
+func Open(cfg Config) *Repairer {
+	r := &Repairer{cfg: cfg}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.load()
+	peer.Handle(cfg.Mesh, methodExchange, peer.InterBroker, r.answer)
+	r.exchange(true)
+	return r
+}
+
+// Start begins to share findings and to repair.
+func (r *Repairer) Start(sweeper *sweep.Sweeper, verifier *verify.Service) {
+	r.sweeper, r.verifier = sweeper, verifier
+	for _, round := range []func(){r.share, r.repairAll} {
+		r.done.Go(func() {
+			for round(); r.ctx.Err() == nil; round() {
+				select {
+				case <-r.ctx.Done():
+				case <-time.After(roundEvery):
+				}
+			}
+		})
+	}
+}
+
+// Close cancels a running repair, and saves the findings.
+func (r *Repairer) Close(context.Context) error {
+	r.cancel()
+	r.done.Wait()
+	return nil
+}
+
+func (r *Repairer) repairAll() {
+	tasks, blocked := map[cluster.SegmentID]*task{}, map[cluster.TopicPartition]bool{}
+	for _, o := range r.cfg.Remote.Repairable() {
+		p, hosted := r.cfg.Replica(o.Partition)
+		if !hosted || r.ctx.Err() != nil || p.LocalLogStartOffset() >= o.Segment.End {
+			continue
+		}
+		t := r.tasks[o.Segment.ID]
+		if t == nil {
+			t = &task{}
+			if _, state, ok := r.cfg.Image().Partition(o.Partition); ok && state.Leader != r.cfg.Self {
+				t.due = time.Now().Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * turnEvery)
+			}
+		}
+		if tasks[o.Segment.ID] = t; !blocked[o.Partition] && !time.Now().Before(t.due) {
+			r.attempt(p, o, t)
+		}
+		blocked[o.Partition] = blocked[o.Partition] || t.blocks
+	}
+	r.tasks = tasks
+}
+
+func (r *Repairer) attempt(p *partition.Partition, o remotelog.BadObject, t *task) {
+	err := r.repair(p, o, t)
+	if now, _, _ := r.cfg.Catalog.Find(o.Partition, o.Segment.ID); err == nil || !now.Repairable() || r.ctx.Err() != nil {
+		t.blocks = false
+		return
+	}
+	cannot, longest := errors.Is(err, errCannot), pauseMax+time.Duration(o.Segment.Object.ObjectBytes/retryRate)*time.Second
+	r.cfg.Remote.SetUnrepairable(o.Segment.ID, cannot)
+	if t.failures == 0 || t.blocks == cannot {
+		r.cfg.Logger.Warn("a bad object is not uploaded again yet, so the replica keeps its local segments from there on",
+			"topic", p.Topic(), "partition", o.Partition.Partition, "key", o.Key, "error", err)
+	}
+	t.blocks, t.due = !cannot, time.Now().Add(backoff.Pause(t.failures, roundEvery, longest))
+	t.failures++
+}

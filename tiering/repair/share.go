@@ -1,0 +1,113 @@
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
+	"strandline/tiering/remotelog"
+)
+
+const (
+	methodExchange = "repair.exchange"
+	// exchangeMax bounds the wait for another broker.
+	exchangeMax = 2 * time.Second
+	// fileName, in metadata.log.dir, keeps the findings over a restart.
+	fileName = "bad-objects.json"
+)
+
+func (r *Repairer) file() string { return path.Join(r.cfg.Files.MetadataDir, fileName) }
+
+func (r *Repairer) load() {
+	data, err := disk.ReadFile(r.cfg.Files.FS, r.file())
+	if err == nil {
+		err = json.Unmarshal(data, &r.saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.cfg.Logger.Warn("the list of bad objects cannot be read", "file", r.file(), "error", err, "remedy", "remove the file, and run `strandline tier verify`")
+	}
+	r.cfg.Remote.Learn(r.saved)
+	r.last = r.findings()
+}
+
+func (r *Repairer) findings() (all []remotelog.Finding) {
+	for _, o := range r.cfg.Remote.Repairable() {
+		all = append(all, o.Finding())
+	}
+	return all
+}
+
+// Save brings the file up to date. After a failure, the next round tries again.
+func (r *Repairer) Save() {
+	r.saving.Lock()
+	defer r.saving.Unlock()
+	if now := r.findings(); !slices.Equal(now, r.saved) {
+		if data, err := json.Marshal(now); err == nil && disk.WriteFileAtomic(r.cfg.Files.Ballast, r.file(), data) == nil {
+			r.saved = now
+		}
+	}
+}
+
+func (r *Repairer) share() {
+	r.Save()
+	now := r.findings()
+	if !slices.Equal(now, r.last) {
+		r.sweeper.Hasten() // a recovery takes the bad object while the manifest names it
+	}
+	r.last = now
+	r.exchange(false)
+}
+
+// hostedBy returns the findings in partitions of which a broker has a replica.
+func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []remotelog.Finding {
+	img := r.cfg.Image()
+	return slices.DeleteFunc(slices.Clone(all), func(f remotelog.Finding) bool {
+		_, p, ok := img.Partition(f.Partition)
+		return !ok || !slices.Contains(p.Replicas, broker)
+	})
+}
+
+// exchange calls the brokers for which there is news. At a start it calls all that run.
+func (r *Repairer) exchange(starting bool) {
+	var calls sync.WaitGroup
+	for _, b := range r.cfg.Image().Brokers() {
+		news := r.hostedBy(b.ID, r.last)
+		told, _ := r.told.LoadOrStore(b.ID, []remotelog.Finding(nil))
+		if b.ID == r.cfg.Self || slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced) {
+			continue
+		}
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(r.ctx, exchangeMax)
+			defer cancel()
+			to, _ := r.cfg.Endpoint(b.ID)
+			if theirs, err := peer.Call[[]remotelog.Finding](ctx, r.cfg.Mesh, to, methodExchange, news); err == nil {
+				r.told.Store(b.ID, news)
+				if starting {
+					_ = r.learn(ctx, theirs) // the start has just brought the metadata up to date
+				}
+			}
+		})
+	}
+	calls.Wait()
+}
+
+func (r *Repairer) answer(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {
+	return r.hostedBy(from.Node, r.findings()), r.learn(ctx, theirs)
+}
+
+// learn fails if the catalog may not know all of the segments yet.
+func (r *Repairer) learn(ctx context.Context, findings []remotelog.Finding) error {
+	if r.cfg.Remote.Learn(findings); len(findings) == 0 {
+		return nil
+	}
+	defer r.cfg.Remote.Learn(findings)
+	return r.cfg.CatchUp(ctx)
+}

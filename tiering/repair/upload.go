@@ -1,0 +1,153 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/request"
+	"strandline/tiering/objstore"
+	"strandline/tiering/remotelog"
+	"strandline/tiering/segmentobject"
+	"strandline/tiering/upload"
+)
+
+// submitMax bounds the wait for one command.
+const submitMax = 30 * time.Second
+
+// errCannot marks an obstacle that does not pass with an outage.
+var errCannot = errors.New("this replica cannot repair the object")
+
+// intent is a new object as the catalog knows it. Later attempts use it until its deadline,
+// so that an outage does not fill the catalog with intents.
+type intent struct {
+	span    request.SegmentSpan
+	created time.Time
+	// giveUp is zero unless the catalog has the intent.
+	giveUp time.Time
+}
+
+// repair returns nil once the object is replaced or has proved intact.
+func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task) error {
+	if why := r.cfg.Image().RepairObstacle(); why != "" || !p.Settings().Tiered {
+		return fmt.Errorf("%w: %s", errCannot, cmp.Or(why, "the topic's tier is off"))
+	}
+	layout, err := r.cfg.Ownership.Check(r.ctx)
+	if err = cmp.Or(err, p.Withheld(), r.cfg.Permit()); err != nil {
+		return err
+	}
+	old, in := o.Segment, &t.intent
+	epoch, _ := p.Leading()
+	if in.span.LeaderEpoch != epoch || !time.Now().Before(in.giveUp) {
+		if bad, err := r.verifier.Confirm(r.ctx, o.Finding()); !bad { // M1
+			return err
+		}
+		id := cluster.NewSegmentID()
+		*in = intent{created: r.cfg.Now(), span: request.SegmentSpan{
+			ID: id, Base: old.Base, End: old.End, LeaderEpoch: epoch, Location: layout.Location, Key: layout.SegmentKey(o.Partition, old.Base, id),
+		}}
+	}
+	if err := r.sweeper.CheckCatalog(r.ctx, o.Partition, epoch); err != nil {
+		return err
+	}
+	var keys segmentobject.Scratch
+	if bytes := old.Object.IndexPosition - old.Object.SegmentBytes; bytes > 0 {
+		if file, err := r.cfg.Scratch(bytes); err == nil { // a key block is optional
+			defer func() { _ = file.Close() }()
+			keys = file
+		}
+	}
+	object, span, err := r.build(p, old, in, keys)
+	if span != nil {
+		defer span.Release()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errCannot, err)
+	}
+	return r.replace(p, old, object, t)
+}
+
+// build makes the new object (M2). The caller releases the span, also after an error.
+func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent, keys segmentobject.Scratch) (_ *segmentobject.Object, span *locallog.Span, err error) {
+	tp, stable := p.TopicPartition(), p.LastStableOffset()
+	if _, err = p.Copying(func(log *locallog.Log) (err error) {
+		if end := log.EndOffset(); end < old.End {
+			return fmt.Errorf("its log ends at offset %d", end)
+		}
+		span, err = locallog.OpenSpan(log, old.Base, old.End)
+		return err
+	}); err != nil {
+		return nil, nil, err
+	}
+	if span.InTransaction && stable < old.End {
+		return nil, span, errors.New("its log lacks the end of a transaction")
+	}
+	object, err := segmentobject.Build(r.ctx, segmentobject.Source{
+		TopicName: p.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: in.span.ID, Base: old.Base, End: old.End,
+		Sparse:      old.Object.RecordCount != int64(old.End-old.Base) || span.Bytes != old.Object.SegmentBytes,
+		LeaderEpoch: in.span.LeaderEpoch, Batches: span, Bytes: span.Bytes, Created: in.created, KeyScratch: keys,
+		Aborted: span.Aborted, ProducerSnapshot: span.ProducerSnapshot, Epochs: span.Epochs,
+	})
+	first := make(recordbatch.Batch, recordbatch.HeaderBytes)
+	if _, failed := span.ReadAt(first, 0); err != nil || failed != nil {
+		return nil, span, cmp.Or(err, failed)
+	}
+	sum, _ := r.cfg.Catalog.Summary(tp)
+	has := object.Summary()
+	holes := has.RecordCount < min(old.Object.RecordCount, int64(old.End-first.BaseOffset()))
+	if holes || !old.RepairedBy(has, sum.LogStart) {
+		return nil, span, fmt.Errorf("its log has %d records up to leader epoch %d there, the object had %d up to epoch %d",
+			has.RecordCount, has.LastEpoch, old.Object.RecordCount, old.Object.LastEpoch)
+	}
+	return object, span, nil
+}
+
+// replace announces the object, uploads it and swaps it in. A follower does so under its
+// leader's epoch.
+func (r *Repairer) replace(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
+	tp, in, allowed := p.TopicPartition(), &t.intent, t.stretch.Of(r.cfg.UploadDeadline)
+	span, epoch := in.span, in.span.LeaderEpoch
+	if in.giveUp.IsZero() {
+		if err := r.cfg.Limit.Take(object.Size()).Wait(r.ctx); err != nil {
+			return err
+		}
+		giveUp, lasts := time.Now().Add(allowed), upload.IntentLasts(allowed)
+		start := request.StartSegment{Partition: tp, LeaderEpoch: epoch, Span: span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true}
+		if err := r.submit(start); err != nil {
+			return fmt.Errorf("announce the upload: %w", err)
+		}
+		in.giveUp = giveUp
+	}
+	ctx, cancel := context.WithDeadline(r.ctx, in.giveUp)
+	defer cancel()
+	options := object.PutOptions()
+	options.DefaultClass = p.Settings().TierCompacted
+	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
+	if t.stretch.Failed(err); err == nil {
+		err = r.submit(request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()})
+	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadLeft) {
+		return err
+	}
+	if *in = (intent{}); err != nil {
+		// If this fails too, the sweeper finds the intent by its deadline.
+		_ = r.submit(request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: span.ID})
+		return err
+	}
+	r.sweeper.Hasten()
+	r.cfg.Logger.Info("a bad object was uploaded again from this replica", "topic", p.Topic(), "partition", tp.Partition, "key", old.Key, "new_key", span.Key)
+	return nil
+}
+
+func (r *Repairer) submit(req request.Request) error {
+	ctx, cancel := context.WithTimeout(r.ctx, submitMax)
+	defer cancel()
+	_, err := r.cfg.Submitter.Submit(ctx, req)
+	return err
+}
