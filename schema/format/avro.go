@@ -1,9 +1,7 @@
 package format
 
 import (
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,12 +13,13 @@ type avroSchema struct {
 	text   string
 	parsed *avro.Schema
 	// root is the tree of types, with each reference replaced by its definition. It can have cycles.
-	root func() *avro.SchemaNode
+	root *avro.SchemaNode
 	// plain has no logical types, so it decodes every value without loss.
 	plain func() (*avro.Schema, error)
 }
 
 // Avro returns the library's form of an Avro schema, and nil for other types.
+// Its fields have neither defaults nor aliases.
 func (s *Schema) Avro() *avro.Schema {
 	if a, ok := s.language.(*avroSchema); ok {
 		return a.parsed
@@ -32,11 +31,8 @@ func (s *Schema) Avro() *avro.Schema {
 // hold such schemas. refuseDashes covers the other names.
 var avroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
 
-func refuseDashes(s *avro.Schema) error {
-	if !strings.Contains(s.String(), "-") {
-		return nil
-	}
-	for _, named := range linkAvro(s.Root()) {
+func refuseDashes(defined map[string]*avro.SchemaNode) error {
+	for _, named := range defined {
 		_, short := splitName(named.Name, "")
 		names := append([]string{short}, named.Symbols...)
 		for _, f := range named.Fields {
@@ -51,140 +47,56 @@ func refuseDashes(s *avro.Schema) error {
 	return nil
 }
 
-// nestedDefault matches a default that can hold a record.
-var nestedDefault = regexp.MustCompile(`"default":(\{|\[[^\]])`)
-
-func parseAvro(text string, imports []Import) (language, string, error) {
-	var trees []any
-	var texts []string
-	for _, i := range append(imports, Import{Source: Source{Text: text}}) {
-		tree, err := readSchemaJSON(i.Source.Text)
+func parseAvro(text string, imports []Import, b *Budget) (language, string, error) {
+	parse := avro.Parse
+	if len(imports) > 0 {
+		parse = new(avro.SchemaCache).Parse
+	}
+	a, input := &avroSchema{}, avroInput{Budget: b, defined: map[string][]string{}}
+	for n, i := range append(imports, Import{Source: Source{Text: text}}) {
+		tree, err := readAvroJSON(i.Source.Text)
+		if err == nil {
+			tree = avroLayout{}.schema(tree, "")
+			a.text = string(appendJSON(nil, tree, false))
+			a.parsed, err = parse(string(appendJSON(nil, input.schema(tree, ""), false)), avroNames)
+		}
+		if err == nil {
+			// The parser copies a referenced type into each schema that uses it.
+			b.need(len(a.parsed.String())/8, len(a.parsed.String()))
+			a.root = a.parsed.Root()
+			err = refuseDashes(linkAvro(a.root, b))
+		}
+		if err != nil && n < len(imports) {
+			err = fmt.Errorf("reference %q: %w", i.Name, err)
+		}
 		if err != nil {
 			return nil, "", err
 		}
-		trees, texts = append(trees, tree), append(texts, avroLayout{}.text(tree))
 	}
-	parseAll := func(layout avroLayout, check func(*avro.Schema) error) (parsed *avro.Schema, err error) {
-		parse := avro.Parse
-		if len(imports) > 0 {
-			parse = new(avro.SchemaCache).Parse
-		}
-		total := 0
-		for i, tree := range trees {
-			if parsed, err = parse(layout.text(tree), avroNames); err == nil {
-				// The parser copies a referenced type into each schema that uses it.
-				if total += len(parsed.String()); total > maxTotalBytes {
-					return nil, errReferences
-				}
-				err = check(parsed)
-			}
-			if err != nil && i < len(imports) {
-				return nil, fmt.Errorf("reference %q: %w", imports[i].Name, err)
-			}
-		}
-		return parsed, err
-	}
-	// The parser fills the gaps of a record's default from the defaults of its fields, which
-	// can double at each level. So it first gets the defaults under a name that it ignores.
-	if slices.ContainsFunc(texts, nestedDefault.MatchString) {
-		var meter defaultsMeter
-		if _, err := parseAll(avroLayout{hideDefaults: true}, meter.schema); err != nil {
-			return nil, "", err
-		}
-	}
-	parsed, err := parseAll(avroLayout{forParser: true}, refuseDashes)
-	if err != nil {
-		return nil, "", err
-	}
-	a := &avroSchema{text: texts[len(imports)], parsed: parsed}
-	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(parsed.Canonical()), avroNames) })
-	a.root = sync.OnceValue(func() *avro.SchemaNode {
-		root := parsed.Root()
-		linkAvro(root)
-		return root
-	})
+	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), avroNames) })
 	return a, a.text, nil
 }
 
-const hiddenDefault = "hidden default"
-
-// defaultsMeter counts the values that a schema's defaults expand to.
-type defaultsMeter struct{ budget }
-
-func (m *defaultsMeter) schema(s *avro.Schema) error {
-	for _, named := range linkAvro(s.Root()) {
-		for i := range named.Fields {
-			if m.value(&named.Fields[i].Type, named.Fields[i].Props[hiddenDefault], 1) != nil {
-				return errors.New("the schema's defaults are too large or nested too deeply")
-			}
-		}
-	}
-	return nil
-}
-
-func (m *defaultsMeter) value(n *avro.SchemaNode, value any, depth int) error {
-	text, _ := value.(string)
-	members, isObject := value.(map[string]any)
-	items, _ := value.([]any)
-	err := m.spend(depth, len(text))
-	visit := func(child *avro.SchemaNode, value any) {
-		if err == nil && child != nil {
-			err = m.value(child, value, depth+1)
-		}
-	}
-	for i := range n.Branches {
-		visit(&n.Branches[i], value)
-	}
-	for _, item := range items {
-		visit(n.Items, item)
-	}
-	for _, member := range members {
-		visit(n.Values, member)
-	}
-	for i := 0; isObject && i < len(n.Fields); i++ {
-		member, given := members[n.Fields[i].Name]
-		if !given {
-			member = n.Fields[i].Props[hiddenDefault]
-		}
-		visit(&n.Fields[i].Type, member)
-	}
-	return err
-}
-
-func (a *avroSchema) normalized() string {
+func (a *avroSchema) normalized(*Budget) string {
 	tree, _ := readSchemaJSON(a.text)
-	return avroLayout{sorted: true}.text(tree)
-}
-
-func (a *avroSchema) problems(writer language) []Problem {
-	err := avro.CheckCompatibility(writer.(*avroSchema).parsed, a.parsed)
-	if err == nil {
-		return nil
-	}
-	e, ok := errors.AsType[*avro.CompatibilityError](err)
-	if !ok {
-		return []Problem{{Reason: err.Error()}}
-	}
-	p := Problem{Field: strings.TrimPrefix(strings.TrimPrefix(e.Path, "(root)"), "."), Reason: e.Detail}
-	if e.WriterType != "" && e.WriterType != e.ReaderType {
-		p.Reason += fmt.Sprintf(" (the reader has %s, and the writer has %s)", e.ReaderType, e.WriterType)
-	}
-	return []Problem{p}
+	return string(appendJSON(nil, avroLayout{sorted: true}.schema(tree, ""), false))
 }
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
 // linkAvro overwrites each reference with its definition, and gives named types their
 // full name. It returns the named types.
-func linkAvro(root *avro.SchemaNode) map[string]*avro.SchemaNode {
+func linkAvro(root *avro.SchemaNode, b *Budget) map[string]*avro.SchemaNode {
 	defined := map[string]*avro.SchemaNode{}
 	references := map[*avro.SchemaNode]string{}
 	var visit func(n *avro.SchemaNode, namespace string)
 	visit = func(n *avro.SchemaNode, namespace string) {
+		b.need(6, 4*len(namespace)+len(n.Aliases)*len(n.Namespace))
 		if !n.OkLogicalType() {
 			n.LogicalType = ""
 		}
-		switch n.Type {
+		// A type may be called "record" or "map". A reference to it has no contents.
+		switch when(n.Name != "" || n.Items != nil || n.Values != nil || n.Type == "union", n.Type) {
 		case "record", "error", "enum", "fixed":
 			namespace, n.Name = splitName(n.Name, n.Namespace)
 			n.Name = join(namespace, n.Name)
@@ -231,13 +143,7 @@ func splitName(name, enclosing string) (namespace, short string) {
 // schema get one text. It passes on what is malformed, for the parser to refuse.
 type avroLayout struct {
 	sorted bool // sort the custom properties
-	// forParser drops "default": null where the type has no null. Confluent's
-	// registry accepts this common mistake, and the parser does not.
-	forParser    bool
-	hideDefaults bool // rename each field's default to hiddenDefault
 }
-
-func (l avroLayout) text(tree any) string { return string(appendJSON(nil, l.schema(tree, ""), false)) }
 
 func (l avroLayout) schema(tree any, enclosing string) any {
 	switch v := tree.(type) {
@@ -277,8 +183,8 @@ func (l avroLayout) schema(tree any, enclosing string) any {
 func (l avroLayout) named(v *object, enclosing string) *object {
 	name, ok := v.values["name"].(string)
 	namespace, written := v.values["namespace"].(string)
-	if !ok || !written && v.values["namespace"] != nil {
-		panic(abort{fmt.Errorf("a type of the kind %s needs a name, and its name and namespace must be strings", v.values["type"])})
+	if !ok {
+		panic(abort{fmt.Errorf("a type of the kind %s needs a name", v.values["type"])})
 	}
 	if !written {
 		namespace = enclosing
@@ -300,38 +206,12 @@ func (l avroLayout) fields(o *object, namespace string) {
 		fields = slices.Clone(fields)
 		for i := range fields {
 			if field, ok := fields[i].(*object); ok {
-				fields[i] = l.field(field, namespace)
+				field = l.ordered(field, "name", "type", "doc", "default", "order", "aliases")
+				fields[i], field.values["type"] = field, l.schema(field.values["type"], namespace)
 			}
 		}
 		o.values["fields"] = fields
 	}
-}
-
-// avroParts has the key that each complex type needs.
-var avroParts = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
-
-func (l avroLayout) field(v *object, namespace string) *object {
-	o := l.ordered(v, "name", "type", "doc", "default", "order", "aliases")
-	kind := l.schema(o.values["type"], namespace)
-	o.values["type"] = kind
-	branches, _ := kind.([]any)
-	if name, _ := kind.(string); (l.forParser || l.hideDefaults) && o.values[avroParts[name]] != nil && avroParts[name] != "" {
-		// The parser would take the type's keys from the field itself, and Java's does not.
-		bare := newObject()
-		bare.set("type", name)
-		o.values["type"] = bare
-	}
-	if (l.forParser || l.hideDefaults) && o.values["default"] == "null" && len(branches) > 0 && branches[0] == "null" && !slices.Contains(branches, "string") {
-		o.values["default"] = nil // another common mistake that Confluent's registry accepts
-	}
-	if l.hideDefaults {
-		o.set(hiddenDefault, o.values["default"])
-	}
-	if l.hideDefaults || l.forParser && o.values["default"] == nil && kind != "null" && !slices.Contains(branches, "null") {
-		delete(o.values, "default")
-		return l.ordered(o)
-	}
-	return o
 }
 
 // ordered copies an object, with the given keys first.

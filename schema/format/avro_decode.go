@@ -19,8 +19,9 @@ var errCutShort = errors.New("the payload is cut short, or was written with anot
 // avroMeter walks a payload and counts its values before the library allocates
 // them. Nulls and empty records take no bytes, so a payload's length bounds nothing.
 type avroMeter struct {
-	budget
-	rest []byte
+	Budget
+	forJSON bool // also count what only the conversion to JSON needs
+	rest    []byte
 }
 
 func (m *avroMeter) long() (int64, error) {
@@ -40,6 +41,19 @@ func (m *avroMeter) skip(n int64, err error) error {
 	return nil
 }
 
+// text passes a string, bytes, a fixed or a map's key.
+func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
+	size := int64(n.Size)
+	if n.Type != "fixed" {
+		size, err = m.long()
+	}
+	start := m.rest
+	if err = m.skip(size, err); err != nil || !m.forJSON {
+		return err
+	}
+	return m.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
+}
+
 func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
 	if n.Type == "union" {
 		i, err := m.long()
@@ -52,7 +66,7 @@ func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
 		}
 		n = &n.Branches[i]
 	}
-	if err := m.spend(depth, nameBytes); err != nil {
+	if err := m.item(depth, nameBytes+min(max(n.Scale, 0), maxDigits)); err != nil {
 		return err
 	}
 	switch n.Type {
@@ -67,20 +81,17 @@ func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
 	case "int", "long", "enum":
 		i, err := m.long()
 		if n.Type == "enum" && i >= 0 && i < int64(len(n.Symbols)) {
-			m.bytes += len(n.Symbols[i])
+			m.need(0, len(n.Symbols[i]))
 		}
 		return err
-	case "string", "bytes":
-		m.bytes += min(n.Scale, maxDigits)
-		return m.skip(m.long())
+	case "string", "bytes", "fixed":
+		return m.text(n)
 	case "boolean":
 		return m.skip(1, nil)
 	case "float":
 		return m.skip(4, nil)
 	case "double":
 		return m.skip(8, nil)
-	case "fixed":
-		return m.skip(int64(n.Size), nil)
 	}
 	return nil
 }
@@ -98,7 +109,7 @@ func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
 		for range count {
 			if n.Type == "array" {
 				err = m.value(n.Items, depth, 0)
-			} else if err = m.skip(m.long()); err == nil {
+			} else if err = m.text(n); err == nil {
 				err = m.value(n.Values, depth, 0)
 			}
 			if err != nil {
@@ -109,9 +120,9 @@ func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
 }
 
 // measure refuses a payload that passes the bounds, or that is not exactly one value.
-func (a *avroSchema) measure(payload []byte) error {
-	m := avroMeter{rest: payload}
-	if err := m.value(a.root(), 1, 0); err != nil {
+func (a *avroSchema) measure(m *avroMeter, payload []byte) error {
+	m.Budget, m.rest = ValueBudget(), payload
+	if err := m.value(a.root, 1, 0); err != nil {
 		return err
 	}
 	if len(m.rest) > 0 {
@@ -121,16 +132,17 @@ func (a *avroSchema) measure(payload []byte) error {
 }
 
 // body returns a payload as the library reads it, once it is known to be within the bounds.
-func (a *avroSchema) body(payload []byte) ([]byte, error) {
-	if a.root().Type == "bytes" {
+func (a *avroSchema) body(m *avroMeter, payload []byte) ([]byte, error) {
+	if a.root.Type == "bytes" {
 		// Confluent's serializers write such a value without its length.
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	return payload, a.measure(payload)
+	return payload, a.measure(m, payload)
 }
 
 func (a *avroSchema) decode(payload []byte) ([]byte, error) {
-	payload, err := a.body(payload)
+	m := &avroMeter{forJSON: true}
+	payload, err := a.body(m, payload)
 	if err != nil {
 		return nil, err
 	}
@@ -142,16 +154,17 @@ func (a *avroSchema) decode(payload []byte) ([]byte, error) {
 	if _, err := plain.Decode(payload, &native, avro.TaggedUnions()); err != nil {
 		return nil, err
 	}
-	value, err := avroToJSON(a.root(), native)
+	out := m.buffer()
+	value, err := avroToJSON(&m.Budget, a.root, native)
 	if err != nil {
 		return nil, err
 	}
-	return appendJSON(nil, value, false), nil
+	return appendJSON(out, value, false), nil
 }
 
 // avroToJSON converts what the library decoded to the JSON that people read. The
 // library's own JSON shows decimals as bytes, and its bare unions are ambiguous.
-func avroToJSON(n *avro.SchemaNode, native any) (any, error) {
+func avroToJSON(b *Budget, n *avro.SchemaNode, native any) (any, error) {
 	if text, ok := showLogical(n, native); ok {
 		return text, nil
 	}
@@ -169,28 +182,28 @@ func avroToJSON(n *avro.SchemaNode, native any) (any, error) {
 			return nil, refuse("the string is not UTF-8")
 		}
 	case []byte:
-		points := make([]rune, len(v))
-		for i, b := range v {
-			points[i] = rune(b)
+		text := make([]byte, 0, len(v))
+		for _, point := range v {
+			text = utf8.AppendRune(text, rune(point))
 		}
-		return string(points), nil
+		return string(text), nil
 	case []any:
 		for i := range v {
 			var err error
-			if v[i], err = avroToJSON(n.Items, v[i]); err != nil {
+			if v[i], err = avroToJSON(b, n.Items, v[i]); err != nil {
 				return nil, within(fmt.Sprintf("[%d]", i), err)
 			}
 		}
 	case map[string]any:
 		if n.Type == "union" {
-			return unionToJSON(n, v)
+			return unionToJSON(b, n, v)
 		}
-		return membersToJSON(n, v)
+		return membersToJSON(b, n, v)
 	}
 	return native, nil
 }
 
-func membersToJSON(n *avro.SchemaNode, members map[string]any) (any, error) {
+func membersToJSON(b *Budget, n *avro.SchemaNode, members map[string]any) (any, error) {
 	o := &object{values: members}
 	if n.Type == "map" {
 		o.keys = slices.Sorted(maps.Keys(members))
@@ -208,7 +221,7 @@ func membersToJSON(n *avro.SchemaNode, members map[string]any) (any, error) {
 			return nil, refuse("a key is not UTF-8")
 		}
 		var err error
-		if members[key], err = avroToJSON(member, members[key]); err != nil {
+		if members[key], err = avroToJSON(b, member, members[key]); err != nil {
 			return nil, within(key, err)
 		}
 	}
@@ -216,15 +229,15 @@ func membersToJSON(n *avro.SchemaNode, members map[string]any) (any, error) {
 }
 
 // unionToJSON names the branch only where the bare value could encode as another one.
-func unionToJSON(n *avro.SchemaNode, tagged map[string]any) (any, error) {
-	branch := branchOf(n, tagged)
+func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, error) {
+	branch := branchOf(b, n, tagged)
 	tag := tagOf(branch)
-	value, err := avroToJSON(branch, tagged[tag])
-	if err != nil || optional(n) || branch.Type == "array" {
+	value, err := avroToJSON(b, branch, tagged[tag])
+	if err != nil || value == nil || optional(n) || branch.Type == "array" {
 		return value, err
 	}
 	if _, isObject := value.(*object); !isObject {
-		if again, err := new(avroReader).bare(n, value, 0); err == nil && branchOf(n, again.(map[string]any)) == branch {
+		if first, _ := (&avroReader{Budget: b}).scalarBranch(n, value); first == branch {
 			return value, nil
 		}
 	}
@@ -232,8 +245,9 @@ func unionToJSON(n *avro.SchemaNode, tagged map[string]any) (any, error) {
 }
 
 // branchOf returns the branch that the only member of tagged names, or nil.
-func branchOf(union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
+func branchOf(b *Budget, union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
 	for i := range union.Branches {
+		b.scan(2 + len(union.Branches[i].Name)/32)
 		if _, ok := tagged[tagOf(&union.Branches[i])]; ok && len(tagged) == 1 {
 			return &union.Branches[i]
 		}

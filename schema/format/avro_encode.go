@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -15,11 +16,11 @@ import (
 )
 
 func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
-	value, err := readJSON(text)
+	value, err := readJSON(text, true)
 	if err != nil {
 		return nil, err
 	}
-	native, err := new(avroReader).value(a.root(), value, 1)
+	native, err := (&avroReader{Budget: new(ValueBudget())}).value(a.root, value, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -28,12 +29,12 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 		return nil, within(e.Field, refuse("%v", e.Err))
 	}
 	if err == nil {
-		err = a.measure(payload) // defaults add to a value
+		err = a.measure(&avroMeter{}, payload)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if a.root().Type == "bytes" {
+	if a.root.Type == "bytes" {
 		_, n := binary.Varint(payload)
 		return payload[n:], nil
 	}
@@ -42,13 +43,16 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 
 // avroReader converts JSON to the values that the library encodes, with every union
 // tagged. Its budget also bounds the search through nested unions.
-type avroReader struct{ budget }
+type avroReader struct {
+	*Budget
+	inDefault bool // a default names no branch of a union, and has a decimal as bytes
+}
 
 func (r *avroReader) value(n *avro.SchemaNode, value any, depth int) (any, error) {
 	if n.Type == "union" {
 		return r.union(n, value, depth)
 	}
-	if err := r.spend(depth, 0); err != nil {
+	if err := r.item(depth, 0); err != nil {
 		return nil, err
 	}
 	switch v := value.(type) {
@@ -64,7 +68,7 @@ func (r *avroReader) value(n *avro.SchemaNode, value any, depth int) (any, error
 			return r.items(n, v, depth+1)
 		}
 	default:
-		if native, ok := avroScalar(n, value); ok {
+		if native, ok := r.scalar(n, value); ok {
 			return native, nil
 		}
 	}
@@ -96,26 +100,42 @@ func (r *avroReader) record(n *avro.SchemaNode, o *object, depth int) (_ any, er
 	var missing error
 	for i := range n.Fields {
 		f := &n.Fields[i]
+		r.scan(16 + len(f.Name)/32)
 		value, given := o.values[f.Name]
+		if text, ok := defaultOf(f); ok && !given {
+			if fields[f.Name], err = r.byDefault(&f.Type, text, depth); err == nil {
+				continue
+			} else if !errors.As(err, new(*FieldError)) {
+				return nil, err
+			}
+		}
 		switch {
 		case given:
 			if fields[f.Name], err = r.value(&f.Type, value, depth); err != nil {
 				return nil, within(f.Name, err)
 			}
-		case f.HasDefault: // the library fills it in
 		case nullable(&f.Type):
 			fields[f.Name] = nil
 		case missing == nil:
-			missing = within(f.Name, refuse("it is missing, and has no default"))
+			missing = within(f.Name, refuse("it is missing, and has no default that fits its type"))
 		}
 	}
 	// A misspelled field is also a missing one, and the spelling is the better hint.
 	for _, key := range o.keys {
 		if _, ok := fields[key]; !ok {
-			return nil, within(key, refuse("%s has no such field", n.Name))
+			return nil, within(key, refuse("%s has no such field", brief(n.Name)))
 		}
 	}
 	return fields, missing
+}
+
+func (r *avroReader) byDefault(n *avro.SchemaNode, text string, depth int) (any, error) {
+	r.need(len(text)/16, len(text))
+	value, _ := readSchemaJSON(text)
+	if number, ok := value.(string); ok && (n.Type == "float" || n.Type == "double") {
+		value = json.Number(number) // as Java's library does
+	}
+	return (&avroReader{r.Budget, true}).value(n, value, depth)
 }
 
 // union takes a bare value, or {"branch": value} as in Avro's own JSON. An object
@@ -123,8 +143,8 @@ func (r *avroReader) record(n *avro.SchemaNode, o *object, depth int) (_ any, er
 func (r *avroReader) union(n *avro.SchemaNode, value any, depth int) (any, error) {
 	var branch *avro.SchemaNode
 	o, isObject := value.(*object)
-	if isObject {
-		branch = branchOf(n, o.values)
+	if isObject && !r.inDefault {
+		branch = branchOf(r.Budget, n, o.values)
 	}
 	if branch == nil || branch.Type == "null" {
 		return r.bare(n, value, depth)
@@ -143,43 +163,50 @@ func (r *avroReader) union(n *avro.SchemaNode, value any, depth int) (any, error
 	return map[string]any{tagOf(branch): native}, err
 }
 
-// bare takes the first branch that fits. A whole number prefers a branch that does not round it.
+// bare takes the first branch that fits.
 func (r *avroReader) bare(n *avro.SchemaNode, value any, depth int) (any, error) {
-	if value == nil && nullable(n) {
+	if branch, native := r.scalarBranch(n, value); branch != nil && value == nil {
 		return nil, nil
+	} else if branch != nil {
+		return map[string]any{tagOf(branch): native}, r.item(depth, 0)
 	}
-	number, isNumber := value.(json.Number)
-	whole := isNumber && !strings.ContainsAny(string(number), ".eE")
-	var rounded any
 	var inner error // from a field of a branch
 	for i := range n.Branches {
-		branch := &n.Branches[i]
-		native, err := r.value(branch, value, depth)
-		e, refused := errors.AsType[*FieldError](err)
-		switch {
-		case refused:
-			if inner == nil && e.Field != "" {
-				inner = err
-			}
-		case err != nil:
-			return nil, err
-		case !whole || branch.Type != "float" && branch.Type != "double":
-			return map[string]any{tagOf(branch): native}, nil
-		case rounded == nil:
-			rounded = map[string]any{branch.Type: native}
+		native, err := r.value(&n.Branches[i], value, depth)
+		if e, refused := errors.AsType[*FieldError](err); !refused {
+			return map[string]any{tagOf(&n.Branches[i]): native}, err
+		} else if inner == nil && e.Field != "" {
+			inner = err
 		}
 	}
-	if rounded != nil {
-		return rounded, nil
-	}
-	if inner != nil {
-		return nil, inner
-	}
-	return nil, refuse("expected %s, got %s", expected(n), shown(value))
+	return nil, cmp.Or(inner, refuse("expected %s, got %s", expected(n), shown(value)))
 }
 
-func avroScalar(n *avro.SchemaNode, value any) (any, bool) {
-	if native, ok := readLogical(n, value); ok {
+// scalarBranch returns the first branch that fits a scalar, or nil. A whole number prefers a branch that does not round it.
+func (r *avroReader) scalarBranch(n *avro.SchemaNode, value any) (rounding *avro.SchemaNode, rounded any) {
+	number, isNumber := value.(json.Number)
+	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !r.inDefault
+	for i := range n.Branches {
+		branch := &n.Branches[i]
+		switch native, ok := r.scalar(branch, value); {
+		case !ok:
+		case !whole || branch.Type != "float" && branch.Type != "double":
+			return branch, native
+		case rounding == nil:
+			rounding, rounded = branch, native
+		}
+	}
+	return rounding, rounded
+}
+
+func (r *avroReader) scalar(n *avro.SchemaNode, value any) (any, bool) {
+	text, _ := value.(string)
+	number, _ := value.(json.Number)
+	r.scan(8 + len(n.Symbols)*(1+len(text)/64) + len(text)/4)
+	if shownAsDecimal(n) {
+		r.scan(256 + 8*(n.Scale+len(number)+min(len(text), maxDigits)))
+	}
+	if native, ok := readLogical(n, value); ok && !r.inDefault {
 		return native, true
 	}
 	switch v := value.(type) {
@@ -201,7 +228,7 @@ func avroScalar(n *avro.SchemaNode, value any) (any, bool) {
 			}
 		case "bytes", "fixed":
 			raw, ok := latin1(v)
-			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && !shownAsDecimal(n)
+			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && (r.inDefault || !shownAsDecimal(n))
 		}
 	}
 	return nil, false
@@ -264,14 +291,14 @@ func expected(n *avro.SchemaNode) string {
 		}
 		return strings.Join(branches, " or ")
 	case "enum":
-		if len(n.Symbols) <= 10 {
+		if len(n.Symbols) <= 10 && !slices.ContainsFunc(n.Symbols, func(s string) bool { return len(s) > 100 }) {
 			return "one of " + strings.Join(n.Symbols, ", ")
 		}
-		return "a symbol of " + n.Name
+		return "a symbol of " + brief(n.Name)
 	case "bytes":
 		return `bytes as a string of \u0000 to \u00ff`
 	case "fixed":
 		return fmt.Sprintf(`%d bytes as a string of \u0000 to \u00ff`, n.Size)
 	}
-	return tagOf(n)
+	return brief(tagOf(n))
 }

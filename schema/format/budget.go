@@ -1,6 +1,20 @@
 package format
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
+
+// The budget for parsing one new schema, or for comparing two. A step is about a microsecond of work.
+const (
+	SchemaSteps = 2_000_000
+	SchemaBytes = 64 << 20
+)
+
+var (
+	errExpands = errors.New("the schema is too large: its names, paths and repeated parts expand past the limit; shorten the longest names, or split it")
+	errCompare = errors.New("the schemas take too many steps to compare")
+)
 
 // ErrTooLarge is the error of a [ValueBudget] that has run out.
 var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
@@ -11,10 +25,14 @@ var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and 
 type Budget struct {
 	steps, bytes int
 	over         error
+	scanned      int     // comparisons that are less than a step
+	whole        *Budget // of a larger job, which pays too
 }
 
 // NewBudget returns a budget that fails with over, which must not be nil.
-func NewBudget(steps, bytes int, over error) Budget { return Budget{steps, bytes, over} }
+func NewBudget(steps, bytes int, over error) Budget {
+	return Budget{steps: steps, bytes: bytes, over: over}
+}
 
 // ValueBudget returns the budget for decoding one value, or for making its row. A step is a field or an element.
 func ValueBudget() Budget { return NewBudget(MaxValueItems, MaxValueBytes, ErrTooLarge) }
@@ -27,5 +45,47 @@ func (b *Budget) Spend(steps, bytes int) error {
 	}
 	b.steps -= steps
 	b.bytes -= bytes
+	if b.whole != nil {
+		return b.whole.Spend(steps, bytes)
+	}
 	return nil
+}
+
+// part returns the budget for one schema or one comparison within a larger job. b may be nil.
+func (b *Budget) part(over error) *Budget {
+	return &Budget{steps: SchemaSteps, bytes: SchemaBytes, over: over, whole: b}
+}
+
+// need is Spend for code that runs under contain.
+func (b *Budget) need(steps, bytes int) {
+	if err := b.Spend(steps, bytes); err != nil {
+		panic(abort{err})
+	}
+}
+
+// scan pays for the comparisons of a linear search.
+func (b *Budget) scan(comparisons int) {
+	const perStep = 256
+	b.scanned += comparisons
+	b.need(b.scanned/perStep, 0)
+	b.scanned %= perStep
+}
+
+// key pays for a text as the key of a map, and returns it.
+func (b *Budget) key(text string) string {
+	b.need(1, 32+len(text))
+	return text
+}
+
+// item counts one field or element at a depth.
+func (b *Budget) item(depth, bytes int) error {
+	if depth > MaxDepth {
+		return errTooDeep
+	}
+	return b.Spend(1, bytes)
+}
+
+// buffer has room for the JSON that a [ValueBudget] has paid for, and for its punctuation and numbers.
+func (b *Budget) buffer() []byte {
+	return make([]byte, 0, MaxValueBytes-b.bytes+16*(MaxValueItems-b.steps))
 }

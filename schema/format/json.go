@@ -30,15 +30,25 @@ func (o *object) set(key string, value any) {
 	o.values[key] = value
 }
 
-// readSchemaJSON lets the last of two members with one name count, as Confluent's registry does.
-func readSchemaJSON(text string) (any, error) {
-	return readJSON([]byte(text), jsontext.AllowDuplicateNames(true))
+func (o *object) drop(keys ...string) {
+	for _, key := range keys {
+		if i := slices.Index(o.keys, key); i >= 0 {
+			o.keys = slices.Delete(o.keys, i, i+1)
+			delete(o.values, key)
+		}
+	}
 }
 
-// readJSON parses exactly one JSON value within the bounds.
-func readJSON(text []byte, options ...jsontext.Options) (any, error) {
+// readSchemaJSON lets the last of two members with one name count, and half of a surrogate pair
+// pass, as Confluent's registry does.
+func readSchemaJSON(text string) (any, error) {
+	return readJSON([]byte(text), true, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// readJSON parses exactly one JSON value within the bounds. Without keep, it only checks the text.
+func readJSON(text []byte, keep bool, options ...jsontext.Options) (any, error) {
 	d := jsontext.NewDecoder(bytes.NewBuffer(text), options...)
-	value, err := readValue(d, &budget{})
+	value, err := readValue(d, new(ValueBudget()), keep)
 	if err == nil && len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
 		return nil, fmt.Errorf("not JSON: more text follows the value at byte %d", d.InputOffset())
 	}
@@ -51,10 +61,10 @@ func readJSON(text []byte, options ...jsontext.Options) (any, error) {
 	return value, err
 }
 
-func readValue(d *jsontext.Decoder, b *budget) (any, error) {
+func readValue(d *jsontext.Decoder, b *Budget, keep bool) (any, error) {
 	token, err := d.ReadToken()
 	if err == nil {
-		err = b.spend(d.StackDepth(), 0)
+		err = b.item(d.StackDepth(), 0)
 	}
 	if err != nil {
 		return nil, err
@@ -74,11 +84,13 @@ func readValue(d *jsontext.Decoder, b *budget) (any, error) {
 	case '[':
 		list := []any{}
 		for d.PeekKind() != ']' {
-			item, err := readValue(d, b)
+			item, err := readValue(d, b, keep)
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, item)
+			if keep {
+				list = append(list, item)
+			}
 		}
 		_, err = d.ReadToken()
 		return list, err
@@ -89,11 +101,13 @@ func readValue(d *jsontext.Decoder, b *budget) (any, error) {
 			return o, err
 		}
 		key := token.String()
-		value, err := readValue(d, b)
+		value, err := readValue(d, b, keep)
 		if err != nil {
 			return nil, err
 		}
-		o.set(key, value)
+		if keep {
+			o.set(key, value)
+		}
 	}
 }
 
@@ -115,7 +129,7 @@ func pathOf(tokens []string) (path string) {
 		if _, err := strconv.ParseUint(token, 10, 32); err == nil {
 			token = "[" + token + "]"
 		}
-		path = join(path, token)
+		path = brief(join(path, token))
 	}
 	return path
 }
@@ -158,7 +172,9 @@ func appendJSON(out []byte, value any, sorted bool) []byte {
 
 // shown describes a JSON value briefly, for an error.
 func shown(value any) string {
-	switch value.(type) {
+	switch v := value.(type) {
+	case string:
+		value = brief(v)
 	case *object:
 		return "an object"
 	case []any:
@@ -173,9 +189,21 @@ func shown(value any) string {
 
 // compact checks JSON against the bounds, and removes its white space.
 func compact(text []byte) ([]byte, error) {
-	value, err := readJSON(text)
-	if err != nil {
+	if _, err := readJSON(text, false); err != nil {
 		return nil, err
 	}
-	return appendJSON(nil, value, false), nil
+	return jsontext.AppendFormat(nil, bytes.TrimSpace(text))
+}
+
+// quotedSize returns the size of bytes in a JSON string. In Latin-1, each byte is one character.
+func quotedSize(raw []byte, latin1 bool) int {
+	size := len(raw)
+	for _, c := range raw {
+		if c == '"' || c == '\\' || c == '\n' || latin1 && c > 0x7f {
+			size++
+		} else if c < ' ' {
+			size += len("u0000")
+		}
+	}
+	return size
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -22,18 +23,20 @@ const (
 	maxSubschemas = 10_000
 	// maxTargets bounds the different values of $ref. For each, the compiler may copy its index of subschemas.
 	maxTargets = 1000
-	// maxSteps bounds a comparison of two schemas, and the check of a small value.
+	// maxSteps bounds the check of a small value.
 	maxSteps = 200_000
 	// baseURL is what a relative $ref resolves against. Nothing connects to it.
 	baseURL = "https://schema.invalid/"
 )
+
+var errCheck = errors.New("the schema takes too many steps to check this value")
 
 type jsonSchema struct {
 	text string
 	root *jsonschema.Schema
 
 	mu    sync.Mutex // held during a validation
-	steps int        // left to the current validation
+	check matcher    // of the current validation
 }
 
 // JSON returns the library's form of a JSON Schema, and nil for other types. It is
@@ -46,25 +49,28 @@ func (s *Schema) JSON() *jsonschema.Schema {
 	return nil
 }
 
-func parseJSONSchema(text string, imports []Import) (language, string, error) {
+func parseJSONSchema(text string, imports []Import, b *Budget) (language, string, error) {
 	tree, err := readSchemaJSON(text)
 	if err != nil {
 		return nil, "", err
 	}
-	loader := &importLoader{imports: imports, targets: map[string]bool{}}
-	document, err := loader.document(tree)
-	if err != nil {
-		return nil, "", err
-	}
-	c := jsonschema.NewCompiler()
-	c.DefaultDraft(jsonschema.Draft7)
-	c.UseLoader(loader)
-	c.UseRegexpEngine(patterns{}.parse)
-	if err := c.AddResource(baseURL, document); err != nil {
-		return nil, "", err
-	}
 	j := &jsonSchema{text: string(appendJSON(nil, tree, false))}
-	if j.root, err = c.Compile(baseURL); err != nil {
+	compile := func(lenient bool) (err error) {
+		loader := &importLoader{Budget: b, imports: imports, lenient: lenient, targets: map[string]bool{}, pointedAt: map[string]bool{}}
+		c := jsonschema.NewCompiler()
+		c.DefaultDraft(jsonschema.Draft7)
+		c.UseLoader(loader)
+		c.UseRegexpEngine(patterns{map[string]*pattern{}, &j.check}.parse)
+		j.check = matcher{Budget: b}
+		if err = c.AddResource(baseURL, loader.document(tree, baseURL)); err == nil {
+			j.root, err = c.Compile(baseURL)
+		}
+		return err
+	}
+	if compile(false) != nil {
+		err = compile(true)
+	}
+	if err != nil {
 		if e, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
 			return nil, "", fmt.Errorf("not a JSON Schema: %w", explain(e.Err))
 		}
@@ -79,9 +85,12 @@ func parseJSONSchema(text string, imports []Import) (language, string, error) {
 
 // importLoader replaces the library's loader, which reads files.
 type importLoader struct {
+	*Budget
 	imports           []Import
+	lenient           bool // see jsonRepair
 	loads, subschemas int
 	targets           map[string]bool
+	pointedAt         map[string]bool // the names in the targets
 }
 
 // Load finds the import with a URL as its name. A relative name matches the end of
@@ -104,33 +113,50 @@ func (l *importLoader) Load(url string) (any, error) {
 	if l.loads++; l.loads > 2*MaxImports {
 		return nil, errors.New("the references form a loop")
 	}
+	l.need(len(best.Source.Text)/8, len(best.Source.Text))
 	tree, err := readSchemaJSON(best.Source.Text)
 	if err != nil {
 		return nil, fmt.Errorf("reference %q: %w", best.Name, err)
 	}
-	return l.document(tree)
+	return l.document(tree, url), nil
 }
 
+var knownDraft = regexp.MustCompile(`^https?://json-schema\.org/draft(-0[467]|/2019-09|/2020-12)/schema#?$`)
+
 // document converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
-func (l *importLoader) document(tree any) (any, error) {
+func (l *importLoader) document(tree any, address string) any {
 	document := plainJSON(tree, func(members map[string]any) {
 		l.subschemas++
 		for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
 			if target, ok := members[keyword].(string); ok {
 				l.targets[target] = true
+				for token := range strings.SplitSeq(when(l.lenient, target), "/") {
+					name, _ := url.PathUnescape(token)
+					l.pointedAt[strings.ReplaceAll(strings.ReplaceAll(name, "~1", "/"), "~0", "~")] = true
+				}
 			}
 		}
 	})
 	if l.subschemas > maxSubschemas || len(l.targets) > maxTargets {
-		return nil, fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxTargets)
+		panic(abort{fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxTargets)})
 	}
-	if members, ok := document.(map[string]any); ok {
-		if draft, ok := members["$schema"].(string); ok && !strings.Contains(draft, "//json-schema.org/draft") {
-			delete(members, "$schema")
+	members, _ := document.(map[string]any)
+	draft, named := members["$schema"].(string)
+	if draft = knownDraft.FindString(draft); named && draft == "" {
+		delete(members, "$schema")
+	}
+	payForCompiling(l.Budget, tree, address, l.subschemas, modern(draft))
+	if base, err := url.Parse(address); l.lenient && err == nil {
+		(&jsonRepair{l, address, draft, members, map[string]int{}}).schema(document, members, base)
+		if draft != "" {
+			members["$schema"] = draft
 		}
 	}
-	return document, nil
+	return document
 }
+
+// modern reports whether a draft is 2019-09 or later.
+func modern(draft string) bool { return strings.Contains(draft, "/draft/20") }
 
 // plainJSON turns objects into maps, and calls visit for each object and, with nil, for each boolean.
 func plainJSON(tree any, visit func(map[string]any)) any {
@@ -159,17 +185,23 @@ func plainJSON(tree any, visit func(map[string]any)) any {
 type pattern struct {
 	text     string
 	compiled func() (*regexp.Regexp, error)
+	size     func() int // about the instructions of the compiled form
+	check    *matcher   // pays for the validator's matches
 }
 
 var unicodeEscape = regexp.MustCompile(`(^|[^\\])\\u([[:xdigit:]]{4})`)
 
 // patterns holds the patterns of one schema by their text.
-type patterns map[string]*pattern
+type patterns struct {
+	known map[string]*pattern
+	check *matcher
+}
 
 // A few bytes of a pattern can stand for a large set of characters, which is slow to build.
 const maxPatternBytes, maxCheckedPatterns = 2 << 10, 50
 
-func (known patterns) parse(text string) (jsonschema.Regexp, error) {
+func (all patterns) parse(text string) (jsonschema.Regexp, error) {
+	known := all.known
 	if p := known[text]; p != nil {
 		return p, nil
 	}
@@ -177,6 +209,7 @@ func (known patterns) parse(text string) (jsonschema.Regexp, error) {
 	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
 	var err error
 	if len(known) < maxCheckedPatterns && len(text) <= maxPatternBytes && !strings.Contains(text, "(?") {
+		all.check.need(classSteps(text), 0)
 		_, err = syntax.Parse(inGo, syntax.Perl)
 	}
 	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
@@ -189,13 +222,33 @@ func (known patterns) parse(text string) (jsonschema.Regexp, error) {
 			return nil, fmt.Errorf("it has more than %d bytes", maxPatternBytes)
 		}
 		return regexp.Compile(inGo)
-	})}
+	}), sync.OnceValue(func() int {
+		tree, _ := syntax.Parse(when(len(text) <= maxPatternBytes, inGo), syntax.Perl)
+		return instructions(tree)
+	}), all.check}
 	return known[text], nil
 }
 
 func (p *pattern) String() string { return p.text }
 
-func (p *pattern) MatchString(s string) bool {
+func (p *pattern) MatchString(s string) bool { return p.check.match(p, s) }
+
+// matcher pays for each pattern once in a job, also if an earlier job has compiled it.
+type matcher struct {
+	*Budget
+	paid map[*pattern]bool
+	// discount divides the worst case of a match, which is far above the usual one.
+	discount int
+}
+
+func (m *matcher) match(r jsonschema.Regexp, s string) bool {
+	p := r.(*pattern)
+	if !m.paid[p] {
+		m.need(classSteps(p.text), 0)
+		m.need(0, 128*p.size())
+		m.paid[p] = true
+	}
+	m.scan(p.size() * (1 + len(s)) / m.discount)
 	compiled, err := p.compiled()
 	if err != nil {
 		panic(abort{fmt.Errorf("cannot check the schema's pattern %.100q: %w", p.text, err)})
@@ -203,7 +256,7 @@ func (p *pattern) MatchString(s string) bool {
 	return compiled.MatchString(s)
 }
 
-func (j *jsonSchema) normalized() string {
+func (j *jsonSchema) normalized(*Budget) string {
 	tree, _ := readSchemaJSON(j.text)
 	return string(appendJSON(nil, tree, true))
 }
@@ -212,13 +265,13 @@ func (j *jsonSchema) normalized() string {
 func (j *jsonSchema) decode(payload []byte) ([]byte, error) { return compact(payload) }
 
 func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
-	tree, err := readJSON(text)
+	tree, err := readJSON(text, true)
 	if err != nil {
 		return nil, err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.steps = maxSteps + 2*len(text)
+	j.check = matcher{new(NewBudget(maxSteps+2*len(text), MaxValueBytes, errCheck)), map[*pattern]bool{}, 64}
 	if err := j.root.Validate(plainJSON(tree, func(map[string]any) {})); err != nil {
 		return nil, explain(err)
 	}
@@ -233,9 +286,7 @@ func (j *jsonSchema) meter(s *jsonschema.Schema, seen map[*jsonschema.Schema]boo
 	}
 	seen[s] = true
 	step := func(any) error {
-		if j.steps--; j.steps < 0 {
-			panic(abort{errors.New("the schema takes too many steps to check this value")})
-		}
+		j.check.need(1, 0)
 		return nil
 	}
 	children := slices.Concat(s.AllOf, s.AnyOf, s.OneOf, s.PrefixItems, []*jsonschema.Schema{

@@ -2,7 +2,6 @@ package format
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"math/big"
@@ -33,21 +32,18 @@ func (t term) branches() []*subschema {
 // jsonDiff checks that a reader accepts every value that a writer accepts. Like
 // Confluent's registry, it takes the branches of a oneOf to exclude each other.
 type jsonDiff struct {
-	steps   int
+	matcher
+	deepest int                   // the most pairs that were open at once
 	results map[[2]term][]Problem // with paths relative to the pair
 	open    map[[2]term]bool      // being compared; true once a cycle has assumed a good result
 }
 
-func (j *jsonSchema) problems(writer language) []Problem {
-	d := jsonDiff{results: map[[2]term][]Problem{}, open: map[[2]term]bool{}}
+func (j *jsonSchema) problems(writer language, b *Budget) []Problem {
+	d := jsonDiff{matcher: matcher{b, map[*pattern]bool{}, 1}, results: map[[2]term][]Problem{}, open: map[[2]term]bool{}}
 	return d.accepts(j.root, writer.(*jsonSchema).root)
 }
 
-func (d *jsonDiff) step(n int) {
-	if d.steps += n; d.steps > 10*maxSteps {
-		panic(abort{errors.New("the schemas take too many steps to compare")})
-	}
-}
+func (d *jsonDiff) step(n int) { d.need(n, 0) }
 
 func (d *jsonDiff) terms(root *subschema) (list []term) {
 	seen := map[*subschema]bool{nil: true}
@@ -101,6 +97,7 @@ func (d *jsonDiff) cover(r, w term) []Problem {
 	d.step(1)
 	pair := [2]term{r, w}
 	if problems, ok := d.results[pair]; ok {
+		d.scan(len(problems) * maxProblems) // for merge
 		return problems
 	}
 	if _, ok := d.open[pair]; ok {
@@ -109,17 +106,24 @@ func (d *jsonDiff) cover(r, w term) []Problem {
 	}
 	d.step(10)
 	d.open[pair] = false
+	if len(d.open) > d.deepest {
+		d.deepest++
+		d.need(0, 4<<10) // the stack
+	}
 	problems := d.compare(r, w)
 	if d.open[pair] && len(problems) > 0 { // good results may rest on the wrong assumption
 		d.step(len(d.results))
 		maps.DeleteFunc(d.results, func(_ [2]term, p []Problem) bool { return len(p) == 0 })
 	}
 	delete(d.open, pair)
+	d.need(0, 64*len(problems))
 	d.results[pair] = problems
 	return problems
 }
 
 func (d *jsonDiff) compare(r, w term) (problems []Problem) {
+	values, _ := valuesOf(w.subschema)
+	d.scan(8 * len(values))
 	switch {
 	case r.union == "oneOf" && w.union == "anyOf" && len(w.AnyOf) > 1:
 		return []Problem{{Reason: "the reader has oneOf where the writer has anyOf"}}
@@ -220,13 +224,12 @@ type keywords struct {
 }
 
 func (k *keywords) add(field, reason string, args ...any) {
-	k.found = merge(k.found, Problem{field, fmt.Sprintf(reason, args...)})
+	k.found = merge(k.found, Problem{brief(field), brief(k.key(fmt.Sprintf(reason, args...)))})
 }
 
 func (k *keywords) below(field string, r, w *subschema) {
 	for _, p := range k.accepts(r, w) {
-		k.step(1)
-		k.found = merge(k.found, Problem{join(field, p.Field), p.Reason})
+		k.found = merge(k.found, Problem{k.key(brief(join(brief(field), p.Field))), p.Reason})
 	}
 }
 
@@ -289,14 +292,13 @@ func (k *keywords) values(types []string) {
 	keyword := cmp.Or(when(k.r.Const != nil, "const"), "enum")
 	written, limited := valuesOf(k.w)
 	k.changed(keyword, !limited)
-	k.step(len(allowed) + len(written))
 	known := map[string]bool{}
 	for _, v := range allowed {
-		known[fmt.Sprintf("%T %#v", v, v)] = true
+		known[k.key(fmt.Sprintf("%T %#v", v, v))] = true
 	}
 	for _, v := range written {
 		possible := slices.Contains(types, typeOf(v)) || typeOf(v) == "number" && slices.Contains(types, "integer")
-		if possible && !known[fmt.Sprintf("%T %#v", v, v)] {
+		if possible && !known[k.key(fmt.Sprintf("%T %#v", v, v))] {
 			k.add("", "the reader's %q lacks the writer's value %v", keyword, v)
 		}
 	}
@@ -390,7 +392,7 @@ func (k *keywords) propertyOf(s *subschema, name string) *subschema {
 	}
 	k.step(len(s.PatternProperties))
 	for _, p := range slices.SortedFunc(maps.Keys(s.PatternProperties), func(a, b jsonschema.Regexp) int { return cmp.Compare(a.String(), b.String()) }) {
-		if p.MatchString(name) {
+		if k.match(p, name) {
 			return s.PatternProperties[p]
 		}
 	}
@@ -404,7 +406,7 @@ func bothKeys[V any](a, b map[string]V) []string {
 func (k *keywords) properties() {
 	r, w := k.r, k.w
 	for _, name := range bothKeys(r.Properties, w.Properties) {
-		reader, writer := k.propertyOf(r, name), k.propertyOf(w, name)
+		reader, writer := k.propertyOf(r, k.key(name)), k.propertyOf(w, name)
 		switch {
 		case len(k.accepts(reader, writer)) == 0:
 		case writer == anything:
@@ -419,11 +421,11 @@ func (k *keywords) properties() {
 	for p, reader := range r.PatternProperties { // a pattern also governs the named properties that it matches
 		k.step(len(w.Properties))
 		for name, writer := range w.Properties {
-			k.changed("patternProperties", writers[p.String()] == nil && p.MatchString(name) && len(k.accepts(reader, writer)) > 0)
+			k.changed("patternProperties", writers[p.String()] == nil && k.match(p, name) && len(k.accepts(reader, writer)) > 0)
 		}
 	}
 	for _, text := range bothKeys(readers, writers) {
-		k.changed("patternProperties", len(k.accepts(cmp.Or(readers[text], restOf(r)), cmp.Or(writers[text], restOf(w)))) > 0)
+		k.changed("patternProperties", len(k.accepts(cmp.Or(readers[k.key(text)], restOf(r)), cmp.Or(writers[text], restOf(w)))) > 0)
 	}
 	if len(k.accepts(restOf(r), restOf(w))) > 0 {
 		k.add("", "the reader's %q refuses properties that the writer allows", cmp.Or(when(r.AdditionalProperties != nil, "additionalProperties"), "unevaluatedProperties"))
@@ -434,11 +436,10 @@ func (k *keywords) objects() {
 	r, w := k.r, k.w
 	required := map[string]bool{}
 	for _, name := range w.Required {
-		required[name] = true
+		required[k.key(name)] = true
 	}
-	k.step(len(r.Required) + len(w.Required))
 	for _, name := range r.Required {
-		if own := r.Properties[name]; !required[name] && (own == nil || own.Default == nil) {
+		if own := r.Properties[name]; !required[k.key(name)] && (own == nil || own.Default == nil) {
 			k.add(name, `it is "required" for the reader without a default, and the writer can leave it out`)
 		}
 	}
@@ -446,13 +447,13 @@ func (k *keywords) objects() {
 	k.bound("maxProperties", 1, ratOf(r.MaxProperties), ratOf(w.MaxProperties))
 	k.changed("propertyNames", r.PropertyNames != nil && len(k.accepts(r.PropertyNames, cmp.Or(w.PropertyNames, anything))) > 0)
 	for name, needs := range r.Dependencies {
-		k.dependency("dependencies", needs, w.Dependencies[name])
+		k.dependency("dependencies", needs, w.Dependencies[k.key(name)])
 	}
 	for name, needs := range r.DependentRequired {
-		k.dependency("dependentRequired", needs, w.DependentRequired[name])
+		k.dependency("dependentRequired", needs, w.DependentRequired[k.key(name)])
 	}
 	for name, needs := range r.DependentSchemas {
-		k.dependency("dependentSchemas", needs, w.DependentSchemas[name])
+		k.dependency("dependentSchemas", needs, w.DependentSchemas[k.key(name)])
 	}
 }
 

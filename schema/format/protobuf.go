@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,25 +22,39 @@ const rootFile = "default"
 type protoSchema struct {
 	file  linker.Result
 	files linker.Files // with all direct and indirect imports
+	// verbatim is the text of a schema that needed relax. Its descriptor lacks options, so it is not printed.
+	verbatim     string
+	declarations int // in all files
 }
 
-func parseProtobuf(text string, imports []Import) (language, string, error) {
-	c := protoCompiler{sources: map[string]string{}, done: map[string]linker.File{rootFile: nil}}
+func parseProtobuf(text string, imports []Import, b *Budget) (language, string, error) {
+	c := &protoCompiler{Budget: b, sources: map[string]string{}, done: map[string]linker.File{rootFile: nil}}
 	for _, i := range imports {
 		c.sources[i.Name] = i.Source.Text
 	}
 	file, err := c.compile(rootFile, text)
+	if err != nil {
+		c = &protoCompiler{Budget: b, sources: c.sources, done: map[string]linker.File{rootFile: nil}, lenient: true}
+		if file, err := c.compile(rootFile, text); err == nil {
+			return &protoSchema{file, append(c.files, file), c.last, c.declarations}, c.last, nil
+		}
+	}
 	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootFile && e.GetPosition().Line > 0 {
 		err = fmt.Errorf("line %d: %w", e.GetPosition().Line, e.Unwrap())
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	p := &protoSchema{file, append(c.files, file)}
-	return p, printProto(p, false), nil
+	p := &protoSchema{file, append(c.files, file), "", c.declarations}
+	return p, printProto(p, false, b), nil
 }
 
-func (p *protoSchema) normalized() string { return printProto(p, true) }
+func (p *protoSchema) normalized(b *Budget) string {
+	if p.verbatim != "" {
+		return p.verbatim
+	}
+	return printProto(p, true, b)
+}
 
 func (p *protoSchema) serialized() string {
 	raw, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(p.file.FileDescriptorProto())
@@ -50,10 +63,16 @@ func (p *protoSchema) serialized() string {
 
 // protoCompiler compiles one schema and the files that it imports.
 type protoCompiler struct {
+	*Budget
 	sources map[string]string
 	done    map[string]linker.File // nil while the file is being compiled
 	files   linker.Files
 	symbols linker.Symbols
+	lenient bool   // see relax
+	last    string // the text of the file that was linked last
+
+	declarations, publicImports int
+	widest                      int // the most members of one message or enum
 }
 
 var standardFiles = protocompile.WithStandardImports(protocompile.CompositeResolver{})
@@ -83,8 +102,9 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 }
 
 // compile takes a descriptor through its .proto text, because only text gets all of the compiler's checks.
-func (c *protoCompiler) compile(name, text string) (linker.Result, error) {
-	descriptor, err := readDescriptor(name, text)
+func (c *protoCompiler) compile(name, text string) (_ linker.Result, err error) {
+	defer contain(&err) // some of the checks panic, and relax may still help
+	descriptor, err := c.readDescriptor(name, text)
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +114,15 @@ func (c *protoCompiler) compile(name, text string) (linker.Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		text = printProto(&protoSchema{file, append(slices.Clip(c.files), file)}, false)
+		text = printProto(&protoSchema{file: file, files: append(slices.Clip(c.files), file)}, false, c.Budget)
 	}
-	parsed, err := readProto(name, text, true)
+	parsed, err := c.read(name, text, !c.lenient)
 	if err != nil {
 		return nil, err
 	}
-	return c.link(parsed, &c.symbols)
+	file, err := c.link(parsed, &c.symbols)
+	c.last = text
+	return file, err
 }
 
 func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (linker.Result, error) {
@@ -112,15 +134,24 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 		}
 		imports = append(imports, file)
 	}
+	c.payForLinking(parsed.FileDescriptorProto())
+	restore := func() {}
+	if c.lenient {
+		var err error
+		if restore, err = relax(parsed, c.declarations); err != nil {
+			return nil, err
+		}
+	}
 	handler := reporter.NewHandler(nil)
 	file, err := linker.Link(parsed, imports, symbols, handler)
+	restore()
 	if err != nil {
 		return nil, err
 	}
 	if _, err := options.InterpretOptions(file, handler); err != nil {
 		return nil, err
 	}
-	if parsed.AST() != nil {
+	if parsed.AST() != nil && !c.lenient {
 		err = file.ValidateOptions(handler, symbols)
 	}
 	file.RemoveAST()
@@ -130,8 +161,9 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 // readDescriptor returns nil for ordinary .proto text. Confluent's registry prints
 // a descriptor's maps as messages with the option map_entry. A compiler refuses
 // that text, so it is read as a descriptor too.
-func readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+func (c *protoCompiler) readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
+		c.need(len(raw)/4, 0)
 		descriptor := &descriptorpb.FileDescriptorProto{}
 		if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(raw, descriptor); err != nil {
 			return nil, errors.New("the schema is neither a .proto file nor a descriptor in base64")
@@ -141,7 +173,7 @@ func readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error
 	if !strings.Contains(text, "map_entry") {
 		return nil, nil
 	}
-	parsed, err := readProto(name, text, false)
+	parsed, err := c.read(name, text, false)
 	if err != nil {
 		return nil, err
 	}
@@ -158,8 +190,9 @@ func markMapEntries(messages []*descriptorpb.DescriptorProto) {
 	}
 }
 
-func readProto(name, text string, validate bool) (parser.Result, error) {
-	if err := checkProtoDepth(text); err != nil {
+func (c *protoCompiler) read(name, text string, validate bool) (parser.Result, error) {
+	text, err := c.payForText(text)
+	if err != nil {
 		return nil, err
 	}
 	handler := reporter.NewHandler(nil)
@@ -176,31 +209,4 @@ func readProto(name, text string, validate bool) (parser.Result, error) {
 		file.Dependency = append(file.Dependency, metaFile)
 	}
 	return parsed, nil
-}
-
-// protoToken matches what checkProtoDepth counts, and the strings and comments that it skips.
-var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|[][{}<>.;,:]`)
-
-// checkProtoDepth runs before the parser, which takes kilobytes for each level. Each dot of
-// an option's name is a level too.
-func checkProtoDepth(text string) error {
-	depth, dots := 0, 0
-	for at := protoToken.FindStringIndex(text); at != nil; at = protoToken.FindStringIndex(text) {
-		token := text[at[0]:at[1]]
-		text = text[at[1]:]
-		switch token {
-		case "{", "[", "<":
-			depth++
-		case "}", "]", ">":
-			depth = max(0, depth-1)
-		case ".":
-			dots++
-		case ";", ",", ":":
-			dots = 0
-		}
-		if depth+dots > MaxDepth/2 {
-			return fmt.Errorf("nested more than %d levels deep", MaxDepth/2)
-		}
-	}
-	return nil
 }

@@ -9,12 +9,13 @@ import (
 
 // protoDiff compares messages by name and fields by number, with the verdicts of Confluent's registry.
 type protoDiff struct {
+	*Budget
 	seen  map[[2]pr.MessageDescriptor]bool
 	found []Problem
 }
 
-func (p *protoSchema) problems(writer language) []Problem {
-	d := protoDiff{seen: map[[2]pr.MessageDescriptor]bool{}}
+func (p *protoSchema) problems(writer language, b *Budget) []Problem {
+	d := protoDiff{Budget: b, seen: map[[2]pr.MessageDescriptor]bool{}}
 	w := writer.(*protoSchema).file
 	if p.file.Package() != w.Package() {
 		d.found = []Problem{{Reason: fmt.Sprintf("the reader's package is %q, and the writer's is %q", p.file.Package(), w.Package())}}
@@ -28,7 +29,7 @@ func localName(d pr.Descriptor) string {
 }
 
 func (d *protoDiff) add(at pr.Descriptor, reason string, args ...any) {
-	d.found = merge(d.found, Problem{localName(at), fmt.Sprintf(reason, args...)})
+	d.found = merge(d.found, Problem{brief(localName(at)), brief(d.key(fmt.Sprintf(reason, args...)))})
 }
 
 func (d *protoDiff) messages(readers, writers pr.MessageDescriptors) {
@@ -60,6 +61,8 @@ func (d *protoDiff) message(r, w pr.MessageDescriptor) {
 		return
 	}
 	d.seen[[2]pr.MessageDescriptor{r, w}] = true
+	d.need(1+r.Fields().Len()+w.Fields().Len()+r.Messages().Len()+w.Messages().Len(), 1024)
+	d.scan(r.Oneofs().Len() * w.Fields().Len())
 	read, written := byNumber(r), byNumber(w)
 	// first holds, for each oneof of the reader, the writer's form of its first old member.
 	first := map[pr.OneofDescriptor]pr.FieldDescriptor{}
@@ -131,7 +134,7 @@ func label(f pr.FieldDescriptor) string {
 
 func (d *protoDiff) field(at, r, w pr.FieldDescriptor) {
 	switch {
-	case wireClass(r) != wireClass(w):
+	case d.key(wireClass(r)) != d.key(wireClass(w)):
 		d.add(at, "number %d is %s for the reader, and %s for the writer", at.Number(), typeName(r), typeName(w))
 	case r.IsMap():
 		d.field(at, r.MapKey(), w.MapKey())

@@ -21,14 +21,15 @@ import (
 // registry. It keeps the order of messages, because records name a message by its index.
 type protoPrinter struct {
 	strings.Builder
+	*Budget
 	file      linker.Result
 	symbols   map[pr.FullName]bool // packages and declarations, which can hide a relative name
 	normalize bool
 	indent    int
 }
 
-func printProto(s *protoSchema, normalize bool) string {
-	p := &protoPrinter{file: s.file, normalize: normalize, symbols: map[pr.FullName]bool{}}
+func printProto(s *protoSchema, normalize bool, b *Budget) string {
+	p := &protoPrinter{Budget: b, file: s.file, normalize: normalize, symbols: map[pr.FullName]bool{}}
 	for _, file := range s.files {
 		for name := file.Package(); name != ""; name = name.Parent() {
 			p.symbols[name] = true
@@ -82,11 +83,10 @@ func when(condition bool, text string) string {
 }
 
 func (p *protoPrinter) line(format string, args ...any) {
-	if p.Len() > 2*maxTotalBytes { // long names repeat in the text
-		panic(abort{fmt.Errorf("the schema is too large: the limit is %d bytes", MaxSchemaBytes)})
-	}
+	before := p.Len()
 	p.WriteString(strings.Repeat("  ", p.indent))
 	fmt.Fprintf(p, format+"\n", args...)
+	p.need(1, 8*(p.Len()-before)) // long names repeat in the text
 }
 
 // section prints items after an empty line.
@@ -334,6 +334,7 @@ func (p *protoPrinter) options(d pr.Descriptor) []string {
 	if len(raw) == 0 {
 		return nil
 	}
+	p.scan(len(raw) * (64 + len(p.symbols)/16)) // each field is a search
 	// A descriptor holds custom options as unknown fields, until it is read with the file's extensions.
 	known := d.Options().ProtoReflect().New()
 	if err == nil {
@@ -371,7 +372,7 @@ func (p *protoPrinter) assignments(m pr.Message, sign string, extension func(pr.
 			values = []string{p.value(f, v)}
 		}
 		for _, value := range values {
-			list = append(list, name+sign+value)
+			list = append(list, p.key(name+sign+value))
 		}
 	}
 	return list
@@ -387,8 +388,9 @@ func (p *protoPrinter) value(f pr.FieldDescriptor, value pr.Value) string {
 	case float32, float64:
 		return strings.TrimPrefix(strings.ToLower(fmt.Sprint(v)), "+")
 	case pr.EnumNumber:
+		p.scan(f.Enum().Values().Len())
 		if named := f.Enum().Values().ByNumber(v); named != nil {
-			return string(named.Name())
+			return p.key(string(named.Name()))
 		}
 	case pr.Message:
 		return "{ " + strings.Join(p.assignments(v, ": ", pr.FieldDescriptor.TextName), ", ") + " }"

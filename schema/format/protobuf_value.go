@@ -108,21 +108,31 @@ func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 // protoMeter walks a payload and counts its values before the library allocates them.
 // It also enters each Any, which the library's own limit on depth does not.
 type protoMeter struct {
-	budget
+	Budget
 	schema *protoSchema
+	merges bool // a singular message has occurred twice, so the library merges the two
 }
 
 func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) error {
 	fields := d.Fields()
-	if err := m.spend(depth, 0); err != nil {
+	if err := m.item(depth, 0); err != nil {
 		return err
 	}
 	for i := range fields.Len() { // JSON shows the fields that have their default too
-		if f := fields.Get(i); !f.HasPresence() {
-			m.items++
-			m.bytes += len(f.Name())
+		if f := fields.Get(i); f.HasPresence() && !d.IsMapEntry() {
+			m.scan(96)
+		} else {
+			m.need(1, len(f.Name()))
+			if f.Enum() != nil && !f.IsList() {
+				m.symbol(f.Enum(), f.Default().Enum())
+			} else if d.IsMapEntry() && f.Message() != nil {
+				if err := m.message(f.Message(), nil, depth+1); err != nil {
+					return err
+				}
+			}
 		}
 	}
+	seen := map[pr.FieldNumber]bool{}
 	var anyParts [3][]byte
 	for len(payload) > 0 {
 		number, kind, tag := protowire.ConsumeTag(payload)
@@ -139,70 +149,96 @@ func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) 
 		case protowire.BytesType:
 			value, _ = protowire.ConsumeBytes(value)
 		case protowire.StartGroupType:
+			m.scan(2 * size)
 			value, _ = protowire.ConsumeGroup(number, value)
-		default:
-			value = nil
 		}
 		if int(number) < len(anyParts) && kind == protowire.BytesType {
 			anyParts[number] = value
 		}
-		if err := m.field(d, number, value, depth); err != nil {
+		if err := m.field(m.find(d, number), kind, value, seen[number], depth); err != nil {
 			return err
 		}
+		seen[number] = true
 	}
 	if d.FullName() == "google.protobuf.Any" {
+		if m.merges && (anyParts[1] == nil) != (anyParts[2] == nil) {
+			return errors.New("an Any has its type and its value in different parts of the payload")
+		}
+		m.scan(16 * len(m.schema.files))
 		if inner, err := m.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
-			m.bytes += len(anyParts[2]) // each level copies its content
 			return m.message(inner.Descriptor(), anyParts[2], depth+1)
 		}
 	}
 	return nil
 }
 
-func (m *protoMeter) field(d pr.MessageDescriptor, number pr.FieldNumber, value []byte, depth int) error {
-	f := d.Fields().ByNumber(number)
-	if f == nil {
-		extension, err := m.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
-		if err != nil {
-			return m.spend(depth, 0)
-		}
-		f = extension.TypeDescriptor()
+// find returns nil for an unknown field. The compiler's descriptors search their lists from the start.
+func (m *protoMeter) find(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
+	m.scan(d.Fields().Len())
+	if f := d.Fields().ByNumber(number); f != nil || d.ExtensionRanges().Len() == 0 {
+		return f
 	}
-	m.bytes += len(f.Name())
-	switch {
-	case f.Message() != nil:
-		return m.message(f.Message(), value, depth+1)
-	case !f.IsList() || f.Kind() == pr.StringKind || f.Kind() == pr.BytesKind:
-	case f.Kind() == pr.DoubleKind || f.Kind() == pr.Fixed64Kind || f.Kind() == pr.Sfixed64Kind:
-		m.items += len(value) / 8
-	case f.Kind() == pr.FloatKind || f.Kind() == pr.Fixed32Kind || f.Kind() == pr.Sfixed32Kind:
-		m.items += len(value) / 4
-	default:
-		for _, b := range value {
-			m.items += int(^b >> 7) // the last byte of a varint
-		}
+	m.scan(16 * m.schema.declarations)
+	extension, err := m.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
+	if err != nil {
+		return nil
 	}
-	return m.spend(depth, 0)
+	m.need(0, len(extension.TypeDescriptor().FullName()))
+	return extension.TypeDescriptor()
 }
 
-func (p *protoSchema) unmarshal(payload []byte) (*dynamicpb.Message, error) {
+func (m *protoMeter) symbol(enum pr.EnumDescriptor, number pr.EnumNumber) {
+	m.scan(enum.Values().Len())
+	if value := enum.Values().ByNumber(number); value != nil {
+		m.need(0, len(value.Name()))
+	}
+}
+
+func (m *protoMeter) field(f pr.FieldDescriptor, kind protowire.Type, value []byte, again bool, depth int) error {
+	if f == nil {
+		return m.item(depth, 0)
+	}
+	m.need(0, len(f.Name()))
+	if oneof := f.ContainingOneof(); oneof != nil { // setting a member clears the others
+		m.scan(4 * oneof.Fields().Len())
+	}
+	items := 0 // of a packed list
+	switch k := f.Kind(); {
+	case f.Message() != nil && (kind == protowire.BytesType || kind == protowire.StartGroupType):
+		m.merges = m.merges || again && f.Cardinality() != pr.Repeated
+		return m.message(f.Message(), value, depth+1)
+	case k == pr.StringKind:
+		m.need(0, quotedSize(value, false))
+	case k == pr.BytesKind:
+		m.need(0, len(value)*4/3)
+	case k == pr.DoubleKind || k == pr.Fixed64Kind || k == pr.Sfixed64Kind:
+		items = len(value) / 8
+	case k == pr.FloatKind || k == pr.Fixed32Kind || k == pr.Sfixed32Kind:
+		items = len(value) / 4
+	default:
+		for number, n := binary.Uvarint(value); n > 0; number, n = binary.Uvarint(value) {
+			if value, items = value[n:], items+1; k == pr.EnumKind {
+				m.symbol(f.Enum(), pr.EnumNumber(number))
+			}
+		}
+	}
+	return m.Spend(max(1, items), 0)
+}
+
+func (p *protoSchema) decode(payload []byte) ([]byte, error) {
 	descriptor, payload, err := p.readIndexes(payload)
 	if err != nil {
 		return nil, err
 	}
-	if err := (&protoMeter{schema: p}).message(descriptor, payload, 1); err != nil {
+	m := &protoMeter{Budget: ValueBudget(), schema: p}
+	if err := m.message(descriptor, payload, 1); err != nil {
 		return nil, err
 	}
 	message := dynamicpb.NewMessage(descriptor)
-	return message, proto.UnmarshalOptions{Resolver: p.files.AsResolver()}.Unmarshal(payload, message)
-}
-
-func (p *protoSchema) decode(payload []byte) ([]byte, error) {
-	message, err := p.unmarshal(payload)
-	if err != nil {
+	if err := (proto.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(payload, message); err != nil {
 		return nil, err
 	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.Marshal(message)
+	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.MarshalAppend(m.buffer(), message)
 	if err != nil {
 		return nil, err
 	}

@@ -64,11 +64,11 @@ type Schema struct {
 
 // language is what differs between the three types of schema.
 type language interface {
-	normalized() string
+	normalized(*Budget) string
 	decode(payload []byte) ([]byte, error)
 	encode(text []byte, message string) ([]byte, error)
 	// problems takes a writer of the receiver's own type.
-	problems(writer language) []Problem
+	problems(writer language, b *Budget) []Problem
 }
 
 // Problem is what is wrong with one field. Field is a dotted path, and is empty
@@ -88,15 +88,24 @@ type FieldError struct{ Problem }
 func (e *FieldError) Error() string { return e.String() }
 
 func refuse(reason string, args ...any) error {
-	return &FieldError{Problem{Reason: fmt.Sprintf(reason, args...)}}
+	return &FieldError{Problem{Reason: brief(fmt.Sprintf(reason, args...))}}
 }
 
 // within puts a field's name, or an index such as "[2]", before the path of a FieldError.
 func within(name string, err error) error {
 	if e, ok := errors.AsType[*FieldError](err); ok {
-		return &FieldError{Problem{join(name, e.Field), e.Reason}}
+		return &FieldError{Problem{brief(join(brief(name), e.Field)), e.Reason}}
 	}
 	return err
+}
+
+// brief cuts the middle out of a long name, path or reason.
+func brief(text string) string {
+	const end = 250
+	if len(text) <= 2*end+len("...") {
+		return text
+	}
+	return strings.ToValidUTF8(text[:end]+"..."+text[len(text)-end:], "")
 }
 
 func join(parent, child string) string {
@@ -106,21 +115,29 @@ func join(parent, child string) string {
 	return parent + "." + child
 }
 
-// Parse parses a schema with its references.
-func Parse(source Source) (_ *Schema, err error) {
+// Parse parses a registered schema with its references. Its budget is four times that of a new
+// schema, because another registry or an earlier release may have accepted it.
+func Parse(source Source) (*Schema, error) { return ParseWithin(nil, source, true) }
+
+// ParseWithin is Parse as a part of a job, which pays too unless it is nil.
+func ParseWithin(job *Budget, source Source, registered bool) (_ *Schema, err error) {
 	defer contain(&err)
-	imports, err := flatten(source)
+	b := job.part(errExpands)
+	if registered {
+		b.steps, b.bytes = 4*b.steps, 4*b.bytes
+	}
+	imports, err := flatten(source, b)
 	if err != nil {
 		return nil, err
 	}
 	s := &Schema{kind: source.Type}
 	switch source.Type {
 	case Avro:
-		s.language, s.text, err = parseAvro(source.Text, imports)
+		s.language, s.text, err = parseAvro(source.Text, imports, b)
 	case Protobuf:
-		s.language, s.text, err = parseProtobuf(source.Text, imports)
+		s.language, s.text, err = parseProtobuf(source.Text, imports, b)
 	case JSON:
-		s.language, s.text, err = parseJSONSchema(source.Text, imports)
+		s.language, s.text, err = parseJSONSchema(source.Text, imports, b)
 	default:
 		err = fmt.Errorf("the schema type %q is not AVRO, PROTOBUF or JSON", source.Type)
 	}
@@ -147,7 +164,7 @@ func checkText(text string) error {
 }
 
 // flatten lists each import once, after the imports that it needs.
-func flatten(root Source) ([]Import, error) {
+func flatten(root Source, b *Budget) ([]Import, error) {
 	var list []Import
 	seen, total := map[string]bool{}, 0
 	var visit func(Source) error
@@ -158,6 +175,7 @@ func flatten(root Source) ([]Import, error) {
 		if total += len(source.Text); total > maxTotalBytes || len(seen) > MaxImports {
 			return errReferences
 		}
+		b.need(20+len(source.Text)/8, len(source.Text))
 		for _, i := range source.Imports {
 			if seen[i.Name] {
 				continue
@@ -195,11 +213,16 @@ func contain(err *error) {
 func (s *Schema) Type() Type { return s.kind }
 
 // Text returns the schema as a registry stores and serves it: compact JSON, or a
-// .proto file without comments. Parsing it gives the same Text.
+// .proto file without comments, unless only Confluent's parser accepts that file.
+// Parsing it gives the same Text.
 func (s *Schema) Text() string { return s.text }
 
 // Normalized is like Text, and also sorts the parts that have no meaningful order.
-func (s *Schema) Normalized() string { return s.language.normalized() }
+// job pays too, unless it is nil.
+func (s *Schema) Normalized(job *Budget) (_ string, err error) {
+	defer contain(&err)
+	return s.language.normalized(job.part(errExpands)), nil
+}
 
 // Serialized returns a Protobuf schema's FileDescriptorProto in base64, and the Text of other schemas.
 func (s *Schema) Serialized() string {
@@ -231,7 +254,7 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 	case *protoSchema:
 		return language.readIndexes(payload)
 	case *avroSchema:
-		payload, err = language.body(payload)
+		payload, err = language.body(&avroMeter{}, payload)
 	}
 	return nil, payload, err
 }
@@ -248,14 +271,17 @@ func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
 
 // Incompatibilities lists why reader cannot read all that writer can write. It
 // lists at most 100 problems, and for Avro only the first.
-func Incompatibilities(reader, writer *Schema) []Problem {
+func Incompatibilities(reader, writer *Schema) []Problem { return CompareWithin(nil, reader, writer) }
+
+// CompareWithin is Incompatibilities as a part of a job, which pays too unless it is nil.
+func CompareWithin(job *Budget, reader, writer *Schema) []Problem {
 	if reader.kind != writer.kind {
 		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}
 	}
 	var problems []Problem
 	err := func() (err error) {
 		defer contain(&err)
-		problems = reader.language.problems(writer.language)
+		problems = reader.language.problems(writer.language, job.part(errCompare))
 		return nil
 	}()
 	if err != nil {
@@ -272,20 +298,4 @@ func merge(list []Problem, more ...Problem) []Problem {
 		}
 	}
 	return list
-}
-
-// budget counts what one value has used of its bounds.
-type budget struct{ items, bytes int }
-
-// spend counts one field or element at a depth, with the bytes of its name.
-func (b *budget) spend(depth, bytes int) error {
-	b.items++
-	b.bytes += bytes
-	switch {
-	case depth > MaxDepth:
-		return errTooDeep
-	case b.items > MaxValueItems || b.bytes > MaxValueBytes:
-		return ErrTooLarge
-	}
-	return nil
 }

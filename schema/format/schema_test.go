@@ -21,13 +21,24 @@ func requireStable(t *testing.T, from Source, s *Schema) {
 		return parsed
 	}
 	require.Equal(t, s.Text(), again(s.Text()).Text())
-	require.Equal(t, s.Text(), again(s.Serialized()).Text())
-	require.Equal(t, s.Normalized(), again(s.Normalized()).Normalized())
-	require.Empty(t, Incompatibilities(s, again(s.Normalized())))
+	if p, ok := s.language.(*protoSchema); !ok || p.verbatim == "" {
+		require.Equal(t, s.Text(), again(s.Serialized()).Text())
+	}
+	require.Empty(t, Incompatibilities(s, again(s.Serialized())))
+	require.Equal(t, normalized(t, s), normalized(t, again(normalized(t, s))))
+	require.Empty(t, Incompatibilities(s, again(normalized(t, s))))
+}
+
+func normalized(t *testing.T, s *Schema) string {
+	t.Helper()
+	text, err := s.Normalized(nil)
+	require.NoError(t, err)
+	return text
 }
 
 // TestGolden runs testdata. "text TYPE" and "normalized TYPE" print a schema. "compare TYPE"
 // takes a writer and a reader. "import NAME" holds a reference for the next command.
+// "accepts TYPE" and "refuses TYPE" take a schema in each line.
 func TestGolden(t *testing.T) {
 	datadriven.Walk(t, "testdata/golden", func(t *testing.T, path string) {
 		var imports []string
@@ -38,6 +49,18 @@ func TestGolden(t *testing.T) {
 			}
 			defer func() { imports = nil }()
 			kind := Type(d.CmdArgs[0].Key)
+			if d.Cmd == "accepts" || d.Cmd == "refuses" {
+				out := ""
+				for text := range strings.Lines(d.Input) {
+					from := source(kind, text, imports...)
+					if s, err := Parse(from); (err == nil) != (d.Cmd == "accepts") {
+						out += fmt.Sprintln(text, err)
+					} else if err == nil {
+						requireStable(t, from, s)
+					}
+				}
+				return out
+			}
 			if d.Cmd == "compare" {
 				writer, reader, _ := strings.Cut(d.Input, "\n=>\n")
 				out := ""
@@ -52,7 +75,7 @@ func TestGolden(t *testing.T) {
 				return "error: " + err.Error()
 			}
 			requireStable(t, from, s)
-			return map[string]string{"text": s.Text(), "normalized": s.Normalized()}[d.Cmd]
+			return map[string]string{"text": s.Text(), "normalized": normalized(t, s)}[d.Cmd]
 		})
 	})
 }

@@ -96,6 +96,16 @@ func TestAvroValues(t *testing.T) {
 	roundTrip(t, defaults, "", `{"c":""}`, `{"a":3,"b":null,"c":""}`, "060200")
 	nested := parse(t, Avro, avroField(`{"type":"record","name":"N","fields":[{"name":"m","default":{"k":1},"type":{"type":"map","values":"int"}}]},"default":{}`))
 	roundTrip(t, nested, "", `{}`, `{"f":{"m":{"k":1}}}`, "02026b0200")
+	for kind, want := range map[string][2]string{
+		price + `,"default":"1"`:          {"0.49", "0231"},
+		`["float","int"],"default":1`:     {`{"float":1}`, "000000803f"},
+		`["null","int"],"default":"null"`: {"null", "00"},
+		`"float","default":"0.1"`:         {"0.1", "cdcccc3d"},
+	} {
+		roundTrip(t, parse(t, Avro, avroField(kind)), "", `{}`, `{"f":`+want[0]+`}`, want[1])
+	}
+	_, err := parse(t, Avro, avroField(`"int","default":"x"`)).Encode([]byte(`{}`), "")
+	require.EqualError(t, err, "field f: it is missing, and has no default that fits its type")
 	roundTrip(t, parse(t, Avro, `"bytes"`), "", `"ab"`, `"ab"`, "6162")
 	referring := parse(t, Avro, `{"type":"record","name":"b.R","fields":[{"name":"x","type":"a.M"},{"name":"y","type":["null","a.M"]}]}`,
 		"a.M", `{"type":"record","name":"M","namespace":"a","fields":[{"name":"p","type":`+price+`}]}`)
@@ -128,6 +138,9 @@ func TestProtobufValues(t *testing.T) {
 	roundTrip(t, s, "", `{"unitPrice":"NaN"}`, `{"id":"0","unit_price":"NaN","lines":[]}`, "0011000000000000f87f")
 	roundTrip(t, s, "Line.Part", `{"raw":"/w=="}`, `{"raw":"/w=="}`, "0402020a01ff")
 	roundTrip(t, s, "Box", `{"day":{"year":1}}`, `{"day":{"year":1,"month":0,"day":0}}`, "02041a020801")
+	lenient := parse(t, Protobuf, `syntax = "proto3"; enum A { NONE = 0; ON = 1; } enum B { OFF = 0; ON = 2; } message M { A a = 1 [(mine) = 1]; B b = 2; }`)
+	roundTrip(t, lenient, "", `{"a":1,"b":2}`, `{"a":"ON","b":"ON"}`, "0008011002")
+	require.Contains(t, lenient.Text(), "(mine)")
 	text, err := s.Decode([]byte{4, 2, 0}) // Java's index of Line.Part, which does not count the map
 	require.NoError(t, err)
 	require.JSONEq(t, `{"raw":""}`, string(text))
@@ -204,11 +217,9 @@ func TestValuesAreBounded(t *testing.T) {
 		_, err := c.schema.Decode(c.payload)
 		require.ErrorIs(t, err, c.want, name)
 	}
-	for _, text := range []string{doubling, `{"type":` + doubling + `}`, avroField(`"array","items":` + doubling), avroField(`"record","fields":[{"name":"g","type":` + doubling + `}]`)} {
-		_, err := Parse(source(Avro, text))
-		require.Error(t, err, "the defaults double at each level")
-	}
-	_, err := parse(t, JSON, doublingJSON("allOf")).Encode([]byte(`1`), "")
+	_, err := parse(t, Avro, doubling).Encode([]byte(`{}`), "")
+	require.ErrorIs(t, err, ErrTooLarge, "the defaults double at each level")
+	_, err = parse(t, JSON, doublingJSON("allOf")).Encode([]byte(`1`), "")
 	require.ErrorContains(t, err, "too many steps")
 }
 

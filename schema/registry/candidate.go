@@ -23,9 +23,9 @@ type candidate struct {
 
 func invalid(cause any) error { return Errorf(CodeInvalidSchema, "Invalid schema: %v", cause) }
 
-// prepare resolves the references of a client's schema, and parses it.
-func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (candidate, error) {
-	c := candidate{Schema: Schema{Type: cmp.Or(in.Type, format.Avro), Text: in.Text, References: slices.Clone(in.References)}}
+// resolve fills in the type of a client's schema, and the versions and ids of its references.
+func (s *State) resolve(in Schema, deleted bool) (Schema, error) {
+	c := Schema{Type: cmp.Or(in.Type, format.Avro), Text: in.Text, References: slices.Clone(in.References)}
 	for i, ref := range c.References {
 		v, err := s.Version(ref.Subject, ref.Version, deleted)
 		if err != nil {
@@ -33,13 +33,23 @@ func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (can
 		}
 		c.References[i].Version, c.References[i].ID = v.Number, v.ID
 	}
-	var err error
-	if c.parsed, err = s.Parse(c.Schema); err != nil {
+	return c, nil
+}
+
+// prepare resolves a client's schema, and parses it.
+func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (c candidate, err error) {
+	if c.Schema, err = s.resolve(in, deleted); err != nil {
+		return c, err
+	}
+	if c.parsed, err = s.parse(c.Schema, s.byDigest[c.digest()] != nil); err != nil {
 		return c, invalid(err)
 	}
 	c.Text = c.parsed.Text()
 	if byDefault := s.Effective(subject).Normalize; normalize || byDefault != nil && *byDefault {
-		c.Text, c.loose = c.parsed.Normalized(), true
+		if c.Text, err = c.parsed.Normalized(s.budget); err != nil {
+			return c, invalid(err)
+		}
+		c.loose = true
 		slices.SortStableFunc(c.References, byName)
 	} else if c.Type == format.Protobuf {
 		// A descriptor has lost the comments and the layout of its file.
@@ -51,13 +61,15 @@ func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (can
 
 func byName(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
 
-// Parse parses a schema with all that it refers to.
-func (s *State) Parse(schema Schema) (*format.Schema, error) {
+// Parse parses a registered schema with all that it refers to.
+func (s *State) Parse(schema Schema) (*format.Schema, error) { return s.parse(schema, true) }
+
+func (s *State) parse(schema Schema, registered bool) (*format.Schema, error) {
 	source, err := s.source(schema, map[int]*format.Source{})
 	if err != nil {
 		return nil, err
 	}
-	return format.Parse(source)
+	return format.ParseWithin(s.budget, source, registered)
 }
 
 // source builds each import once, so that a diamond of references does not grow exponentially.
@@ -93,11 +105,13 @@ func (s *State) find(c candidate, versions []Version) (Version, bool) {
 		return Version{}, false
 	}
 	sorted := func(refs []Reference) []Reference { return slices.SortedStableFunc(slices.Values(refs), byName) }
-	normal := c.parsed.Normalized()
+	normal, _ := c.parsed.Normalized(s.budget)
 	for _, v := range slices.Backward(versions) {
 		if old := s.Schema(v.ID); old.Type == c.Type && slices.Equal(sorted(old.References), sorted(c.References)) {
-			if parsed, err := s.Parse(old); err == nil && parsed.Normalized() == normal {
-				return v, true
+			if parsed, err := s.Parse(old); err == nil {
+				if text, err := parsed.Normalized(s.budget); err == nil && text == normal {
+					return v, true
+				}
 			}
 		}
 	}
@@ -150,7 +164,7 @@ func (s *State) problems(c candidate, level Level, versions []Version) (out []st
 			return []string{fmt.Sprintf("version %d does not parse: %v", v.Number, err)}
 		}
 		note := func(what string, reader, writer *format.Schema) {
-			for _, p := range format.Incompatibilities(reader, writer) {
+			for _, p := range format.CompareWithin(s.budget, reader, writer) {
 				out = append(out, fmt.Sprintf(what+": %s", v.Number, p))
 			}
 		}

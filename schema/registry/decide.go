@@ -40,6 +40,8 @@ type Change struct {
 	Normalize bool     `json:"normalize"`
 	Permanent bool     `json:"permanent"`
 	Force     bool     `json:"force"`
+
+	review *review
 }
 
 // Outcome is the answer to a Change.
@@ -57,7 +59,7 @@ type Decision struct {
 	Again bool
 }
 
-// Decide applies the rules to a change. Its errors are *Error and ErrNotStored.
+// Decide applies the rules to a change. Its errors are *Error, ErrStale and ErrNotStored.
 func (s *State) Decide(c Change, t Outside) (Decision, error) {
 	if err := checkSubject(c.Subject); err != nil {
 		return Decision{}, err
@@ -94,35 +96,28 @@ func checkSubject(name string) error {
 }
 
 func (s *State) register(c Change, t Outside) (Decision, error) {
-	settings := s.Effective(c.Subject)
-	imports := settings.Mode == Import
-	in, err := s.prepare(c.Subject, c.Schema, c.Normalize, imports)
+	in, err := s.reviewOf(c)
 	if err != nil {
 		return Decision{}, err
 	}
 	// Serializers register their schema at every start, so a known one passes in every mode.
-	live := copies(s.subjects[c.Subject], false)
-	asked := slices.DeleteFunc(slices.Clone(live), func(v Version) bool {
-		return c.ID != 0 && v.ID != c.ID || c.Version != 0 && v.Number != c.Version
-	})
-	if v, found := s.find(in, asked); found {
+	if v := in.known; v.Number != 0 {
 		return Decision{Outcome: Outcome{ID: v.ID, Versions: []int{v.Number}}}, nil
 	}
+	imports := in.basis.settings.Mode == Import
 	number, err := s.numberFor(c, imports)
 	if err != nil {
 		return Decision{}, err
 	}
-	if !imports {
-		if problems := s.problems(in, settings.Level, live); problems != nil {
-			return Decision{}, Errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject %q, under the level %s: %s",
-				c.Subject, settings.Level, strings.Join(problems, "; "))
-		}
+	if in.problems != nil {
+		return Decision{}, Errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject %q, under the level %s: %s",
+			c.Subject, in.basis.settings.Level, strings.Join(in.problems, "; "))
 	}
-	id, first, err := s.idFor(c.ID, in.Schema, t)
+	id, first, err := s.idFor(c.ID, in.schema, t)
 	if first != nil || err != nil {
 		return Decision{Record: first, Again: true}, err
 	}
-	r := &Record{Kind: kindVersion, Subject: c.Subject, Version: number, ID: id, Schema: in.Schema}
+	r := &Record{Kind: kindVersion, Subject: c.Subject, Version: number, ID: id, Schema: in.schema}
 	for _, old := range s.Uses(id, true) {
 		// A schema that returns replaces its soft-deleted versions.
 		if !imports && old.Subject == c.Subject && old.Deleted && s.Referrers(old, true) == nil {

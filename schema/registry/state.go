@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"strandline/internal/cluster"
@@ -85,6 +86,7 @@ type State struct {
 	byDigest map[digest][]int // an import can give one schema several ids
 	settings map[string]Settings
 	ids      ids
+	budget   *format.Budget // see Within
 }
 
 // New returns the state of an empty log.
@@ -93,6 +95,26 @@ func New() *State {
 		subjects: map[string][]*Version{}, entries: map[int]*entry{}, byDigest: map[digest][]int{}, settings: map[string]Settings{},
 		ids: ids{next: 1},
 	}
+}
+
+// Clone returns a state that may change while others read s. Afterwards s may not change, nor
+// be cloned again. The two share entries, versions and lists, so Apply replaces those or appends to them.
+func (s *State) Clone() *State {
+	return &State{subjects: maps.Clone(s.subjects), entries: maps.Clone(s.entries), byDigest: maps.Clone(s.byDigest), settings: maps.Clone(s.settings), ids: s.ids}
+}
+
+// Within returns a view for one request, whose parsing and comparing all come out of one budget.
+// If that runs out, the caller must discard the answers.
+func (s *State) Within(budget *format.Budget) *State {
+	view := *s
+	view.budget = budget
+	return &view
+}
+
+// edit returns an entry that no clone has.
+func (s *State) edit(id int) *entry {
+	s.entries[id] = new(*s.entries[id])
+	return s.entries[id]
 }
 
 // Apply replays the value of the record at an offset. After an error the state is unchanged.
@@ -106,9 +128,7 @@ func (s *State) Apply(offset cluster.Offset, value []byte) error {
 		s.remove(r.Subject, append(r.Drops, r.Version))
 		s.add(r)
 	case kindDelete:
-		for _, v := range s.subjects[r.Subject] {
-			v.Deleted = v.Deleted || slices.Contains(r.Drops, v.Number)
-		}
+		s.markDeleted(r.Subject, r.Drops)
 	case kindPurge:
 		s.remove(r.Subject, r.Drops)
 		if r.Whole {
@@ -125,26 +145,38 @@ func (s *State) Apply(offset cluster.Offset, value []byte) error {
 }
 
 func (s *State) add(r Record) {
-	e := s.entries[r.ID]
-	if e == nil {
-		e = &entry{Schema: r.Schema}
+	if s.entries[r.ID] == nil {
 		d := r.Schema.digest()
-		s.entries[r.ID], s.byDigest[d] = e, append(s.byDigest[d], r.ID)
+		s.entries[r.ID], s.byDigest[d] = &entry{Schema: r.Schema}, append(s.byDigest[d], r.ID)
 		for _, ref := range r.Schema.References {
-			if target := s.entries[ref.ID]; target != nil {
+			if s.entries[ref.ID] != nil {
+				target := s.edit(ref.ID)
 				target.referrers = append(target.referrers, r.ID)
 			}
 		}
 	}
 	v := &Version{Subject: r.Subject, Number: r.Version, ID: r.ID}
 	at, _ := s.search(r.Subject, r.Version)
-	s.subjects[r.Subject] = slices.Insert(s.subjects[r.Subject], at, v)
+	s.subjects[r.Subject] = slices.Insert(slices.Clip(s.subjects[r.Subject]), at, v)
+	e := s.edit(r.ID)
 	e.versions = append(e.versions, v)
 	s.ids.next = max(s.ids.next, r.ID+1)
 }
 
 func (s *State) search(subject string, number int) (int, bool) {
 	return slices.BinarySearchFunc(s.subjects[subject], number, func(v *Version, n int) int { return cmp.Compare(v.Number, n) })
+}
+
+func (s *State) markDeleted(subject string, numbers []int) {
+	versions := slices.Clone(s.subjects[subject])
+	for i, v := range versions {
+		if slices.Contains(numbers, v.Number) {
+			versions[i], s.subjects[subject] = &Version{v.Subject, v.Number, v.ID, true}, versions
+			e := s.edit(v.ID)
+			e.versions = slices.Clone(e.versions)
+			e.versions[slices.Index(e.versions, v)] = versions[i]
+		}
+	}
 }
 
 func (s *State) remove(subject string, numbers []int) {
@@ -154,9 +186,9 @@ func (s *State) remove(subject string, numbers []int) {
 			continue
 		}
 		v := s.subjects[subject][at]
-		e := s.entries[v.ID]
-		e.versions = slices.DeleteFunc(e.versions, func(other *Version) bool { return other == v })
-		if s.subjects[subject] = slices.Delete(s.subjects[subject], at, at+1); len(s.subjects[subject]) == 0 {
+		e := s.edit(v.ID)
+		e.versions = slices.DeleteFunc(slices.Clone(e.versions), func(other *Version) bool { return other == v })
+		if s.subjects[subject] = slices.Delete(slices.Clone(s.subjects[subject]), at, at+1); len(s.subjects[subject]) == 0 {
 			delete(s.subjects, subject)
 		}
 	}

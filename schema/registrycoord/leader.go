@@ -44,7 +44,7 @@ func (r *Registry) askToChange(ctx context.Context, q changeRequest) verdict {
 
 func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdict) {
 	var err error
-	if v.Outcome, err = r.commit(ctx, q); errors.Is(err, registry.ErrNotStored) {
+	if v.Outcome, err = r.reviewAndCommit(ctx, q); errors.Is(err, registry.ErrNotStored) {
 		err = fmt.Errorf("%w: %s", err, cmp.Or(r.cfg.Upload(ctx, q.Tenure.partition()), "it is being uploaded"))
 	}
 	if err != nil && !errors.As(err, &v.Refusal) {
@@ -53,7 +53,23 @@ func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdi
 	return v
 }
 
-// commit decides a change and appends its records (L2).
+// reviewAndCommit parses before it takes the turn to decide (L5). It starts again if another change of the subject came first.
+func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out registry.Outcome, err error) {
+	for err = registry.ErrStale; errors.Is(err, registry.ErrStale); {
+		if err = r.replayTo(ctx, q.Tenure); err == nil {
+			err = r.view(ctx, func(s *registry.State) (err error) {
+				q.Change, err = s.Review(q.Change)
+				return err
+			})
+		}
+		if err == nil {
+			out, err = r.commit(ctx, q)
+		}
+	}
+	return out, err
+}
+
+// commit decides a reviewed change and appends its records (L2).
 func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Outcome, _ error) {
 	log, err := r.cfg.Replica(q.Tenure.partition())
 	if err != nil {
@@ -68,16 +84,13 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 		if err := r.replayTo(ctx, q.Tenure); err != nil {
 			return out, err
 		}
-		var d registry.Decision
 		lastID := r.cfg.Image().LastSchemaID()
-		err := r.view(func(s *registry.State) (err error) {
-			if r.replay.Topic != q.Tenure.Topic || r.replay.Next != log.LogEndOffset() {
-				return errors.New("the replicas have not confirmed an earlier change")
-			}
-			d, err = s.Decide(q.Change, registry.Outside{
-				LastID: lastID, Tiered: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset(),
-			})
-			return err
+		s, replay := r.current()
+		if replay.Topic != q.Tenure.Topic || replay.Next != log.LogEndOffset() {
+			return out, errors.New("the replicas have not confirmed an earlier change")
+		}
+		d, err := s.Decide(q.Change, registry.Outside{
+			LastID: lastID, Tiered: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset(),
 		})
 		if err == nil && d.Record != nil && d.Record.ID > lastID {
 			if _, err := r.cfg.Submit(ctx, request.NoteSchemaID{ID: d.Record.ID}); err != nil {

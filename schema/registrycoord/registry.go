@@ -49,6 +49,7 @@ type Registry struct {
 	cfg Config
 	// Each holds a token while a request has that turn. deciding is taken first.
 	deciding, replaying chan struct{}
+	queues              queues
 
 	mu     sync.RWMutex // changing needs the turn of replaying too
 	state  *registry.State
@@ -57,7 +58,7 @@ type Registry struct {
 
 // New returns a registry that answers other brokers at once.
 func New(cfg Config) *Registry {
-	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), state: registry.New()}
+	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), queues: newQueues(), state: registry.New()}
 	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (page, error) {
 		return r.readAsLeader(ctx, q)
 	})
@@ -74,30 +75,34 @@ func (r *Registry) InUse() bool {
 }
 
 // Read calls query with the current state (L1), and returns its error. query may not change the state.
+// A query that parses is called several times, and the last call counts.
 func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) error {
 	if err := retry(ctx, patience, r.catchUp); err != nil {
 		return err
 	}
-	return r.view(query)
+	return r.view(ctx, query)
 }
 
 // ReadKnown is Read for a query about an id. An id never changes its meaning, so one
 // that this broker knows is served also while the log has no leader.
 func (r *Registry) ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error {
-	r.mu.RLock()
-	known := r.state.Uses(id, true) != nil
-	r.mu.RUnlock()
-	if !known {
+	if s, _ := r.current(); s.Uses(id, true) == nil {
 		return r.Read(ctx, query)
 	}
 	_ = retry(ctx, knownWait, r.catchUp)
-	return r.view(query)
+	return r.view(ctx, query)
 }
 
-func (r *Registry) view(query func(*registry.State) error) error {
+// current returns a state that no longer changes, and the end of its replay.
+func (r *Registry) current() (*registry.State, position) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return query(r.state)
+	return r.state, r.replay
+}
+
+func (r *Registry) view(ctx context.Context, query func(*registry.State) error) error {
+	s, _ := r.current()
+	return r.queues.run(ctx, s, query)
 }
 
 // Change has the leader decide a change, and returns once it is committed.
@@ -106,7 +111,11 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 		at, exists, err := r.locate(ctx)
 		if err == nil && !exists {
 			// A change that is refused or has no effect needs no topic.
-			d, err := registry.New().Decide(c, registry.Outside{})
+			var d registry.Decision
+			err := r.queues.run(ctx, registry.New(), func(s *registry.State) (err error) {
+				d, err = s.Decide(c, registry.Outside{})
+				return err
+			})
 			if out = d.Outcome; err != nil || d.Record == nil {
 				return err
 			}

@@ -78,7 +78,7 @@ func (r *Registry) apply(p page) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p.Reset {
+	if r.state = r.state.Clone(); p.Reset {
 		r.state = registry.New()
 	}
 	for _, rec := range p.Records {

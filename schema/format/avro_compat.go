@@ -1,0 +1,119 @@
+package format
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/avro"
+)
+
+// avroDiff gives the verdicts of SchemaCompatibility in Avro's Java library, which
+// Confluent's registry uses. Logical types take no part in them.
+type avroDiff struct {
+	*Budget
+	// results holds pairs of named types. A pair counts as compatible while it is being compared.
+	results map[[2]string]*Problem
+}
+
+func (a *avroSchema) problems(writer language, b *Budget) []Problem {
+	if p := (avroDiff{b, map[[2]string]*Problem{}}).compare(a.root, writer.(*avroSchema).root); p != nil {
+		return []Problem{*p}
+	}
+	return nil
+}
+
+// avroPromotions has the other types that a type can read.
+var avroPromotions = map[string][]string{
+	"long": {"int"}, "float": {"int", "long"}, "double": {"int", "long", "float"}, "bytes": {"string"}, "string": {"bytes"},
+}
+
+// matches compares two types without their contents. Only an alias needs the writer's namespace.
+func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
+	d.scan((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
+	if r.Type != w.Type {
+		return slices.Contains(avroPromotions[r.Type], w.Type)
+	}
+	namespace, own := splitName(r.Name, "")
+	theirs, other := splitName(w.Name, "")
+	return own == other || slices.ContainsFunc(r.Aliases, func(alias string) bool {
+		d.scan(16 + len(alias))
+		return join(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "") // in Java, ".T" does not find T
+	})
+}
+
+// compare returns the first problem, or nil.
+func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
+	d.need(1, 512) // the stack, which recursive types can make deep
+	switch {
+	case w.Type == "union":
+		for i := 0; p == nil && i < len(w.Branches); i++ {
+			p = d.compare(r, &w.Branches[i])
+		}
+		return p
+	case r.Type == "union":
+		p = &Problem{Reason: "the reader's union lacks the writer's " + brief(tagOf(w))}
+		for i := 0; p != nil && i < len(r.Branches); i++ {
+			if d.matches(&r.Branches[i], w) {
+				p = d.compare(&r.Branches[i], w)
+			}
+		}
+		return p
+	case !d.matches(r, w):
+		return &Problem{Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)", described(r), described(w))}
+	case r.Type == "array":
+		return d.compare(r.Items, w.Items)
+	case r.Type == "map":
+		return d.compare(r.Values, w.Values)
+	case r.Size != w.Size:
+		return &Problem{Reason: fmt.Sprintf("the reader's size is %d, and the writer's is %d", r.Size, w.Size)}
+	}
+	pair := [2]string{r.Name, w.Name}
+	if _, begun := d.results[pair]; !begun {
+		d.results[pair] = nil
+		d.results[pair] = cmp.Or(d.symbols(r, w), d.fields(r, w))
+	}
+	return d.results[pair]
+}
+
+func (d avroDiff) symbols(r, w *avro.SchemaNode) *Problem {
+	known := map[string]bool{}
+	for _, symbol := range r.Symbols {
+		known[d.key(symbol)] = true
+	}
+	for _, symbol := range w.Symbols {
+		if !known[d.key(symbol)] && !r.HasEnumDefault {
+			return &Problem{Reason: "the reader's enum has no default, and lacks the writer's symbol " + brief(symbol)}
+		}
+	}
+	return nil
+}
+
+func (d avroDiff) fields(r, w *avro.SchemaNode) (p *Problem) {
+	written := map[string]*avro.SchemaNode{}
+	for i := range w.Fields {
+		written[d.key(w.Fields[i].Name)] = &w.Fields[i].Type
+	}
+	for i := range r.Fields {
+		f := &r.Fields[i]
+		source := written[d.key(f.Name)]
+		aliases, _ := f.Props[hiddenAliases].([]any)
+		for _, alias := range aliases {
+			other := written[d.key(alias.(string))]
+			if source = cmp.Or(source, other); other != nil && other != source {
+				panic(abort{within(f.Name, refuse("its name and aliases match several fields of the writer"))})
+			}
+		}
+		if source != nil {
+			p = d.compare(&f.Type, source)
+		} else if _, ok := defaultOf(f); !ok {
+			p = &Problem{Reason: "reader field has no default and is missing from writer"}
+		}
+		if p != nil {
+			return &Problem{brief(join(f.Name, p.Field)), p.Reason}
+		}
+	}
+	return nil
+}
+
+func described(n *avro.SchemaNode) string { return n.Type + when(n.Name != "", " "+brief(n.Name)) }

@@ -1,0 +1,143 @@
+package format
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+// The library gets a field's default, as JSON text, and its aliases under keys that it ignores.
+// It refuses some that Java's library accepts, and it expands defaults without a bound.
+const hiddenDefault, hiddenAliases = "hidden default", "hidden aliases"
+
+func defaultOf(f *avro.SchemaField) (text string, ok bool) {
+	text, ok = f.Props[hiddenDefault].(string)
+	return text, ok
+}
+
+var stringOrComment = regexp.MustCompile(`(?s)("(?:[^"\\]|\\.)*"?)|//[^\r\n]*|/\*.*?(?:\*/|$)`)
+
+// readAvroJSON allows comments, as Java's library does.
+func readAvroJSON(text string) (any, error) {
+	tree, err := readSchemaJSON(text)
+	if err != nil && strings.Contains(text, "/") {
+		return readSchemaJSON(stringOrComment.ReplaceAllString(text, "$1 "))
+	}
+	return tree, err
+}
+
+// avroParts has the key that each complex type needs.
+var avroParts = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
+
+// avroInput rewrites the result of avroLayout in place, so that the library accepts what Java's
+// does. It spends what the library will need: each use of a name repeats its namespace.
+type avroInput struct {
+	*Budget
+	outline []string            // the names and types of the definition that is being read
+	defined map[string][]string // outlines by full name
+}
+
+func (in *avroInput) note(parts ...string) {
+	for _, part := range parts {
+		in.need(4, 4*len(part))
+	}
+	in.outline = append(in.outline, parts...)
+}
+
+func (in *avroInput) schema(tree any, namespace string) any {
+	switch v := tree.(type) {
+	case string:
+		in.note(join(splitName(v, when(!slices.Contains(avroPrimitives, v), namespace))))
+	case []any:
+		in.note(fmt.Sprint(len(v)))
+		for i := range v {
+			v[i] = in.schema(v[i], namespace)
+		}
+	case *object:
+		kind, _ := v.values["type"].(string)
+		part := avroParts[kind]
+		in.dropIgnored(v, part)
+		if part == "fields" || part == "symbols" || part == "size" {
+			return in.named(v, namespace)
+		}
+		v.drop("name", "namespace", "aliases")
+		v.values["type"] = in.schema(v.values["type"], namespace)
+		if part != "" {
+			v.values[part] = in.schema(v.values[part], namespace)
+		}
+		in.note(shown(v.values["logicalType"]), shown(v.values["scale"]))
+	}
+	return tree
+}
+
+// dropIgnored removes what Java's library ignores: the keys of other types, and a decimal that is not valid.
+func (in *avroInput) dropIgnored(o *object, own string) {
+	for _, part := range avroParts {
+		if part != own {
+			o.drop(part)
+		}
+	}
+	if o.values["logicalType"] != "decimal" {
+		return
+	}
+	in.need(20, 0)
+	alone := `{"logicalType":"decimal","name":"d","type":` + cmp.Or(when(own == "size", `"fixed"`), `"bytes"`)
+	for _, key := range []string{"size", "precision", "scale"} {
+		alone += when(o.values[key] != nil, fmt.Sprintf(",%q:%s", key, shown(o.values[key])))
+	}
+	if _, err := avro.Parse(alone + "}"); err != nil {
+		o.drop("logicalType", "precision", "scale")
+	}
+}
+
+// named replaces a definition that repeats an earlier one with its name.
+func (in *avroInput) named(o *object, namespace string) any {
+	if own, ok := o.values["namespace"].(string); ok {
+		namespace = own
+	}
+	if _, ok := o.values["default"].(string); !ok {
+		o.drop("default")
+	}
+	name := join(namespace, o.values["name"].(string))
+	aliases, _ := o.values["aliases"].([]any)
+	in.need(20, 4*len(aliases)*len(namespace))
+	in.note(name)
+	outer := in.outline
+	in.outline = []string{string(appendJSON(nil, []any{o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"]}, false))}
+	fields, _ := o.values["fields"].([]any)
+	for _, field := range fields {
+		if f, ok := field.(*object); ok {
+			in.field(f, namespace)
+		}
+	}
+	repeats := slices.Equal(in.defined[name], in.outline)
+	if in.defined[name], in.outline = in.outline, outer; repeats {
+		return name
+	}
+	return o
+}
+
+func (in *avroInput) field(f *object, namespace string) {
+	if kind, _ := f.values["type"].(string); avroParts[kind] != "" && f.values[avroParts[kind]] != nil {
+		panic(abort{fmt.Errorf("field %s: %q must stand in an object that is the field's type", shown(f.values["name"]), avroParts[kind])})
+	}
+	in.dropIgnored(f, "")
+	f.drop(hiddenDefault, hiddenAliases)
+	f.values["type"] = in.schema(f.values["type"], namespace)
+	if order, ok := f.values["order"].(string); ok {
+		f.set("order", strings.ToLower(order))
+	}
+	if value, ok := f.values["default"]; ok {
+		f.set(hiddenDefault, string(appendJSON(nil, value, true)))
+		f.drop("default")
+	}
+	if aliases, ok := f.values["aliases"].([]any); ok && !slices.ContainsFunc(aliases, func(a any) bool { return typeOf(a) != "string" }) {
+		f.set(hiddenAliases, aliases)
+		f.drop("aliases")
+	}
+	in.note(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefault]))
+}

@@ -1,0 +1,101 @@
+package format
+
+import (
+	"encoding/json"
+	"regexp"
+	"regexp/syntax"
+	"strconv"
+	"strings"
+)
+
+// jsonCost pays for a document before the compiler gets it. That builds the path of
+// each subschema, and finds subschemas and ids by linear search.
+type jsonCost struct {
+	*Budget
+	modern               bool
+	byLength             map[int]int     // how many paths have a length; only those are compared byte by byte
+	ids, resources, size int             // resources is the cost of a search through the ids that are URLs, and size the bytes of all paths
+	unindexed            map[[2]any]bool // targets of $ref outside the definitions, with the id around them
+}
+
+// payForCompiling takes the number of subschemas in all documents so far.
+func payForCompiling(b *Budget, tree any, address string, subschemas int, modern bool) {
+	c := &jsonCost{Budget: b, modern: modern, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
+	c.value(tree, len(address), nil, false)
+	c.scan(subschemas * (c.ids + c.resources))
+	// For each of these, the compiler may copy its index of subschemas and ids.
+	c.scan(len(c.unindexed) * (16*subschemas + 64*c.ids + c.size/64))
+}
+
+// value takes the bytes of the path and the ids that lead to it. A constant has no subschemas.
+func (c *jsonCost) value(tree any, path int, resource *object, constant bool) {
+	if !constant {
+		c.need(4, 4*path)
+	}
+	switch v := tree.(type) {
+	case json.Number:
+		_, digits, _ := strings.Cut(strings.ToLower(string(v)), "e")
+		exponent, _ := strconv.Atoi(digits)
+		c.need(0, 4*max(exponent, -exponent))
+	case []any:
+		for i, item := range v {
+			if _, nested := item.([]any); nested { // their hashes can collide in the search for repeated values
+				c.scan(16 * i)
+			}
+			c.value(item, path+16, resource, constant)
+		}
+	case bool:
+		c.subschema(path)
+	case *object:
+		c.subschema(path)
+		for _, key := range []string{"$id", "id", "$anchor", "$dynamicAnchor"} {
+			if id, ok := v.values[key].(string); ok {
+				if c.ids++; !strings.HasPrefix(id, "#") && strings.HasSuffix(key, "id") {
+					path, resource = path+len(id), v
+					c.resources += 48 + path/4
+				}
+			}
+		}
+		for _, key := range v.keys {
+			if target, ok := v.values[key].(string); ok && (key == "$ref" || strings.HasSuffix(key, "Ref")) {
+				_, pointer, _ := strings.Cut(target, "#/")
+				if parent, name, _ := strings.Cut(pointer, "/"); pointer != "" && (parent != "definitions" && (parent != "$defs" || !c.modern) || strings.Contains(name, "/")) {
+					c.unindexed[[2]any{resource, target}] = true
+				}
+			}
+			_, isList := v.values[key].([]any)
+			c.value(v.values[key], path+16+len(key), resource, isList && key == "enum")
+		}
+	}
+}
+
+func (c *jsonCost) subschema(path int) {
+	c.byLength[path]++
+	c.size += path
+	c.scan(c.byLength[path] * (1 + path/128))
+}
+
+// classSteps is the cost of parsing a pattern. Unicode's classes and folded cases are slow to build.
+func classSteps(pattern string) int {
+	steps := len(pattern)/8 + 200*strings.Count(strings.ToLower(pattern), `\p`)
+	if foldsCase.MatchString(pattern) {
+		steps += 2000 * strings.Count(pattern, "-")
+	}
+	return steps
+}
+
+var foldsCase = regexp.MustCompile(`\(\?[a-zU]*i`)
+
+func instructions(pattern *syntax.Regexp) int {
+	if pattern == nil {
+		return 0
+	}
+	size := 1
+	if pattern.Op == syntax.OpLiteral {
+		size = len(pattern.Rune)
+	}
+	for _, part := range pattern.Sub {
+		size += instructions(part)
+	}
+	return size * max(1, pattern.Min, pattern.Max)
+}

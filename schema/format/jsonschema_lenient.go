@@ -1,0 +1,154 @@
+package format
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// jsonRepair rewrites a document that the compiler has refused. Confluent's parsers do not
+// check a schema against its metaschema, so they accept the mistakes that it removes.
+type jsonRepair struct {
+	*importLoader
+	url, draft string
+	root       map[string]any
+	taken      map[string]int // how often each id and anchor has occurred
+}
+
+// schema repairs a subschema, or a list of them. resource is the nearest object with an id, and base is that id.
+func (r *jsonRepair) schema(value any, resource map[string]any, base *url.URL) {
+	switch s := value.(type) {
+	case []any:
+		for i := range s {
+			r.schema(s[i], resource, base)
+		}
+	case map[string]any:
+		if _, ok := s["$ref"].(string); ok && !modern(r.draft) { // old drafts ignore the siblings, but a $ref may point into them
+			maps.DeleteFunc(s, func(key string, v any) bool { return key != "$ref" && typeOf(v) != "object" })
+		}
+		if own := r.identify(s, base); own != base {
+			resource, base = s, own
+		}
+		for _, key := range slices.Sorted(maps.Keys(s)) {
+			r.keyword(s, key, resource, base)
+		}
+	}
+}
+
+func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]any, base *url.URL) {
+	members, _ := s[key].(map[string]any)
+	switch key {
+	case "$schema", "$comment", "examples", "contentEncoding", "contentMediaType", "deprecated":
+		delete(s, key)
+	case "$recursiveAnchor":
+		if !strings.Contains(r.draft, "2019") {
+			delete(s, key)
+		}
+	case "$ref":
+		if target, ok := s[key].(string); ok {
+			s[key] = r.target(target, resource)
+		}
+	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties":
+		if n, _ := s[key].(json.Number); strings.HasPrefix(string(n), "-") {
+			s[key] = json.Number("0")
+		}
+	case "exclusiveMinimum", "exclusiveMaximum":
+		if typeOf(s[key]) == "boolean" && s[strings.ToLower(strings.TrimPrefix(key, "exclusive"))] == nil {
+			delete(s, key)
+		}
+	case "definitions", "$defs": // nobody reads a definition that nothing refers to
+		maps.DeleteFunc(members, func(name string, v any) bool {
+			d, _ := v.(map[string]any)
+			return !r.pointedAt[name] && d["$id"] == nil && d["id"] == nil && d["$anchor"] == nil && d["$dynamicAnchor"] == nil
+		})
+		s[key] = members
+		fallthrough
+	case "properties", "patternProperties", "dependencies", "dependentSchemas", "dependentRequired":
+		for _, name := range slices.Sorted(maps.Keys(members)) {
+			r.schema(members[name], resource, base)
+			if allows, ok := members[name].(bool); ok { // draft 4 has no boolean schemas
+				members[name] = map[bool]map[string]any{true: {}, false: {"not": map[string]any{}}}[allows]
+			} else if strings.HasPrefix(key, "depend") {
+				tidyList(members, name)
+			}
+		}
+	case "anyOf", "oneOf", "enum", "type", "required", "allOf", "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains",
+		"additionalProperties", "unevaluatedProperties", "propertyNames", "not", "if", "then", "else":
+		if key != "enum" {
+			r.schema(s[key], resource, base)
+		}
+		if tidyList(s, key) && slices.Contains([]string{"anyOf", "oneOf", "enum", "type"}, key) {
+			s["not"] = map[string]any{} // no value fits an empty choice
+		}
+	}
+}
+
+// tidyList removes the repeats from an enum or a list of names. It deletes an empty list, and reports that.
+func tidyList(s map[string]any, key string) (empty bool) {
+	list, ok := s[key].([]any)
+	if ok && len(list) == 0 {
+		delete(s, key)
+		return true
+	} else if seen := map[string]int{}; ok {
+		s[key] = slices.DeleteFunc(list, func(v any) bool {
+			if key != "enum" && typeOf(v) != "string" {
+				return false
+			}
+			text := fmt.Sprintf("%T %#[1]v", v)
+			seen[text]++
+			return seen[text] > 1
+		})
+	}
+	return false
+}
+
+var plainAnchor = regexp.MustCompile(`^[A-Za-z][-\w.]*$`)
+
+// anchorFor returns a name that the compiler takes as an anchor. Generators write ids like "#/properties/a".
+func anchorFor(fragment string) string {
+	return cmp.Or(plainAnchor.FindString(fragment), fmt.Sprintf("x%x", fragment))
+}
+
+// identify leaves a repeated id or anchor to its first use. It returns the base of the subschema's references.
+func (r *jsonRepair) identify(s map[string]any, base *url.URL) *url.URL {
+	key := cmp.Or(when(strings.Contains(r.draft, "draft-04"), "id"), "$id")
+	id, isText := s[key].(string)
+	id, fragment, _ := strings.Cut(id, "#")
+	if own, err := base.Parse(id); err != nil || id == "" || own.String() == base.String() {
+		id = ""
+	} else if base, r.taken[own.String()] = own, r.taken[own.String()]+1; r.taken[own.String()] > 1 {
+		base.RawQuery += fmt.Sprint("&copy=", r.taken[own.String()])
+		id = base.String()
+	}
+	anchor, _ := s["$anchor"].(string)
+	delete(s, "$anchor")
+	if anchor = cmp.Or(anchor, fragment); anchor != "" && r.taken[base.String()+"#"+anchor] == 0 {
+		r.taken[base.String()+"#"+anchor]++
+		s["$anchor"], id = anchorFor(anchor), id+when(!modern(r.draft), "#"+anchorFor(anchor))
+	}
+	if isText {
+		s[key] = id
+	}
+	return base
+}
+
+// target resolves a pointer against the whole document if its resource lacks the first key.
+// If the document lacks that too, it is an id. "$defs" also finds "definitions".
+func (r *jsonRepair) target(ref string, resource map[string]any) string {
+	fragment, local := strings.CutPrefix(ref, "#")
+	first, rest, _ := strings.Cut(strings.TrimPrefix(fragment, "/"), "/")
+	switch {
+	case !local || fragment == "" || resource[first] != nil:
+		return ref
+	case r.root[first] != nil:
+		return r.url + ref
+	case first == "$defs":
+		return r.url + "#/definitions/" + rest
+	}
+	return "#" + anchorFor(fragment)
+}

@@ -1,0 +1,109 @@
+package format
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	pr "google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// protoToken matches what payForText counts, and the strings and comments that it skips.
+var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|[][{}<>.;,:]`)
+
+// payForText runs before the parser, which takes kilobytes for each level. Each dot of an option's
+// name is a level too. Each statement and each value of an option repeats the names around it.
+//
+// It returns the text with its very long lines broken, because the compiler finds each column by counting.
+func (c *protoCompiler) payForText(text string) (string, error) {
+	var out strings.Builder
+	column, longestGap := 0, 0
+	scopes, head, dots := []int{0}, 0, 0 // the bytes of the enclosing names, and of the current statement
+	for at := protoToken.FindStringIndex(text); at != nil; at = protoToken.FindStringIndex(text) {
+		token, scope := text[at[0]:at[1]], scopes[len(scopes)-1]
+		head += len(strings.TrimSpace(text[:at[0]]))
+		if out.WriteString(text[:at[1]]); strings.Contains(text[:at[1]], "\n") {
+			column = 0
+		}
+		if column += at[1]; column > 4<<10 && token != "." {
+			out.WriteByte('\n')
+			column = 0
+		}
+		text, longestGap = text[at[1]:], max(longestGap, at[0])
+		c.scan(longestGap / 2)
+		c.need(4, 2*scope)
+		switch token {
+		case "{", "[", "<":
+			scopes, head = append(scopes, scope+head), 0
+		case "}", "]", ">":
+			scopes, head = scopes[:max(1, len(scopes)-1)], 0
+		case ".":
+			dots++
+		case ";", ",":
+			dots, head = 0, 0
+		case ":":
+			dots = 0
+		}
+		if len(scopes)-1+dots > MaxDepth/2 {
+			return "", fmt.Errorf("nested more than %d levels deep", MaxDepth/2)
+		}
+	}
+	return out.String() + text, nil
+}
+
+// payForLinking runs before the linker. That builds the full name of each declaration, and looks
+// for each name that one uses in every enclosing scope of every visible file.
+func (c *protoCompiler) payForLinking(file *descriptorpb.FileDescriptorProto) {
+	visible := 1 + len(file.Dependency) + c.publicImports
+	c.publicImports += len(file.PublicDependency)
+	searches := 0 // through the fields of a message or the values of an enum
+	eachPart(file.ProtoReflect(), len(file.GetPackage()), 1+strings.Count(file.GetPackage(), "."), func(part proto.Message, scope, levels int) {
+		c.declarations++
+		c.need(4, scope)
+		used, uses := "", 1
+		switch d := part.(type) {
+		case *descriptorpb.FileDescriptorProto:
+			c.need(0, levels*scope)
+			c.scan(visible * visible)
+		case *descriptorpb.FieldDescriptorProto:
+			used = d.GetTypeName() + d.GetExtendee()
+			searches += min(1, len(d.GetExtendee()+d.GetDefaultValue()))
+		case *descriptorpb.MethodDescriptorProto:
+			used = d.GetInputType() + d.GetOutputType()
+		case *descriptorpb.UninterpretedOption_NamePart:
+			used = when(d.GetIsExtension(), d.GetNamePart())
+		case *descriptorpb.UninterpretedOption:
+			searches += 1 + strings.Count(d.GetAggregateValue(), " ")/2
+			used, uses = "[", strings.Count(d.GetAggregateValue(), "[")
+		case *descriptorpb.DescriptorProto:
+			c.widest = max(c.widest, len(d.Field), len(d.ExtensionRange))
+			c.scan(len(d.Field) * (len(d.OneofDecl) + 16*len(d.NestedType)))
+		case *descriptorpb.EnumDescriptorProto:
+			c.widest = max(c.widest, len(d.Value))
+		}
+		if used != "" {
+			c.need(0, uses*levels*(scope+len(used))/2)
+			c.scan(uses * levels * visible * (16 + (scope+len(used))/16))
+		}
+	})
+	c.scan(searches * c.widest / 2)
+}
+
+// eachPart visits a descriptor and all within it. scope is the length of a part's full name, and levels is its depth.
+func eachPart(m pr.Message, scope, levels int, visit func(part proto.Message, scope, levels int)) {
+	if named, ok := m.Interface().(interface{ GetName() string }); ok {
+		scope, levels = scope+1+len(named.GetName()), levels+1
+	}
+	visit(m.Interface(), scope, levels)
+	for f, v := range m.Range {
+		if f.Message() != nil && f.IsList() {
+			for _, item := range all(v.List()) {
+				eachPart(item.Message(), scope, levels, visit)
+			}
+		} else if f.Message() != nil {
+			eachPart(v.Message(), scope, levels, visit)
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/parser"
+	"google.golang.org/protobuf/proto"
+	pr "google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// relax lets a file link that the compiler has refused. Confluent's parser checks little
+// more than the syntax and the names of types. serial differs for each file. restore must be called after linking.
+func relax(parsed parser.Result, serial int) (restore func(), err error) {
+	file := parsed.FileDescriptorProto()
+	names := map[*descriptorpb.EnumValueDescriptorProto]*string{}
+	eachPart(file.ProtoReflect(), 0, 0, func(part proto.Message, _, _ int) {
+		switch d := part.(type) {
+		case *descriptorpb.EnumValueDescriptorProto: // two enums of one scope may have a name in common
+			names[d], d.Name = d.Name, new(fmt.Sprint(d.GetName(), "__", serial, "_", len(names)))
+		case *descriptorpb.EnumDescriptorProto:
+			if len(d.Value) == 0 {
+				err = errors.New("an enum has no values")
+			}
+		case *descriptorpb.DescriptorProto:
+			taken := map[int32]bool{0: true}
+			for _, f := range d.Field {
+				node, plain := parsed.FieldNode(f).(*ast.FieldNode)
+				proto2 := file.GetSyntax() == ""
+				if taken[f.GetNumber()] || plain && (proto2 && f.OneofIndex == nil && !node.Label.IsPresent() || !proto2 && node.Label.Required) {
+					err = errors.New("a field has a wrong number or label")
+				}
+				taken[f.GetNumber()] = true
+			}
+		case hasOptions: // custom options may be undeclared, and say nothing about records
+			m := part.ProtoReflect()
+			all, list := slices.Clone(d.GetUninterpretedOption()), m.Mutable(m.Descriptor().Fields().ByName("uninterpreted_option")).List()
+			list.Truncate(0)
+			for _, o := range all {
+				if !slices.ContainsFunc(o.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension) &&
+					slices.Contains([]string{"features", "json_name", "packed", when(file.GetSyntax() != "proto3", "default")}, o.Name[0].GetNamePart()) {
+					list.Append(pr.ValueOfMessage(o.ProtoReflect()))
+				}
+			}
+		}
+	})
+	return func() {
+		for d, name := range names {
+			d.Name = name
+		}
+	}, err
+}
+
+type hasOptions interface {
+	GetUninterpretedOption() []*descriptorpb.UninterpretedOption
+}

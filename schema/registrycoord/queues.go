@@ -1,0 +1,59 @@
+package registrycoord
+
+import (
+	"context"
+
+	"strandline/schema/format"
+	"strandline/schema/registry"
+)
+
+var errTooMuch = registry.Errorf(registry.CodeInvalidSchema,
+	"Invalid schema: the request takes too many steps; ask for fewer schemas, delete old versions, or use a level that is not transitive")
+
+// queue admits the queries that need at most a certain budget.
+type queue struct {
+	steps, bytes  int
+	places, turns chan struct{} // a query has a place while it waits or runs
+}
+
+// queues bounds the memory of all parsing, and keeps cheap queries from waiting for costly ones (L5).
+type queues []queue
+
+func newQueues() queues {
+	tokens := func(n int) chan struct{} { return make(chan struct{}, n) }
+	const unlimited = 1 << 30
+	return queues{
+		{0, 0, tokens(unlimited), tokens(unlimited)},
+		{format.SchemaSteps / 8, format.SchemaBytes / 8, tokens(unlimited), tokens(4)},
+		// Half of the listener's 64 requests stay free for the others.
+		{format.SchemaSteps * 8, format.SchemaBytes * 24, tokens(32), tokens(1)},
+	}
+}
+
+// run starts a query again in the next queue whenever its budget runs out.
+func (qs queues) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, q := range qs {
+		budget := format.NewBudget(q.steps, q.bytes, errTooMuch)
+		if err := q.run(ctx, s.Within(&budget), query); budget.Spend(0, 0) == nil {
+			return err
+		}
+	}
+	return errTooMuch
+}
+
+func (q queue) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
+	select {
+	case q.places <- struct{}{}:
+		defer func() { <-q.places }()
+	default:
+		return unavailable("too many large schemas wait to be parsed")
+	}
+	leave, err := await(ctx, q.turns)
+	if err != nil {
+		return unavailable(err)
+	}
+	defer leave()
+	return query(s)
+}
