@@ -116,6 +116,7 @@ test-long-table: build build-table ## tables through 100 kills on a directory an
 	STRANDLINE_LONG=1 $(TABLE) -timeout 30m ./columns
 	./integration/tools.sh iceberg-rest spark
 	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer|Filters|Spark' ./integration
+	$(LONG) -timeout 30m -run 'AvroVerdicts|SmallInputs|LargeOrdinary' ./integration/clients ./schema/format
 
 test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
 	$(LONG) -timeout 60m -run TestBuckets ./integration/simulation

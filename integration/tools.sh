@@ -10,6 +10,7 @@
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
 #   Kafka Streams, and tools of 2.8    Maven, into ~/.cache/strandline
 #   Kafka Connect with file connectors Maven, into ~/.cache/strandline
+#   Avro's Java library                Maven, into ~/.cache/strandline
 #   archives of Java classes           class-archives.sh, into ~/.cache/strandline
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
 #   pyiceberg and DuckDB               pip, into ~/.cache/strandline
@@ -25,6 +26,7 @@ say() { echo "tools: $*"; }
 kafka_version=4.4.0
 connect_version=4.3.0
 kafka_2_version=2.8.2
+avro_version=1.12.2
 lint_version=2.12.2
 deadcode_version=v0.44.0
 conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
@@ -122,14 +124,14 @@ iceberg_rest() {
     "<packaging>pom</packaging><dependencies>$dependencies</dependencies></project>" >pom.xml
   mvn -B -q dependency:copy-dependencies -DoutputDirectory=.
 }
-# maven_jars ARTIFACT VERSION: one of Apache Kafka's, with all that it needs.
+# maven_jars ARTIFACT VERSION [GROUP]: an artifact, by default of Apache Kafka, with all that it needs.
 maven_jars() {
   cat >pom.xml <<XML
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>strandline</groupId><artifactId>$1-and-more</artifactId><version>1</version><packaging>pom</packaging>
   <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>$1</artifactId><version>$2</version></dependency>
+    <dependency><groupId>${3:-org.apache.kafka}</groupId><artifactId>$1</artifactId><version>$2</version></dependency>
   </dependencies>
 </project>
 XML
@@ -141,6 +143,7 @@ kafka_connect() {
     mvn -B -q dependency:copy -Dartifact=org.slf4j:slf4j-simple:1.7.36 -DoutputDirectory=.
 }
 kafka_2() { maven_jars kafka_2.13 "$kafka_2_version"; }
+avro() { maven_jars avro "$avro_version" org.apache.avro; }
 prometheus() { apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb && usr/bin/promtool --version; }
 
 once python-clients "$python_clients" python_venv
@@ -151,6 +154,7 @@ once node-clients "$node_clients" node_modules
 once kafka-streams "$kafka_version" kafka_streams
 once kafka-connect "$connect_version with MirrorMaker" kafka_connect
 once kafka-2 "$kafka_2_version" kafka_2
+once avro "$avro_version" avro
 once prometheus "Debian's" prometheus
 
 # An archive fits one build of Java and one set of jars. The tests also run without

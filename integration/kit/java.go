@@ -115,7 +115,18 @@ func removeJavaFolder() {
 // takes besides those of the clients.
 func KafkaStreams(t testing.TB) []string {
 	t.Helper()
-	jars, err := filepath.Glob(filepath.Join(installed(t, "kafka-streams", ""), "*.jar"))
+	return jarsOf(t, "kafka-streams")
+}
+
+// AvroJars returns Avro's Java library, for JavaClass.
+func AvroJars(t testing.TB) []string {
+	t.Helper()
+	return jarsOf(t, "avro")
+}
+
+func jarsOf(t testing.TB, tool string) []string {
+	t.Helper()
+	jars, err := filepath.Glob(filepath.Join(installed(t, tool, ""), "*.jar"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,136 @@
+package clients
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/schema/format"
+)
+
+// avroPairs makes two versions of a schema at once. Each part is mostly the same in both.
+type avroPairs struct {
+	*rand.Rand
+	names []versions // of the types so far
+}
+
+type versions [2]string
+
+func both(layout string, parts ...versions) (out versions) {
+	for i := range out {
+		var args []any
+		for _, part := range parts {
+			args = append(args, part[i])
+		}
+		out[i] = fmt.Sprintf(layout, args...)
+	}
+	return out
+}
+
+func (g *avroPairs) pick(choices ...string) versions {
+	first := choices[g.IntN(len(choices))]
+	if g.IntN(5) > 0 {
+		return versions{first, first}
+	}
+	return versions{first, choices[g.IntN(len(choices))]}
+}
+
+// list sometimes leaves an item out of one version.
+func (g *avroPairs) list(item func(int) versions) (out versions) {
+	for n := range g.IntN(4) {
+		for i, text := range item(n) {
+			if g.IntN(8) > 0 {
+				out[i] = strings.TrimPrefix(out[i]+","+text, ",")
+			}
+		}
+	}
+	return out
+}
+
+func (g *avroPairs) name() versions {
+	n := fmt.Sprint(max(0, len(g.names)-g.IntN(4)/3))
+	name := g.pick("T"+n, "a.T"+n, "b.T"+n, "a.U"+n)
+	g.names = append(g.names, name)
+	return both(`"name":%q,"aliases":[%s]`, name, g.pick("", `"T`+n+`"`, `"a.U`+n+`"`, `"b.T`+n+`"`, `".T`+n+`"`))
+}
+
+func (g *avroPairs) schema(depth int) versions {
+	if g.IntN(4) > 0 {
+		return g.branch(depth)
+	}
+	if g.IntN(2) > 0 {
+		return both("[%s]", g.list(func(int) versions { return g.branch(depth) }))
+	}
+	layout, inner := g.pick(`%s`, `[%s]`, `["null",%s]`, `[%s,"null"]`), g.branch(depth)
+	return versions{both(layout[0], inner)[0], both(layout[1], inner)[1]}
+}
+
+func (g *avroPairs) branch(depth int) versions {
+	decimal := g.pick("", `,"logicalType":"decimal","precision":4,"scale":2`, `,"logicalType":"decimal","precision":4`, `,"logicalType":"decimal","precision":6,"scale":2`, `,"logicalType":"decimal"`)
+	switch n := g.IntN(7 + 3*depth); {
+	case n > 7:
+		return both(`{"type":%q,%s,"fields":[%s]}`, g.pick("record", "record", "error"), g.name(), g.list(func(i int) versions {
+			return both(`{"name":%q,"type":%s%s%s}`, g.pick(fmt.Sprint("f", i), fmt.Sprint("g", i)), g.schema(depth-1),
+				g.pick("", "", `,"default":null`, `,"default":1`, `,"default":"A"`, `,"default":{}`), g.pick("", "", "", "", "", "", `,"aliases":["h"]`, `,"aliases":["g0"]`))
+		}))
+	case n == 7:
+		return both(`{"type":%s:%s}`, g.pick(`"array","items"`, `"map","values"`), g.schema(depth-1))
+	case n == 6:
+		return both(`{"type":"enum",%s,"symbols":[%s]%s}`, g.name(), g.pick(`"A"`, `"A","B"`, `"C","B","A"`), g.pick("", `,"default":"A"`))
+	case n == 5:
+		return both(`{"type":"fixed",%s,"size":%s%s}`, g.name(), g.pick("4", "16"), decimal)
+	case n == 4:
+		return both(`{"type":%q%s}`, g.pick("bytes", "string"), decimal)
+	case n == 3 && len(g.names) > 0:
+		return both("%q", g.names[g.IntN(len(g.names))])
+	case n == 2:
+		return both(`{"type":%q,"logicalType":%q}`, g.pick("int", "long", "string"), g.pick("date", "timestamp-millis", "timestamp-micros", "uuid"))
+	}
+	return both("%q", g.pick("null", "boolean", "int", "long", "float", "double", "bytes", "string"))
+}
+
+func TestAvroVerdictsEqualJavas(t *testing.T) {
+	java := exec.CommandContext(t.Context(), kit.Tool(t, "java"), kit.JavaClass(t, "testdata/AvroVerdicts.java", kit.AvroJars(t)...)...)
+	random, pairs := rand.New(rand.NewPCG(kit.Seed(t), 0)), make([]string, 2000)
+	if kit.Long() {
+		pairs = make([]string, 100_000)
+	}
+	for i := range pairs {
+		var pair versions
+		for pair[0] == pair[1] {
+			pair = (&avroPairs{Rand: random}).schema(random.IntN(4))
+		}
+		pairs[i] = pair[0] + "\t" + pair[1]
+	}
+	var stderr strings.Builder
+	java.Stdin, java.Stderr = strings.NewReader(strings.Join(pairs, "\n")), &stderr
+	out, err := java.Output()
+	require.NoError(t, err, stderr.String())
+	verdicts, counts := strings.Fields(string(out)), map[string]int{}
+	require.Len(t, verdicts, len(pairs))
+	var differences []string
+	for i, verdict := range verdicts {
+		if counts[verdict]++; verdict == "INVALID" {
+			continue
+		}
+		readerText, writerText, _ := strings.Cut(pairs[i], "\t")
+		reader, err := format.Parse(format.Source{Type: format.Avro, Text: readerText})
+		writer, otherErr := format.Parse(format.Source{Type: format.Avro, Text: writerText})
+		if err = cmp.Or(err, otherErr); err != nil {
+			differences = append(differences, fmt.Sprintln(pairs[i], err))
+		} else if problems := format.Incompatibilities(reader, writer); verdict != "AMBIGUOUS" && (problems == nil) != (verdict == "COMPATIBLE") {
+			differences = append(differences, fmt.Sprintln(pairs[i], "is", verdict, "in Java; our problems:", problems))
+		}
+	}
+	t.Log(counts)
+	slices.SortFunc(differences, func(a, b string) int { return len(a) - len(b) })
+	require.Zero(t, len(differences), "the shortest differences: %s", differences[:min(8, len(differences))])
+	require.Greater(t, min(counts["COMPATIBLE"], counts["INCOMPATIBLE"]), len(pairs)/5)
+}
