@@ -121,7 +121,7 @@ var table = map[string][]string{
 	"schema/format":        {},
 	"schema/serde":         {"schema/format"},
 	"schema/registry":      {"schema/format"},
-	"schema/registrycoord": {"schema/registry", "broker/partition", "broker/storage/recordbatch", "internal/peer", "metadata/image", "metadata/request"},
+	"schema/registrycoord": {"schema/format", "schema/registry", "broker/partition", "broker/storage/recordbatch", "internal/peer", "metadata/image", "metadata/request"},
 	"schema/rest":          {"schema/format", "schema/registry", "broker/security/audit", "broker/security/authorizer"},
 
 	"cmd/authority":  {},

@@ -61,7 +61,7 @@ func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]a
 		if typeOf(s[key]) == "boolean" && s[strings.ToLower(strings.TrimPrefix(key, "exclusive"))] == nil {
 			delete(s, key)
 		}
-	case "definitions", "$defs": // nobody reads a definition that nothing refers to
+	case "definitions", "$defs": // those parsers skip a definition that nothing refers to
 		maps.DeleteFunc(members, func(name string, v any) bool {
 			d, _ := v.(map[string]any)
 			return !r.pointedAt[name] && d["$id"] == nil && d["id"] == nil && d["$anchor"] == nil && d["$dynamicAnchor"] == nil
