@@ -112,6 +112,7 @@ func (s *site) writeEveryType(random *rand.Rand) (rows typedRows) {
 	for range 16 {
 		add(1+random.IntN(6), nil, func(n int) int { return random.IntN(n+1) - 1 })
 	}
+	add(7, nil, func(n int) int { return n - 1 }) // a file with only NaN
 	for i := range 6 {
 		add(0, nil, func(n int) int { return i % n })
 	}

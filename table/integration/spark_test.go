@@ -18,13 +18,13 @@ import (
 	"strandline/integration/kit"
 )
 
-// spark is a session of Spark with Iceberg's Java runtime.
-type spark struct {
+// session is a process of Spark with Iceberg's Java runtime.
+type session struct {
 	statements io.Writer
 	answers    *json.Decoder
 }
 
-func startSpark(t *testing.T, warehouse string) spark {
+func startSpark(t *testing.T, warehouse string) session {
 	script, err := filepath.Abs("testdata/spark.py")
 	require.NoError(t, err)
 	cmd := exec.Command(kit.Spark(t), script, warehouse)
@@ -37,11 +37,11 @@ func startSpark(t *testing.T, warehouse string) spark {
 	t.Cleanup(func() { _ = in.Close(); _ = cmd.Wait() })
 	answers := json.NewDecoder(out)
 	answers.UseNumber()
-	return spark{in, answers}
+	return session{in, answers}
 }
 
 // sql repeats a statement whose files the writer has merged meanwhile, as a user would.
-func (s spark) sql(t *testing.T, format string, args ...any) []row {
+func (s session) sql(t *testing.T, format string, args ...any) []row {
 	t.Helper()
 	for attempt := 0; ; attempt++ {
 		var answer struct {
@@ -62,11 +62,15 @@ func TestSpark(t *testing.T) {
 	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + kit.FreeAddr(t)})
 	s.warehouse = "file://" + t.TempDir()
 	spark := startSpark(t, s.warehouse)
-	readsEveryType(t, s, spark)
-	worksBesideAWriter(t, s, spark)
+	for name, test := range map[string]func(*testing.T, *site, session){"types": readsEveryType, "writer": worksBesideAWriter} {
+		t.Run(name, func(t *testing.T) {
+			s.t = t
+			test(t, s, spark)
+		})
+	}
 }
 
-func readsEveryType(t *testing.T, s *site, spark spark) {
+func readsEveryType(t *testing.T, s *site, spark session) {
 	random := rand.New(rand.NewPCG(1, 2))
 	rows := s.writeEveryType(random)
 	require.Contains(t, spark.sql(t, "SELECT * FROM lake.strandline.types WHERE _offset = 2")[0], "clock")
@@ -92,7 +96,7 @@ func readsEveryType(t *testing.T, s *site, spark spark) {
 	}
 }
 
-func worksBesideAWriter(t *testing.T, s *site, spark spark) {
+func worksBesideAWriter(t *testing.T, s *site, spark session) {
 	const name = "lake.strandline.events"
 	s.cli("", "topic", "create", "events", "--partitions", "3")
 	s.produce(numbered("events", 0, -2, 2)...)

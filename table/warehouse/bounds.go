@@ -108,7 +108,10 @@ func (t *Table) redescribe(f iceberg.DataFile, nans map[int]int64, unbounded []i
 		delete(lower, id)
 		delete(upper, id)
 	}
-	return b.ColumnSizes(f.ColumnSizes()).ValueCounts(f.ValueCounts()).NullValueCounts(f.NullValueCounts()).NaNValueCounts(nans).
+	// Spark would skip a file for x > 1 if the counts showed that it has only NaN, though NaN matches.
+	values := maps.Clone(f.ValueCounts())
+	maps.DeleteFunc(values, func(id int, n int64) bool { return nans[id] == n })
+	return b.ColumnSizes(f.ColumnSizes()).ValueCounts(values).NullValueCounts(f.NullValueCounts()).NaNValueCounts(nans).
 		LowerBoundValues(lower).UpperBoundValues(upper).SplitOffsets(f.SplitOffsets()).Build(), nil
 }
 

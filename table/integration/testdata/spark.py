@@ -1,6 +1,7 @@
 """spark.py WAREHOUSE answers each line of SQL with one line of JSON. The catalog is `lake`."""
 import json
 import os
+import re
 import sys
 
 answers = os.fdopen(os.dup(1), "w")
@@ -14,10 +15,13 @@ spark = SparkSession.builder.master("local[1]").config(map={
     "spark.sql.shuffle.partitions": 1, "spark.sql.session.timeZone": "UTC",
     "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
     "spark.sql.catalog.lake": "org.apache.iceberg.spark.SparkCatalog", "spark.sql.catalog.lake.type": "hadoop",
-    "spark.sql.catalog.lake.warehouse": sys.argv[1], "spark.sql.catalog.lake.cache-enabled": False,
+    "spark.sql.catalog.lake.warehouse": sys.argv[1], "spark.sql.catalog.lake.cache.expiration-interval-ms": -1,
 }).getOrCreate()
 for line in sys.stdin:
     try:
+        # A DELETE beside a writer needs the catalog's cache, and the cache hides new commits.
+        for name in re.findall(r"strandline\.\w+", line):
+            spark.sql("REFRESH TABLE lake." + name)
         answer = {"rows": [json.loads(row[0]) for row in spark.sql(line).selectExpr("to_json(struct(*))").collect()]}
     except Exception as error:
         answer = {"error": str(error)[:3000]}
