@@ -48,10 +48,23 @@ func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
 		size, err = m.long()
 	}
 	start := m.rest
-	if err = m.skip(size, err); err != nil || !m.forJSON {
+	if err = m.skip(size, err); err != nil {
 		return err
 	}
+	if !m.forJSON {
+		return m.Spend(0, scaleCost(n, start[:size]))
+	}
 	return m.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
+}
+
+// scaleCost pays for the power of ten that the library computes for a decimal, which takes more than linear time.
+func scaleCost(n *avro.SchemaNode, value []byte) int {
+	scale := int64(n.Scale)
+	if inner := (avroMeter{rest: value}); n.LogicalType == "big-decimal" && inner.skip(inner.long()) == nil {
+		scale, _ = inner.long()
+	}
+	scale = min(max(scale, -scale, 0), 1<<17)
+	return int(scale + scale*scale/64)
 }
 
 func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {

@@ -110,6 +110,7 @@ func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 type protoMeter struct {
 	Budget
 	schema *protoSchema
+	opaque bool // the caller leaves the content of an Any as bytes
 	merges bool // a singular message has occurred twice, so the library merges the two
 }
 
@@ -160,7 +161,7 @@ func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) 
 		}
 		seen[number] = true
 	}
-	if d.FullName() == "google.protobuf.Any" {
+	if d.FullName() == "google.protobuf.Any" && !m.opaque {
 		if m.merges && (anyParts[1] == nil) != (anyParts[2] == nil) {
 			return errors.New("an Any has its type and its value in different parts of the payload")
 		}

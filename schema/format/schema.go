@@ -252,7 +252,11 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 	defer contain(&err)
 	switch language := s.language.(type) {
 	case *protoSchema:
-		return language.readIndexes(payload)
+		message, body, err := language.readIndexes(payload)
+		if err == nil {
+			err = (&protoMeter{Budget: ValueBudget(), schema: language, opaque: true}).message(message, body, 1)
+		}
+		return message, body, err
 	case *avroSchema:
 		payload, err = language.body(&avroMeter{}, payload)
 	}
