@@ -56,6 +56,9 @@ func (g *avroPairs) list(item func(int) versions) (out versions) {
 
 func (g *avroPairs) name() versions {
 	n := fmt.Sprint(max(0, len(g.names)-g.IntN(4)/3))
+	if kit.Long() { // among that many pairs, a name used twice meets the refusal in docs/known-issues.md
+		n = fmt.Sprint(len(g.names))
+	}
 	name := g.pick("T"+n, "a.T"+n, "b.T"+n, "a.U"+n)
 	g.names = append(g.names, name)
 	return both(`"name":%q,"aliases":[%s]`, name, g.pick("", `"T`+n+`"`, `"a.U`+n+`"`, `"b.T`+n+`"`, `".T`+n+`"`))
