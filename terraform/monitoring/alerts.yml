@@ -271,7 +271,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} falls further and further behind on {{ $labels.topic }}."
-          remedy: "Start more or faster consumers, or remove an abandoned group with `strandline group delete`."
+          remedy: "Start more or faster consumers, or remove an abandoned group with `strandline group delete`. For a table's group, see `strandline table status` instead."
 
       - alert: StrandlineGroupStalled
         expr: |

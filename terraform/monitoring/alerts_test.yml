@@ -479,7 +479,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, group: slow, topic: t}
             exp_annotations:
               summary: "Group slow falls further and further behind on t."
-              remedy: "Start more or faster consumers, or remove an abandoned group with `strandline group delete`."
+              remedy: "Start more or faster consumers, or remove an abandoned group with `strandline group delete`. For a table's group, see `strandline table status` instead."
       - {alertname: StrandlineGroupFallingBehind, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
