@@ -61,12 +61,12 @@ func (b BadObject) Remedy() string {
 		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
 	case b.onlyCompacted:
 		return fmt.Sprintf(restore+"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
-			"cleanup.policy=compact,delete, and run kafka-delete-records with offset %d. That also deletes every key whose latest value is below that offset",
+			"cleanup.policy=compact,delete, and run `strandline topic trim` on this partition with offset %d. That also deletes every key whose latest value is below that offset",
 			b.Segment.Base, b.Segment.End-1, b.Segment.End)
 	}
 	return fmt.Sprintf(restore+
 		"If there is none, offsets %d to %d are lost once no broker's disk has them. Consumers can then seek to offset %d. "+
-		"kafka-delete-records with that offset does so for all, and also deletes every earlier record", b.Segment.Base, b.Segment.End-1, b.Segment.End)
+		"`strandline topic trim` on this partition with that offset does so for all, and also deletes every earlier record", b.Segment.Base, b.Segment.End-1, b.Segment.End)
 }
 
 const (
