@@ -22,7 +22,7 @@ func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
 	}
 	for i, gap := range gaps {
 		if gap.Cause == rules.Cut && int(gap.Partition) < len(log.Starts) {
-			if err := s.findCut(ctx, &gaps[i], log); err != nil {
+			if _, err := s.findCut(ctx, &gaps[i], log); err != nil {
 				return err
 			}
 		}
@@ -38,21 +38,44 @@ func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
 }
 
 // findCut lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
-// tell that offset, because they repeat after disks were restored.
-func (s *session) findCut(ctx context.Context, gap *rules.Gap, log rules.Log) (err error) {
-	i := gap.Partition
+// tell that offset, because they repeat after disks were restored. It reports whether it met such a record.
+func (s *session) findCut(ctx context.Context, gap *rules.Gap, log rules.Log) (lacks bool, err error) {
+	i, reader := gap.Partition, s.topic.Read(s.pending.from)
+	defer reader.Close()
 	gap.Resume, err = rules.FindCut(log.Starts[i], min(gap.Resume, log.Ends[i]), func(from, to int64) (bool, error) {
 		found := false
 		err := s.patiently(reading, func() error {
-			record, err := s.reader.First(ctx, i, from, to)
+			record, err := reader.First(ctx, i, from, to)
 			if record != nil {
 				found, err = s.table.Has(ctx, record)
+				lacks = lacks || err == nil && !found
 			}
 			return err
 		})
 		return err == nil && found, err
 	})
-	return err
+	return lacks, err
+}
+
+// checkContinues looks in the table for the log's last records before a chunk, if compaction
+// has removed the one whose checksum is stored.
+func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error {
+	if !chunk.Uncompared || !s.KeepHistory {
+		return nil
+	}
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	var log rules.Log
+	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil || int(chunk.Partition) >= len(log.Starts) {
+		return err
+	}
+	offset := s.pending.to.Offsets[chunk.Partition]
+	gap := rules.Gap{Cause: rules.Cut, Partition: chunk.Partition, Offset: offset, Resume: offset}
+	if lacks, err := s.findCut(ctx, &gap, log); err != nil || !lacks {
+		return err
+	}
+	return rules.Gaps{gap}
 }
 
 // checkHoles decides about the offsets that a chunk passes without a record.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"strandline/schema/format"
 	"strandline/schema/serde"
 	"strandline/table/columns"
@@ -29,8 +31,8 @@ func (s *session) label(ctx context.Context) error {
 			if errors.As(err, new(*serde.UnavailableError)) {
 				return err
 			}
-			if err == nil && schema.Type() != format.Protobuf { // an id does not name the message
-				shapes = append(shapes, columns.Of(schema, nil))
+			if err == nil {
+				shapes = append(shapes, s.shapesOf(schema)...)
 			}
 			return nil
 		})
@@ -42,4 +44,27 @@ func (s *session) label(ctx context.Context) error {
 		return nil
 	}
 	return s.extend(ctx, shapes, false)
+}
+
+// shapesOf returns the shapes that rows of a schema may have. An id does not name a Protobuf
+// message, so it takes those for which the table has every column.
+func (s *session) shapesOf(schema *format.Schema) (shapes []*columns.Shape) {
+	if schema.Type() != format.Protobuf {
+		return []*columns.Shape{columns.Of(schema, nil)}
+	}
+	first, _, err := schema.Body([]byte{0}) // an empty value of the first message
+	if err != nil {
+		return nil
+	}
+	left := shapesMax
+	for lists := []protoreflect.MessageDescriptors{first.ParentFile().Messages()}; len(lists) > 0; lists = lists[1:] {
+		for i := range min(lists[0].Len(), left) {
+			message := lists[0].Get(i)
+			lists, left = append(lists, message.Messages()), left-1
+			if shape := columns.Of(schema, message); !message.IsMapEntry() && s.table.Holds(shape) {
+				shapes = append(shapes, shape)
+			}
+		}
+	}
+	return shapes
 }

@@ -66,6 +66,9 @@ func (p *pending) full() bool { return p.bytes >= commitBytes || len(p.uploaded)
 func (s *session) share(bytes int) int { return bytes / min(s.Tables, 16) }
 
 func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
+	if err := s.checkContinues(ctx, chunk); err != nil {
+		return err
+	}
 	if err := s.checkHoles(ctx, chunk); err != nil {
 		return err
 	}

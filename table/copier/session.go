@@ -89,7 +89,7 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 func (s *session) open(ctx context.Context) error {
 	err := s.patiently(reading, func() (err error) {
 		if s.first, err = s.topic.Log(s.signal); err == nil {
-			err = s.refuseCompacted(s.signal)
+			err = s.checkCleanup(s.signal)
 		}
 		return err
 	})
@@ -151,11 +151,13 @@ func (s *session) openTable(ctx context.Context) error {
 	}
 }
 
-func (s *session) refuseCompacted(ctx context.Context) error {
-	if s.KeepHistory {
+// checkCleanup refuses a compacted topic, or notes its settings in the position.
+func (s *session) checkCleanup(ctx context.Context) error {
+	cleanup, err := s.topic.Cleanup(ctx)
+	if p := &s.pending; s.KeepHistory { // it needs no right to describe the configs
+		p.to = p.to.Under(cleanup, p.from)
 		return nil
 	}
-	cleanup, err := s.topic.Cleanup(ctx)
 	if cleanup.Compacted {
 		return rules.Stopf("the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that")
 	}
@@ -212,13 +214,13 @@ func (s *session) noteEnds(ends []int64, millis int64) {
 // sideTimeout bounds a request to the cluster that a commit can do without.
 const sideTimeout = 5 * time.Second
 
-// commit brings all that was read into the table. With nothing read, it only loads the table.
+// commit brings all that was read into the table. With nothing read, it seldom does more than load the table.
 func (s *session) commit(ctx context.Context) error {
 	p := &s.pending
-	if p.rows > 0 && s.waits[reading] == nil {
+	if (p.rows > 0 || s.KeepHistory) && s.waits[reading] == nil {
 		side, cancel := context.WithTimeout(ctx, sideTimeout)
 		defer cancel()
-		if err := s.bounded(reading, func() error { return s.refuseCompacted(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
+		if err := s.bounded(reading, func() error { return s.checkCleanup(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
 			return err
 		}
 	}
@@ -234,7 +236,7 @@ func (s *session) commit(ctx context.Context) error {
 				return err
 			}
 			switch verdict := rules.Judge(s.table.Position(), p.from, p.to); {
-			case verdict == rules.Committed:
+			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.Renews(s.table.Position())):
 				return nil
 			case verdict == rules.Overtaken, len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.PendingAge.Seconds()):
 				return errOvertaken

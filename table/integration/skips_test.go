@@ -109,7 +109,33 @@ func TestCompactionAheadOfTheTable(t *testing.T) {
 	put("ann", nil)
 	awaitGone(`"ann"`)
 	require.Regexp(t, `offsets \d+ to \d+ of partition 0.*tombstone.*--accept-gap`, s.fails(1, run...))
+	s.cli("", "topic", "alter", "users", "--config", "delete.retention.ms=86400000")
+	require.Contains(t, s.fails(1, run...), "tombstone", "a longer retention brings none back")
 	s.fails(0, append(run, "--accept-gap")...)
 	require.Equal(t, "removed", s.status("users").Gaps[0]["cause"])
 	require.Empty(t, s.fails(0, run...))
+}
+
+func TestRestoredDisksStopTheTableAfterCompaction(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[string]string{"listeners": "PLAINTEXT://" + kit.FreeAddr(t), "log.initial.task.delay.ms": "100", "log.cleaner.backoff.ms": "100"})
+	s.cli("", "topic", "create", "users", "--config", "cleanup.policy=compact", "--config", "max.compaction.lag.ms=200")
+	put := func(lines string) { s.cli(lines, "produce", "users", "--key-separator", "=") }
+	put("a=kept")
+	s.broker.Kill()
+	backup := t.TempDir() + "/backup"
+	require.NoError(t, exec.Command("cp", "-a", s.broker.Dir, backup).Run())
+	s.broker.MustStart()
+	put("b=lost\nc=lost")
+	s.copyAll("users", "--keep-history")
+	s.broker.Kill()
+	require.NoError(t, os.RemoveAll(s.broker.Dir))
+	require.NoError(t, exec.Command("cp", "-a", backup, s.broker.Dir).Run())
+	s.broker.MustStart()
+	put("d=new\ne=replaced\ne=new")
+	kit.Eventually(t, patience, "compaction removes the record at the table's last offset", func() bool {
+		return !strings.Contains(s.cli("", "consume", "users", "--offset", "0", "--exit-at-end"), "replaced")
+	})
+	require.Contains(t, s.fails(1, "run", "users", "--keep-history", "--exit-at-end"), "cut at offset 1,")
+	require.Contains(t, s.copyAll("users", "--keep-history", "--accept-gap"), "added 2 rows")
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -129,7 +130,16 @@ type Cleanup struct {
 // HasEveryTombstone reports whether a hole after the position can only be of records that later
 // ones have replaced. A tombstone there was written after CompleteMs, and is too young to be removed.
 func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
-	return c.Compacted && now.UnixMilli()-p.CompleteMs < c.TombstoneMs
+	return c.Compacted && now.UnixMilli()-p.CompleteMs < min(c.TombstoneMs, cmp.Or(p.TombstoneMs, c.TombstoneMs))
+}
+
+// Under returns the position with the topic's delete.retention.ms. A higher one counts only if
+// the table has been complete since the last commit, because it brings no tombstone back.
+func (p Position) Under(c Cleanup, committed Position) Position {
+	if c.Compacted && (p.TombstoneMs == 0 || c.TombstoneMs < p.TombstoneMs || p.CompleteMs > committed.CompleteMs) {
+		p.TombstoneMs = max(c.TombstoneMs, 1)
+	}
+	return p
 }
 
 // StopError is a failure that waiting does not mend. Its text names the remedy.

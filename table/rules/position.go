@@ -18,6 +18,8 @@ type Position struct {
 	Sums    []uint32 `json:"sums"`    // the checksum of the record before that offset, or 0
 	// CompleteMs is a Unix time at which the topic had no committed record beyond the position.
 	CompleteMs int64 `json:"complete_ms,omitempty"`
+	// TombstoneMs is the lowest delete.retention.ms that the writer has seen since then, or 0.
+	TombstoneMs int64 `json:"tombstone_ms,omitempty"`
 }
 
 // Start is the position of a table that has read nothing of a topic.
@@ -49,11 +51,22 @@ func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
 
+// Renews reports whether p is worth a commit although it equals the stored position. An idle
+// table must not look as if it could have missed a tombstone.
+func (p Position) Renews(stored Position) bool {
+	for i, sum := range stored.Sums {
+		if sum == 0 && p.Sums[i] != 0 {
+			return true
+		}
+	}
+	return p.TombstoneMs > 0 && (p.TombstoneMs < stored.TombstoneMs || p.CompleteMs-stored.CompleteMs > p.TombstoneMs/4)
+}
+
 // Grown returns a copy with at least so many partitions. An added partition begins at offset 0,
 // not at its log start, so that retention there is a Gap too.
 func (p Position) Grown(partitions int) Position {
 	added := Start("", make([]int64, max(0, partitions-len(p.Offsets))))
-	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs}
+	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs, p.TombstoneMs}
 }
 
 // Lag counts the offsets between the position and the ends of the partitions.

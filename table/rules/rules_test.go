@@ -12,7 +12,7 @@ import (
 func at(offsets ...int64) Position { return Start("id", offsets) }
 
 func TestPosition(t *testing.T) {
-	p := Position{"id", []int64{5, 9}, []int32{1, 2}, []uint32{7, 8}, 3}
+	p := Position{"id", []int64{5, 9}, []int32{1, 2}, []uint32{7, 8}, 3, 4}
 	parsed, err := ParsePosition(p.String())
 	require.NoError(t, err)
 	require.Equal(t, p, parsed)
@@ -20,7 +20,7 @@ func TestPosition(t *testing.T) {
 		_, err := ParsePosition(text)
 		require.Error(t, err, text)
 	}
-	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3}, p.Grown(3))
+	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3, 4}, p.Grown(3))
 	require.Equal(t, int64(2+4), p.Lag([]int64{7, 3, 4}), "a partition that is ahead hides no other's lag")
 }
 
@@ -29,13 +29,13 @@ func TestJudge(t *testing.T) {
 	require.Equal(t, Commit, Judge(from, from, to))
 	require.Equal(t, Committed, Judge(to, from, to))
 	require.Equal(t, Committed, Judge(from, from, from))
-	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0}} {
+	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0, 0}} {
 		require.Equal(t, Overtaken, Judge(other, from, to), other)
 	}
 }
 
 func TestGaps(t *testing.T) {
-	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}, []uint32{1, 2, 3, 4}, 0}
+	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}, []uint32{1, 2, 3, 4}, 0, 0}
 	log := Log{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
 	gaps := p.Gaps(log)
 	require.Equal(t, Gaps{
@@ -150,4 +150,20 @@ func TestExpire(t *testing.T) {
 	require.Equal(t, 10, kept(50, 1<<20, time.Second, 0))
 	require.Equal(t, 1, kept(50, 1000, time.Second, 6*24*time.Hour), "an idle table")
 	require.Equal(t, 2, kept(50, 1000, 30*24*time.Hour, 0), "queries may still read the one that was just replaced")
+}
+
+func TestTombstonesOfAnIdleTable(t *testing.T) {
+	short, long := Cleanup{true, 1000}, Cleanup{true, 9000}
+	stored := Start("id", []int64{5}).Under(short, Position{})
+	require.False(t, stored.Under(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)), "a raised retention brings none back")
+	idle := stored.Grown(0)
+	idle.CompleteMs = 250
+	require.False(t, idle.Renews(stored))
+	idle.CompleteMs++
+	require.True(t, idle.Renews(stored))
+	require.True(t, idle.Under(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)))
+	idle.TombstoneMs = 0
+	require.False(t, idle.Renews(stored), "the topic is not compacted")
+	idle.Sums[0] = 7
+	require.True(t, idle.Renews(stored))
 }

@@ -57,16 +57,15 @@ func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.Fetc
 	}
 }
 
-// differs reports whether the log has another record before the position than the one that was
-// read there. A record that retention or compaction has removed proves nothing.
-func (r *Reader) differs(ctx context.Context, i int32) (bool, error) {
+// lastSum returns the checksum of the log's record before the position. It is 0 if retention or
+// compaction has removed that record.
+func (r *Reader) lastSum(ctx context.Context, i int32) (uint32, error) {
 	last := r.position.Offsets[i] - 1
 	u, err := r.batchAt(ctx, i, last)
 	if err != nil || u == nil {
-		return false, err
+		return 0, err
 	}
-	sum := sumAt(u, last)
-	return sum != 0 && sum != r.position.Sums[i], nil
+	return sumAt(u, last), nil
 }
 
 // First returns the first committed record of a partition in [from, to), or nil.

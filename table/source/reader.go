@@ -44,6 +44,8 @@ type Chunk struct {
 	Sum   uint32
 	// Hole, if set, spans the chunk's offsets at which the log has no record.
 	Hole *rules.Gap
+	// Uncompared says that the log lacks the record before the chunk, and may not continue the table.
+	Uncompared bool
 	// Bytes is the memory that the records keep.
 	Bytes int
 }
@@ -264,21 +266,25 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 		r.position.Epochs[i] = u.DivergingEpoch.Epoch
 		return nil, nil //nolint:nilnil // see the comment
 	}
-	p := &r.parts[i]
+	p, hasRead := &r.parts[i], r.position.Epochs[i] != rules.NoEpoch
 	// An idle partition is compared only once, because its last record may be in the tier.
-	compare := !p.compared && r.position.Sums[i] != 0 && (!p.checked || len(u.RecordBatches) > 0)
+	compare := !p.compared && hasRead && (!p.checked || len(u.RecordBatches) > 0)
+	var sum uint32
 	if compare {
-		switch differs, err := r.differs(ctx, i); {
+		switch sum, err = r.lastSum(ctx, i); {
 		case err != nil:
 			r.troubled(i, err)
 			return nil, nil //nolint:nilnil // see the comment
-		case differs:
+		case r.position.Sums[i] == 0: // earlier releases stored none
+			r.position.Sums[i] = sum
+		case sum != 0 && sum != r.position.Sums[i]:
 			return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: offset - 1}}
 		}
 	}
-	p.compared = p.compared || compare || r.position.Sums[i] == 0
+	p.compared = p.compared || compare || !hasRead
 	p.checked, p.trouble, p.end, p.endMs = true, nil, max(p.end, u.LastStableOffset), p.askedMs
 	chunk := r.unpack(u)
+	chunk.Uncompared = compare && sum == 0
 	if chunk.Next == offset && (!compare || p.trouble != nil) {
 		return nil, nil //nolint:nilnil // see the comment
 	}

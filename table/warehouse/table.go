@@ -249,6 +249,16 @@ func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistr
 	return false, t.commit(ctx, updates, table.AssertCurrentSchemaID(current.ID), table.AssertLastAssignedFieldID(t.meta.LastColumnID()))
 }
 
+// Holds reports whether the table has all columns of a shape.
+func (t *Table) Holds(shape *columns.Shape) bool {
+	layout := layoutOf(t.meta)
+	layout.Extend()
+	before, _ := layout.Save()
+	layout.Extend(shape)
+	after, _ := layout.Save()
+	return after.Equals(before)
+}
+
 // Append commits files with the position after their records, and records gaps before that position.
 func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, to rules.Position, gaps rules.Gaps) error {
 	properties := iceberg.Properties{}
