@@ -275,7 +275,9 @@ func (b *broker) liveKeys() []string {
 func (b *broker) directoryKeys() []string {
 	b.t.Helper()
 	keys := slices.Sorted(maps.Keys(kit.Files(b.t, filepath.Join(b.Dir, "tier"), "")))
-	return slices.DeleteFunc(keys, func(k string) bool { return strings.HasPrefix(k, "owner") || strings.HasPrefix(k, ".") })
+	return slices.DeleteFunc(keys, func(k string) bool {
+		return strings.HasPrefix(k, "owner") || strings.HasPrefix(k, ".") || strings.Contains(k, "/backup/")
+	})
 }
 
 func segments(keys []string) []string {

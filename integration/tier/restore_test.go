@@ -33,6 +33,15 @@ func (b *broker) resume() {
 	b.connect()
 }
 
+// resumeWithoutRetention starts a run in which a trim does not seal and upload the active segment.
+func (b *broker) resumeWithoutRetention() {
+	b.t.Helper()
+	const key = "log.initial.task.delay.ms"
+	b.Set(key, "3600000")
+	b.resume()
+	b.Set(key, fast()[key])
+}
+
 func (b *broker) removeFiles(pattern string) {
 	b.t.Helper()
 	names, err := filepath.Glob(filepath.Join(b.Dir, pattern))
@@ -387,7 +396,7 @@ func TestRestoredDisksTakeTheStoresLogStart(t *testing.T) {
 	}
 	require.Zero(t, b.Stop())
 	logs, metadata := b.backUp("logs"), b.backUp("metadata")
-	b.resume()
+	b.resumeWithoutRetention()
 	for topic, c := range cases {
 		b.fill(topic, 25, c.written)
 		b.tiered(topic, 0, c.written/10)
@@ -444,7 +453,7 @@ func TestRestoredDisksKeepRecordsThatWereNeverUploaded(t *testing.T) {
 	b.tiered("t", 0, 2)
 	require.Zero(t, b.Stop())
 	logs, metadata := b.backUp("logs"), b.backUp("metadata")
-	b.resume()
+	b.resumeWithoutRetention()
 	b.trim("t", 23)
 	b.awaitManifest("t", 23)
 	b.restoreBoth(logs, metadata)
@@ -471,7 +480,7 @@ func TestLogStartOfAnotherHistoryDeletesNothing(t *testing.T) {
 	logs()
 	metadata()
 	store()
-	b.resume()
+	b.resumeWithoutRetention()
 	b.fill("t", 3, 8)
 	b.trim("t", 6)
 	b.awaitManifest("t", 6)
@@ -528,9 +537,13 @@ func TestLostLocalSegmentsAreNeverOutOfRange(t *testing.T) {
 	b.fill("uploaded", 0, 50)
 	b.fill("local", 0, 50)
 	b.trim("local", 2)
+	kit.Eventually(t, settled, "the first segment is shortened", func() bool {
+		_, err := os.Stat(filepath.Join(b.Dir, "logs", "local-0", "00000000000000000002.log"))
+		return err == nil
+	})
 	b.tiered("uploaded", 0, 4)
 	require.Zero(t, b.Stop())
-	b.removeFiles("logs/*-0/000000000000000000[03]0.*")
+	b.removeFiles("logs/*-0/000000000000000000[03][02].*")
 	b.resume()
 	b.check("uploaded", 0, 0, 50, 1000)
 	b.requireNext("uploaded", 35, 35)
