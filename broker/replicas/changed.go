@@ -93,7 +93,8 @@ func knownHole(o opening, cfg locallog.Config, log *locallog.Log) cluster.Offset
 func reopenChanged(m *Manager, r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
-		if !m.leading || p.Leader == cluster.NoBroker {
+		replaceable := m.leading && p.Leader != cluster.NoBroker && checkLeader(m.ctx, m, p.Leader, r.TopicPartition()) == nil
+		if !replaceable {
 			return nil, nil // the files may hold the only copy of other records
 		}
 		m.cfg.Logger.Warn("a damaged segment is removed with those after it, and copied from the leader", "partition", r.Key.String(), "from", base)

@@ -51,6 +51,11 @@ type Config struct {
 	Ballast bool
 	// Assign, if set, reports the replicas' directories to the controller.
 	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error
+	// CheckLeader, if set, calls CheckFiles on another broker.
+	CheckLeader func(context.Context, cluster.BrokerID, cluster.TopicPartition) error
+	// Recheck, if set, looks for the objects of [from, to) before local retention removes their
+	// copies. Remote.ReachableEnd then ends before a missing one.
+	Recheck func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
 	// OnDirOffline is called when a log directory fails, and Failed when the last
 	// one does. Both are optional and must not block.
 	OnDirOffline func()
@@ -220,6 +225,7 @@ func New(cfg Config) *Manager {
 	m.settings = liveSettings{image: cfg.Watch.Image, broker: &m.cfg.Broker}
 	m.Retention = &Retention{
 		hosted: &m.hosted, image: cfg.Watch.Image, delay: cfg.Broker.InitialTaskDelay, every: cfg.Broker.RetentionCheckEvery, now: cfg.Now, logger: cfg.Logger,
+		recheck: cfg.Recheck,
 	}
 	m.Space = &Space{
 		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, dirTrouble: m.dirTrouble, hasten: m.hasten,

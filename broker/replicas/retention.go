@@ -30,6 +30,7 @@ type Retention struct {
 	delay, every time.Duration // log.initial.task.delay.ms, log.retention.check.interval.ms
 	now          func() time.Time
 	logger       *slog.Logger
+	recheck      func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
 
 	segments, bytes, failures, future atomic.Int64
 }
@@ -82,7 +83,7 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	if r.p.Withheld() != nil {
 		return now, 0
 	}
-	plan, err := t.retain(ctx, r)
+	plan, err := t.retain(ctx, r, true)
 	// A removal may have to wait for the store, and each pass counts the future anew.
 	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
@@ -97,8 +98,8 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	return next, plan.FutureStamped
 }
 
-// retain runs one pass over one replica.
-func (t *Retention) retain(ctx context.Context, r *replica) (plan cleaner.Plan, err error) {
+// retain runs one pass over one replica. It waits for the store only with recheck.
+func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan cleaner.Plan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.CheckTimes(); err != nil {
 			return plan, err
@@ -120,6 +121,9 @@ func (t *Retention) retain(ctx context.Context, r *replica) (plan cleaner.Plan, 
 		}
 	}
 	if plan.TrimBelow != cluster.NoOffset {
+		if recheck && t.recheck != nil && r.p.Settings().Tiered {
+			t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), plan.TrimBelow)
+		}
 		removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
 		if t.countRemoved(r, removed, bytes, plan.Removals[0].Reason); err != nil {
 			return plan, err

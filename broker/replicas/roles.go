@@ -32,6 +32,8 @@ type roleState struct {
 	hole      cluster.Offset // see firstHole
 	// incomplete says that the hole was found after the registration. It needs no lock.
 	incomplete atomic.Bool
+	// checked is the partition as of the last success of checkLeader. It needs no lock.
+	checked atomic.Pointer[image.Partition]
 }
 
 // runRoles applies leadership changes to the open replicas. The applier does so too,
@@ -96,8 +98,16 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 		return nil, nil
 	case want.Leader == m.self && !mayLead, !slices.Contains(want.Replicas, m.self):
 		r.p.Resign()
-	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker):
+	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker || r.failure() != nil):
 		// The replica keeps what it has until the controller has chosen a leader.
+	case awaitsCheck(m, r, want):
+		return func(ctx context.Context) error {
+			err := checkLeader(ctx, m, want.Leader, r.TopicPartition())
+			if err == nil {
+				r.role.checked.Store(want)
+			}
+			return err
+		}, nil
 	default:
 		if err := m.acceptLoss(r); err != nil {
 			return nil, err
@@ -127,7 +137,14 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	return finish, nil
 }
 
-// promote reads the store for a new leader, until it leads or has another role.
+// awaitsCheck reports whether mendHole would remove records before checkLeader; r.role is locked.
+func awaitsCheck(m *Manager, r *replica, want *image.Partition) bool {
+	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
+	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
+}
+
+// promote reads the store for a new leader, or checks the leader of a damaged follower. It
+// goes on until the replica has a role.
 func (m *Manager) promote(r *replica) {
 	for reported := false; ; {
 		select {

@@ -221,7 +221,7 @@ func (s *Space) relieve(ctx context.Context, d *dir) {
 		if ctx.Err() != nil {
 			return
 		}
-		if _, err := s.retention.retain(ctx, r); err != nil {
+		if _, err := s.retention.retain(ctx, r, false); err != nil {
 			s.logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.RemoveNow()

@@ -58,6 +58,8 @@ type Config struct {
 	Throttles  *throttles.Set
 	Bundles    bundle.Store
 	Traffic    *traffic.Meter
+	// CheckFiles answers CheckLeader for a replica that has had a role.
+	CheckFiles func(cluster.TopicPartition) error
 
 	PartitionBytes int32         // replica.fetch.max.bytes
 	ResponseBytes  int32         // replica.fetch.response.max.bytes

@@ -45,6 +45,7 @@ func Start(cfg Config) *Manager {
 	m.proposals.added = make(chan struct{}, 1)
 	m.wg.Go(m.sendProposals)
 	cfg.Mesh.HandleStream(Stream, peer.InterBroker, m.accept)
+	peer.Handle(cfg.Mesh, methodCheckFiles, peer.InterBroker, m.checkFiles)
 	return m
 }
 

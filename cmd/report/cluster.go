@@ -125,6 +125,8 @@ type Copy struct {
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 	LastEpoch   cluster.LeaderEpoch `json:"lastEpoch"` // of the last record; -1: none
 	EndOffset   cluster.Offset      `json:"endOffset"`
+	// HoleAt is the first offset of a lost segment below EndOffset, if there is one.
+	HoleAt *cluster.Offset `json:"holeAt,omitempty"`
 	// Error says why the copy cannot be read or cannot lead now.
 	Error string `json:"error,omitempty"`
 }

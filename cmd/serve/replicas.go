@@ -25,7 +25,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		},
 		Replication: replicated{n.replication}, ISR: n.replication, Throttles: n.throttles,
 		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
-		OnOffer: n.offer, Descriptors: n.descriptors,
+		OnOffer: n.offer, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
 	})
 	if err := n.replicas.Start(ctx); err != nil {
 		var dir *logdir.Error

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/partition"
+	"strandline/broker/replicas"
 	"strandline/broker/replication"
 	"strandline/broker/throttles"
 	"strandline/internal/cluster"
@@ -27,6 +28,7 @@ func (n *Node) startReplication(context.Context) error {
 			}
 			return cluster.NoBrokerEpoch
 		},
+		CheckFiles:     func(tp cluster.TopicPartition) error { return replicas.CheckFiles(n.replicas, tp) },
 		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
 		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
 		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,

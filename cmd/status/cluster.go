@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"strandline/broker/replicas"
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
@@ -189,7 +190,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 			continue
 		}
 		own := answer.Copies[i]
-		c.LastEpoch, c.EndOffset, c.Error = own.LastEpoch, own.EndOffset, own.Error
+		c.LastEpoch, c.EndOffset, c.HoleAt, c.Error = own.LastEpoch, own.EndOffset, own.HoleAt, own.Error
 		if c.Error == "" && node.State != report.Active {
 			c.Error = "it is " + node.State
 		}
@@ -261,6 +262,10 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		}
 		if err != nil {
 			c.Error = err.Error()
+		} else if !answer.Hung {
+			if from := replicas.MissingFrom(r.Replicas, tp); from != cluster.NoOffset && from < c.EndOffset {
+				c.HoleAt = &from
+			}
 		}
 		answer.Copies = append(answer.Copies, c)
 	}

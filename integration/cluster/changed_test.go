@@ -60,3 +60,30 @@ func TestLoneBrokerMakesAVanishedFolderAnew(t *testing.T) {
 	require.Contains(t, s.Log(), "the folder of a partition is gone")
 	require.Zero(t, s.Stop())
 }
+
+// Each replica loses another segment. Node 1 notices first, and has the only copy of the last one.
+func TestDamagedReplicaKeepsWhatTheNextLeaderHasLost(t *testing.T) {
+	c := startPlaced(t)
+	c.create("t", map[string]string{"min.insync.replicas": "1", "segment.ms": "1"}, 1, 2)
+	sealed := func(node int32) []string {
+		names, err := filepath.Glob(filepath.Join(c.folder(node, "t"), "*.log"))
+		require.NoError(t, err)
+		return names[:len(names)-1]
+	}
+	for i, value := range []string{"first", "second", "third"} {
+		c.Write("t", 0, value)
+		kit.Eventually(t, kit.ClusterPatience, "the segment is sealed", func() bool { return len(sealed(1)) > i && len(sealed(2)) > i })
+	}
+	require.Zero(t, c.Node(1).Stop())
+	require.NoError(t, os.Remove(sealed(1)[1]))
+	require.Zero(t, c.Node(2).Stop())
+	c.Start(2)
+	require.NoError(t, os.Remove(sealed(2)[2]))
+	c.Start(1)
+	kit.Eventually(t, kit.ClusterPatience, "an election names the hole", func() bool {
+		stdout, _, _ := c.Node(3).CLI("", "cluster", "elect", "t", "--dry-run")
+		return strings.Contains(stdout, "lacks one or more segments from offset")
+	})
+	require.True(t, c.stores(1, "t", "third"))
+	require.True(t, c.stores(2, "t", "second"))
+}

@@ -312,3 +312,13 @@ func TestAnOutageIsOneWarningForAllPartitions(t *testing.T) {
 		d.flush()
 	})
 }
+
+func TestLocalRetentionFindsAMissingObjectInTimeForItsRepair(t *testing.T) {
+	withFaults(t, 3, func(t *testing.T, d *damaged) {
+		objects := d.fill()
+		require.NoError(t, d.objects.Delete(ctx, objects[0].Key))
+		d.set("t", "local.retention.ms", "1")
+		d.until("the local copy goes", func() bool { return d.localStart() == int64(objects[2].End) })
+		d.recovers("first", "second", "third")
+	})
+}

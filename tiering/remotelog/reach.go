@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"strandline/internal/backoff"
@@ -19,6 +20,8 @@ const (
 	// A failed lookup is repeated after a pause that doubles between these bounds.
 	reachPauseMin = 250 * time.Millisecond
 	reachPauseMax = 15 * time.Second
+	// lookupMax bounds one lookup of Recheck.
+	lookupMax = 2 * time.Second
 )
 
 // reach tracks which objects this broker has found in its own store (R7).
@@ -27,6 +30,8 @@ type reach struct {
 	partitions map[cluster.TopicPartition]*reached
 	queue      []cluster.TopicPartition // each partition at most once
 	workers    int
+	// recheckAfter is in Unix nanoseconds. It needs no lock.
+	recheckAfter atomic.Int64
 }
 
 // reached says that the objects of the offsets [from, end) were found.
@@ -56,6 +61,26 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 		}
 	}
 	return end
+}
+
+// Recheck looks up the objects of [from, to) again, because they may have been found days ago.
+// A missing one becomes a bad object. While the store fails, the earlier lookups count, so
+// that an outage does not hold up retention.
+func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) {
+	for to = min(to, l.ReachableEnd(tp, from)); from < to && time.Now().UnixNano() >= l.reach.recheckAfter.Load(); {
+		bounded, cancel := context.WithTimeout(ctx, lookupMax)
+		seg, found, err := l.lookUp(bounded, tp, from)
+		cancel()
+		switch {
+		case errors.Is(err, ErrMissingObject):
+			l.Suspect(tp, seg, err)
+		case err != nil:
+			l.reach.recheckAfter.Store(time.Now().Add(reachPauseMax).UnixNano())
+		case !found:
+			return
+		}
+		from = seg.End
+	}
 }
 
 // foundEnd returns the end of the objects that this broker has found. In a cluster it starts
@@ -137,7 +162,7 @@ func (l *Log) checkQueued() {
 		}
 		at, generation := r.end, r.generation
 		l.reach.mu.Unlock()
-		seg, found, err := l.lookUp(tp, at)
+		seg, found, err := l.lookUp(l.ctx, tp, at)
 		l.reach.mu.Lock()
 		switch r.busy = found && err == nil; {
 		case r.busy:
@@ -166,11 +191,11 @@ func (l *Log) checkQueued() {
 }
 
 // lookUp checks the object that holds an offset. found is false if no live segment does.
-func (l *Log) lookUp(tp cluster.TopicPartition, at cluster.Offset) (seg catalog.Segment, found bool, err error) {
+func (l *Log) lookUp(ctx context.Context, tp cluster.TopicPartition, at cluster.Offset) (seg catalog.Segment, found bool, err error) {
 	if seg, found, err = l.cfg.Catalog.FindOffset(tp, at); err != nil || !found {
 		return seg, false, err
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, DefaultIndexTimeout)
+	ctx, cancel := context.WithTimeout(ctx, DefaultIndexTimeout)
 	defer cancel()
 	info, err := l.cfg.Store.Head(ctx, seg.Key)
 	if err == nil && info.Bytes != seg.Object.ObjectBytes {

@@ -65,3 +65,15 @@ func ChangedRange(l *Log, needed cluster.Offset) (Missing, error) {
 	}
 	return lost, nil
 }
+
+// CheckFiles looks at the file of every segment. A changed one takes the log offline.
+func CheckFiles(l *Log) error {
+	return l.consistently(func(s *segments) error {
+		for _, seg := range s.row {
+			if err := seg.Check(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

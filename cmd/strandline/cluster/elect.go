@@ -47,6 +47,7 @@ type election struct {
 	LastEpoch cluster.LeaderEpoch `json:"lastEpoch"`
 	EndOffset cluster.Offset      `json:"endOffset"`
 	LostFrom  cluster.Offset      `json:"lostFrom"`
+	HoleAt    *cluster.Offset     `json:"holeAt,omitempty"`
 	Elected   bool                `json:"elected"`
 
 	nominee api.Nominee
@@ -117,7 +118,7 @@ func chooseLeader(p report.Partition, without []int32) (election, error) {
 	best, unknown := p.Longest()
 	if best == nil {
 		return election{}, &client.KafkaError{Kafka: kerr.EligibleLeadersNotAvailable, Sentence: fmt.Sprintf(
-			"no replica can lead; start one of the brokers %s, with an empty disk if its own is lost", output.IDList(p.Replicas))}
+			"no replica can lead; start one of the brokers %s, with an empty disk if its own is lost. If they run, follow the remedy in their logs instead", output.IDList(p.Replicas))}
 	}
 	for _, c := range unknown {
 		if !slices.Contains(without, int32(c.Broker)) {
@@ -126,7 +127,7 @@ func chooseLeader(p report.Partition, without []int32) (election, error) {
 		}
 	}
 	return election{
-		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset,
+		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset, HoleAt: best.HoleAt,
 		LostFrom: max(best.EndOffset, p.RemoteEndOffset), nominee: api.Nominee{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
 	}, nil
 }
@@ -204,11 +205,19 @@ func (f *electFlags) print(elections []election) error {
 		verb, lost = "would elect", "would be lost"
 	}
 	for _, e := range elections {
-		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s\n",
-			e.Topic, e.Partition, verb, e.Leader, output.UnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost)
+		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
+			e.Topic, e.Partition, verb, e.Leader, output.UnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, holeNote(e.HoleAt))
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// holeNote returns the words to append for a copy that has lost a segment, or "".
+func holeNote(at *cluster.Offset) string {
+	if at == nil {
+		return ""
+	}
+	return fmt.Sprintf("; this log lacks one or more segments from offset %d on, which consumers skip", *at)
 }

@@ -193,6 +193,7 @@ func printCopies(w io.Writer, offline []report.Partition) {
 			if best != nil && best.Broker == c.Broker {
 				note = "longest"
 			}
+			note = strings.TrimPrefix(note+holeNote(c.HoleAt), "; ")
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.UnlessNegative(int64(c.LastEpoch)), output.UnlessNegative(int64(c.EndOffset)), note)
 		}
 		if ids := output.IDList(p.Replicas); len(p.Copies) == 0 {

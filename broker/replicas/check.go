@@ -1,0 +1,51 @@
+package replicas
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
+)
+
+// checkLeaderMax bounds one call of Config.CheckLeader.
+const checkLeaderMax = 3 * time.Second
+
+// MissingFrom returns the first offset that a replica has lost and waits to copy, or NoOffset.
+func MissingFrom(m *Manager, tp cluster.TopicPartition) cluster.Offset {
+	r, err := m.hosted.open(tp)
+	if err != nil {
+		return cluster.NoOffset
+	}
+	r.role.Lock()
+	defer r.role.Unlock()
+	return r.role.hole
+}
+
+// CheckFiles returns nil if a replica has all its segments. A changed file takes it offline.
+func CheckFiles(m *Manager, tp cluster.TopicPartition) error {
+	r, err := m.hosted.open(tp)
+	if err != nil {
+		return err
+	}
+	if from := MissingFrom(m, tp); from != cluster.NoOffset {
+		return fmt.Errorf("it lacks records from offset %d on", from)
+	}
+	_, err = r.p.Copying(locallog.CheckFiles)
+	return err
+}
+
+// checkLeader must succeed before a damaged replica removes its intact later segments. The
+// leader may have lost them too, and would notice only at their next use.
+func checkLeader(ctx context.Context, m *Manager, leader cluster.BrokerID, tp cluster.TopicPartition) error {
+	if m.cfg.CheckLeader == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkLeaderMax)
+	defer cancel()
+	if err := m.cfg.CheckLeader(ctx, leader, tp); err != nil {
+		return fmt.Errorf("the damaged log stays until broker %d confirms that its own is whole: %w", leader, err)
+	}
+	return nil
+}
