@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -38,7 +37,12 @@ func (c *Conn) eachGroup(n int, fn func(i int)) {
 // deleteGroups deletes empty groups with their offsets, each on its own.
 func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
-	for _, id := range distinct(slices.Clone(req.Groups)) {
+	seen := map[string]bool{}
+	for _, id := range req.Groups {
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group = id
 		resp.Groups = append(resp.Groups, g)

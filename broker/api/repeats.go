@@ -1,9 +1,20 @@
 package api
 
+// repeatsKept is how many repeats in one list are answered each, as Kafka answers all.
+const repeatsKept = 2
+
 // merged keeps the first item of each key, and merges the later ones into it. Otherwise a short
-// request could have a large answer repeated a million times. It reuses the memory of items.
+// request could have a large answer repeated a million times. It leaves a list with
+// up to repeatsKept repeats alone, and reuses the memory of items.
 func merged[T any, K comparable](items []T, key func(T) K, merge func(first *T, later T)) []T {
 	places, kept := map[K]int{}, items[:0]
+	for _, item := range items {
+		places[key(item)] = 0
+	}
+	if len(items)-len(places) <= repeatsKept {
+		return items
+	}
+	clear(places)
 	for _, item := range items {
 		if i, seen := places[key(item)]; seen {
 			merge(&kept[i], item)

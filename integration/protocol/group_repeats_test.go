@@ -44,7 +44,9 @@ func TestRepeatsDoNotMultiplyTheWorkOfGroups(t *testing.T) {
 	for p := range int32(1000) {
 		many = append(many, p)
 	}
-	fetched := ask[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{asked("g", 1), asked("g", 0), asked(long, many...)}})
+	fetched := ask[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{
+		asked("g", 1), asked("g", 1), asked("g", 1), asked("g", 1, 0), asked(long, many...),
+	}})
 	require.EqualValues(t, 7, fetched.Groups[0].Topics[0].Partitions[1].Offset, "a later mention is answered too")
 	same(t, kerr.InvalidRequest, fetched.Groups[1].ErrorCode)
 	same(t, kerr.InvalidCommitOffsetSize, ask[*kmsg.OffsetCommitResponse](c, &kmsg.OffsetCommitRequest{
