@@ -72,7 +72,7 @@ var effects = []struct {
 		only: []string{
 			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/s3proto",
-			"cmd/strandline/client", "table",
+			"cmd/strandline/client", "table", "table/warehouse",
 		},
 	},
 	{

@@ -81,7 +81,8 @@ func (s *stored) extend(shape *Shape) (changed bool) {
 // row extends the table by a value's schema, and returns the value's row.
 func (s *stored) row(t testing.TB, w written) map[string]json.RawMessage {
 	reading := w.reading(t)
-	require.False(t, s.extend(reading.Shape) && s.extend(reading.Shape), "a schema extends the table once: %s", w.source.Text)
+	extended := s.extend(reading.Shape)
+	require.False(t, extended && s.extend(reading.Shape), "a schema extends the table once: %s", w.source.Text)
 	rows, err := NewRows(s.open())
 	require.NoError(t, err)
 	rows.Add(&kgo.Record{Value: reading.Payload, Timestamp: time.UnixMilli(0)}, reading)
