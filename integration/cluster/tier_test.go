@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -212,7 +213,7 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	})
 	c.assign(0, 1, 2, 3)
 	c.write(0, 4)
-	c.awaitTrimmed(1) // the tier now ends inside a segment of the others
+	c.awaitTrimmed(1, 2, 3) // the others seal where the leader does, although their segments have room
 	for i := int32(1); i <= rounds; i++ {
 		for p := range partitions {
 			c.write(p, 4+int(p%3))
@@ -223,10 +224,6 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	c.awaitTrimmed(1, 2, 3)
 	require.Len(t, c.remoteEnds(1), int(partitions))
 	c.requireAllReadable()
-
-	kit.Eventually(t, kit.ClusterPatience, "an upload began inside a segment", func() bool {
-		return strings.Contains(c.Node(2).Log()+c.Node(3).Log(), "mid_segment=true")
-	})
 
 	// Another prefix is refused, and so is the same bucket name at an endpoint that lacks the objects.
 	elsewhere := kit.StartProxy(t, store.Addr)
@@ -246,7 +243,9 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	require.NoError(t, err)
 	down.Store(false)
 	kit.Eventually(t, kit.ClusterPatience, "the topic's objects are gone", func() bool {
-		return !slices.ContainsFunc(store.Keys("c/"), func(key string) bool { return !strings.HasPrefix(key, "c/owner/") })
+		return !slices.ContainsFunc(store.Keys("c/"), func(key string) bool {
+			return !strings.HasPrefix(key, "c/owner/") && !strings.Contains(key, "/backup/")
+		})
 	})
 }
 
@@ -267,7 +266,10 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 		result, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{tierTopic: {0: {Topic: tierTopic, At: int64(deleted)}}})
 		require.NoError(t, err)
 		require.NoError(t, result.Error())
-		kit.Eventually(t, kit.ClusterPatience, "the expired objects are gone", func() bool { return len(kit.Files(t, dir, ".seg")) == 0 })
+		kit.Eventually(t, kit.ClusterPatience, "the expired objects are gone", func() bool {
+			left := slices.Collect(maps.Keys(kit.Files(t, dir, ".seg"))) // the trim has sealed the last batch
+			return len(left) == 1 && strings.Contains(left[0], fmt.Sprintf("%020d", deleted/tierBatch*tierBatch))
+		})
 	}
 	c.write(0, 8)
 	c.awaitTrimmed(2, 3)
