@@ -140,7 +140,9 @@ func (j *policyJob) await(what string, done func() bool) error {
 }
 
 func (j *policyJob) objects() []string {
-	return slices.DeleteFunc(j.store.Keys(j.prefix), func(key string) bool { return strings.HasPrefix(key, j.prefix+"owner/") })
+	return slices.DeleteFunc(j.store.Keys(j.prefix), func(key string) bool {
+		return strings.HasPrefix(key, j.prefix+"owner/") || strings.Contains(key, "/backup/")
+	})
 }
 
 // write produces until the first records are only in the bucket.
