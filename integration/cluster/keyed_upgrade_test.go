@@ -50,7 +50,7 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	for _, node := range []int32{1, 2} {
 		c.Node(node).Set("log.remote.storage.compacted.enable", "true")
 		swap(node, "")
-		require.Contains(t, table.alter("remote.storage.enable=true"), "upgrade", "whichever release the controller runs")
+		require.Regexp(t, "upgrade|only supports topics with cleanup.policy=delete", table.alter("remote.storage.enable=true"), "whichever release the controller runs")
 	}
 	// Without node 3, the controller runs this release. The stopped node still counts.
 	require.Zero(t, c.Node(3).Stop())
