@@ -138,3 +138,12 @@ func TestARecordOfUnknownNameIsNotGuessed(t *testing.T) {
 		require.JSONEq(t, want, filled(t, s.row(t, avroField(`[`+other+`,`+cents("Paid")+`]`, `{"n.Paid": {"cents": 5}}`))))
 	}
 }
+
+func TestMessagesIncludeNestedOnes(t *testing.T) {
+	schema, err := format.Parse(protobuf(`message M { message Inner {} map<string, int32> x = 1; } message N {}`, `{}`).source)
+	require.NoError(t, err)
+	shapes := Messages(schema, 9)
+	require.Len(t, shapes, 3)
+	require.Contains(t, shapes[2].Name, "M.Inner")
+	require.Len(t, Messages(schema, 2), 2)
+}

@@ -153,6 +153,23 @@ func Of(schema *format.Schema, message protoreflect.MessageDescriptor) *Shape {
 	}
 }
 
+// Messages returns the shapes of a Protobuf schema's first messages, the nested ones last.
+func Messages(schema *format.Schema, most int) (shapes []*Shape) {
+	first, _, err := schema.Body([]byte{0}) // an empty value of the first message
+	if err != nil {
+		return nil
+	}
+	names := protoNames{}
+	for lists := []protoreflect.MessageDescriptors{first.ParentFile().Messages()}; len(lists) > 0; lists = lists[1:] {
+		for i := range min(lists[0].Len(), most-len(shapes)) {
+			if message := lists[0].Get(i); !message.IsMapEntry() {
+				lists, shapes = append(lists, message.Messages()), append(shapes, names.shape(message))
+			}
+		}
+	}
+	return shapes
+}
+
 // shapeBudget is for reading one schema as nodes.
 func shapeBudget() format.Budget {
 	return format.NewBudget(format.MaxValueItems, format.MaxValueBytes, errTooWide)

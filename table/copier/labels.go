@@ -3,8 +3,7 @@ package copier
 import (
 	"context"
 	"errors"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
+	"slices"
 
 	"strandline/schema/format"
 	"strandline/schema/serde"
@@ -48,23 +47,9 @@ func (s *session) label(ctx context.Context) error {
 
 // shapesOf returns the shapes that rows of a schema may have. An id does not name a Protobuf
 // message, so it takes those for which the table has every column.
-func (s *session) shapesOf(schema *format.Schema) (shapes []*columns.Shape) {
+func (s *session) shapesOf(schema *format.Schema) []*columns.Shape {
 	if schema.Type() != format.Protobuf {
 		return []*columns.Shape{columns.Of(schema, nil)}
 	}
-	first, _, err := schema.Body([]byte{0}) // an empty value of the first message
-	if err != nil {
-		return nil
-	}
-	left := shapesMax
-	for lists := []protoreflect.MessageDescriptors{first.ParentFile().Messages()}; len(lists) > 0; lists = lists[1:] {
-		for i := range min(lists[0].Len(), left) {
-			message := lists[0].Get(i)
-			lists, left = append(lists, message.Messages()), left-1
-			if shape := columns.Of(schema, message); !message.IsMapEntry() && s.table.Holds(shape) {
-				shapes = append(shapes, shape)
-			}
-		}
-	}
-	return shapes
+	return slices.DeleteFunc(columns.Messages(schema, shapesMax), func(shape *columns.Shape) bool { return !s.table.Holds(shape) })
 }
