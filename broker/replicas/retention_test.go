@@ -130,7 +130,7 @@ func TestRetentionOfWhatIsDeleted(t *testing.T) {
 		require.NotEmpty(t, plan.Removals, "there is something to do")
 		n.ctl.apply(command.TopicDeleted{Topic: topic})
 		synctest.Wait()
-		_, err := n.m.Retention.retain(t.Context(), r)
+		_, err := n.m.Retention.retain(t.Context(), r, true)
 		require.ErrorIs(t, err, partition.ErrClosed)
 		n.m.Retention.retainOne(t.Context(), r)
 		require.Zero(t, n.m.Retention.Stats().RetentionFailures)
