@@ -82,7 +82,7 @@ func askRange(ctx context.Context, f *fetching) {
 			if epoch < 0 {
 				epoch = p.image.LeaderEpoch // which ends with the leader's log
 			}
-			forwardEpoch(&asks, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			forwardEpoch(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),
 			})
 		}

@@ -12,11 +12,15 @@ import (
 
 // offsetForLeaderEpoch tells where leader epochs ended.
 //
-// Versions: 3 adds the replica, which changes nothing here.
+// Versions: 3 adds the replica. A request without one is a consumer's.
 func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var leaders epochErrands
+	epochEnd := Partition.EpochEnd
+	if req.ReplicaID < 0 {
+		epochEnd = Partition.ConsumerEpochEnd
+	}
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -31,7 +35,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
 			if code == codeNone && forwards(h, c, topic, a.Partition) {
-				forwardEpoch(&leaders, topic, p, *a)
+				forwardEpoch(&leaders, req.ReplicaID, topic, p, *a)
 			} else if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
@@ -39,7 +43,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 					p.ErrorCode = codeNotLeaderOrFollower
 				}
 				if p.ErrorCode == codeNone {
-					epoch, end, err := replica.EpochEnd(cluster.LeaderEpoch(a.CurrentLeaderEpoch), cluster.LeaderEpoch(a.LeaderEpoch))
+					epoch, end, err := epochEnd(replica, cluster.LeaderEpoch(a.CurrentLeaderEpoch), cluster.LeaderEpoch(a.LeaderEpoch))
 					if p.ErrorCode = codeOf(err); p.ErrorCode == codeNone {
 						p.LeaderEpoch, p.EndOffset = int32(epoch), int64(end)
 					}
@@ -54,10 +58,10 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 
 type epochErrands = errands[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
 
-func forwardEpoch(leaders *epochErrands, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
+func forwardEpoch(leaders *epochErrands, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
 	result.ErrorCode = codeNotLeaderOrFollower
 	to := leaders.add(t, asked.Partition, result)
-	to.ReplicaID = int32(cluster.NoBroker)
+	to.ReplicaID = replicaID
 	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked}})
 }
 

@@ -152,6 +152,10 @@ func (d *double) DeleteRecords(context.Context, cluster.Offset) (cluster.Offset,
 	return 0, d.failure
 }
 
+func (d *double) ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
+	return d.EpochEnd(current, epoch)
+}
+
 func (d *double) EpochEnd(_, _ cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
 	return -1, -1, d.failure
 }

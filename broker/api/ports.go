@@ -73,6 +73,7 @@ type Partition interface {
 	DeleteRecords(ctx context.Context, offset cluster.Offset) (cluster.Offset, error)
 	Producers() ([]producerstate.Entry, error)
 	EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
+	ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 }
 
 // Hosted makes a Partition of the real thing.

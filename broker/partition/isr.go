@@ -81,7 +81,7 @@ func (s *syncState) find(id cluster.BrokerID) *follower {
 	return nil
 }
 
-// renew carries the state into the next leader epoch of the same leader. It forgets the
+// renew carries the state into a later leader epoch of the same leader. It forgets the
 // followers that stay outside the ISR, because they may have been removed and added again.
 func (s *syncState) renew(epoch cluster.LeaderEpoch) {
 	s.leaderEpoch = epoch

@@ -47,8 +47,9 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	case l.Leader != p.cfg.Self:
 		p.setRole(&role{Leadership: l}, old.leading)
 	case same && old.leading:
-		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart}, false)
-	case old.leading && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket):
+		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
+	case old.leading && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket),
+		old.leading && l.LeaderEpoch-old.LeaderEpoch <= l.SameLeaderEpochs:
 		renew(p, old, l)
 	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch:
 		return old
@@ -60,14 +61,14 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	return elected
 }
 
-// renew continues a tenure under the next leader epoch; writeMu is held. No other replica
+// renew continues a tenure under a later leader epoch; writeMu is held. No other replica
 // can have led in between, so pending acks, verifications and the ISR's progress stay valid.
 func renew(p *Partition, old *role, l Leadership) {
 	p.log.AssignEpoch(l.LeaderEpoch) // P3
 	p.mu.Lock()
 	p.mu.sync.renew(l.LeaderEpoch)
 	p.mu.Unlock()
-	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart}, false)
+	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
 	p.offered.Store(0) // the uploads of the old epoch are fenced
 	p.handOverSealed()
 	p.offerImport()
@@ -103,7 +104,7 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 	if err := p.restoreMarkers(state, l.LeaderEpoch); err != nil {
 		return err
 	}
-	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset()}, true)
+	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset(), firstEpoch: l.LeaderEpoch}, true)
 	if flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
 		p.FlushSoon()
 	}

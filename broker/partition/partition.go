@@ -150,8 +150,9 @@ type Partition struct {
 type role struct {
 	Leadership
 	leading    bool
-	elected    bool           // about to lead
-	epochStart cluster.Offset // of this leader, where leading
+	elected    bool                // about to lead
+	epochStart cluster.Offset      // of this leader, where leading
+	firstEpoch cluster.LeaderEpoch // of this tenure, where leading
 }
 
 // minISR returns the effective min.insync.replicas.

@@ -246,6 +246,18 @@ func (p *Partition) EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.Leader
 	return found, end, nil
 }
 
+// ConsumerEpochEnd is EpochEnd for a consumer that checks its position. Nothing is truncated
+// within a tenure, so all epochs of the present one end with the log. The exact end would
+// mislead librdkafka: it compares the answer with a position that a fetch in flight may
+// have moved into a later epoch, and then reports a truncation.
+func (p *Partition) ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
+	found, end, err := p.EpochEnd(current, epoch)
+	if r := p.role.Load(); end != cluster.NoOffset && r.leading && epoch >= r.firstEpoch {
+		end = p.log.EndOffset()
+	}
+	return found, end, err
+}
+
 // epochEnd asks the log's list, which reaches down to LogStartOffset; where a
 // lost list was rebuilt from local batches alone, the catalog knows the rest.
 func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {

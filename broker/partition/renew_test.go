@@ -52,3 +52,45 @@ func TestALeaderThatMissedAnEpochFailsItsAcks(t *testing.T) {
 		require.ErrorIs(t, ack.Err(), ErrNotLeader)
 	})
 }
+
+func TestALeaderThatSkipsItsOwnEpochsKeepsItsAcks(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, _ *member) {
+		ack := c.write(a, 1)
+		c.state.Bucket = true
+		c.elect(a.id, c.state.ISR...)
+		c.setISR(a.id, b.id)
+		c.state.Bucket = false // the leader never sees write.path=bucket
+		c.tell(a)
+		require.EqualValues(t, 2, a.Role().LeaderEpoch)
+		require.False(t, answered(ack))
+		c.settle()
+		require.NoError(t, ack.Err())
+		require.Equal(t, c.content(a, 0), c.content(b, 0))
+	})
+}
+
+func TestConsumersSeeAnEpochEndOnlyAtAChangeOfLeader(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, _ *member) {
+		c.state.Bucket = true
+		c.write(a, 1)
+		for range 3 {
+			c.settle()
+			c.elect(b.id, c.state.ISR...)
+			c.tellAll()
+			c.write(b, 1)
+		}
+		var exact, consumers []cluster.Offset
+		for epoch := range cluster.LeaderEpoch(5) {
+			want, end, err := b.EpochEnd(3, epoch)
+			require.NoError(t, err)
+			found, consumerEnd, err := b.ConsumerEpochEnd(3, epoch)
+			require.NoError(t, err)
+			require.Equal(t, want, found)
+			exact, consumers = append(exact, end), append(consumers, consumerEnd)
+		}
+		require.Equal(t, []cluster.Offset{1, 2, 3, 4, cluster.NoOffset}, exact)
+		require.Equal(t, []cluster.Offset{1, 4, 4, 4, cluster.NoOffset}, consumers)
+		_, _, err := b.ConsumerEpochEnd(2, 1)
+		require.ErrorIs(t, err, ErrFencedLeaderEpoch)
+	})
+}

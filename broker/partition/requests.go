@@ -208,6 +208,8 @@ type Leadership struct {
 	// Bucket says that the topic had write.path=bucket when this state was made. Its leader
 	// epoch then also rises under the same leader (B8).
 	Bucket bool
+	// SameLeaderEpochs says that Leader also led in at least so many epochs just before this one.
+	SameLeaderEpochs cluster.LeaderEpoch
 }
 
 // Status describes the replica for tools.

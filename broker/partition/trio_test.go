@@ -152,12 +152,16 @@ func (c *trio) decide(p ISRProposal) error {
 func (c *trio) setISR(isr ...cluster.BrokerID) {
 	if c.state.Bucket && !slices.Equal(isr, c.state.ISR) {
 		c.state.LeaderEpoch++
+		c.state.SameLeaderEpochs++
 	}
 	c.state.ISR = isr
 	c.state.PartitionEpoch++
 }
 
 func (c *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
+	if c.state.SameLeaderEpochs++; !c.state.Bucket || leader != c.state.Leader {
+		c.state.SameLeaderEpochs = 0
+	}
 	c.state.Leader = leader
 	c.state.LeaderEpoch, c.state.ISR = c.state.LeaderEpoch+1, isr
 	c.setISR(isr...)

@@ -113,7 +113,7 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 			return nil, err
 		}
 		finish, err = r.p.BeginRole(partition.Leadership{
-			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
+			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch, SameLeaderEpochs: want.SameLeaderEpochs,
 			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR), Bucket: topic.Bucket(),
 		})
 		if err == nil {

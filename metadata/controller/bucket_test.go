@@ -137,3 +137,15 @@ func TestTheLeaderEpochRisesWhenTheNamedLeadersMayChange(t *testing.T) {
 	require.EqualValues(t, 1, rises(func() { f.fence(3) }))
 	require.EqualValues(t, 1, rises(set(pathKey, "direct")))
 }
+
+func TestTheImageCountsTheEpochsOfOneLeader(t *testing.T) {
+	f := newFleet(t, 3).on(1, 2, 3)
+	count := func() int { return int(f.topic("t").Partitions[0].SameLeaderEpochs) }
+	f.must(setting(pathKey, "bucket"))
+	f.fence(3)
+	f.must(setting(pathKey, "direct"))
+	f.must(setting(pathKey, "bucket"))
+	require.Equal(t, 4, count())
+	f.fence(1)
+	require.Zero(t, count())
+}

@@ -64,6 +64,11 @@ func (f *fleet) newController() {
 		}
 	})
 	require.NoError(f.t, err)
+	for topic := range f.img.Topics() {
+		for _, p := range topic.Partitions {
+			p.SameLeaderEpochs = 0 // it is not stored
+		}
+	}
 	require.Equal(f.t, slices.Collect(f.img.Topics()), slices.Collect(img.Topics()))
 	require.Equal(f.t, f.img.Brokers(), img.Brokers())
 	require.Equal(f.t, f.img.Nodes(), img.Nodes())

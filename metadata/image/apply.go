@@ -353,6 +353,8 @@ func (b *builder) partitionsChanged(r command.PartitionsChanged) error {
 	}
 	t := b.touch(r.Topic)
 	b.unshare(t)
+	before, existed := b.from.TopicByID(r.Topic)
+	bucket := t.now.Bucket() || existed && before.Bucket()
 	for _, c := range r.Changes {
 		if c.Partition < 0 || int(c.Partition) >= len(t.now.Partitions) {
 			return refuse("partition %d of topic %s does not exist", c.Partition, r.Topic)
@@ -366,6 +368,11 @@ func (b *builder) partitionsChanged(r command.PartitionsChanged) error {
 				c.Leader, t.now.Name, c.Partition, c.LeaderEpoch, old.LeaderEpoch)
 		}
 		n := *old
+		if bucket && c.Leader == old.Leader && c.LeaderEpoch == old.LeaderEpoch+1 {
+			n.SameLeaderEpochs++
+		} else if c.LeaderEpoch != old.LeaderEpoch {
+			n.SameLeaderEpochs = 0
+		}
 		n.Leader, n.LeaderEpoch, n.PartitionEpoch = c.Leader, c.LeaderEpoch, c.PartitionEpoch
 		n.ISR, n.ELR, n.LastKnownELR = c.ISR, c.ELR, c.LastKnownELR
 		if l := c.Layout; l != nil {

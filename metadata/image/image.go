@@ -99,6 +99,9 @@ type Partition struct {
 	// with ISR and ELR, so leader and controller always agree on it. At level 1 it is 0
 	// and the topic's configuration applies.
 	MinISR int32
+	// SameLeaderEpochs counts the latest leader epochs that a bucket topic began without a
+	// change of leader. It is not stored, so it is a lower bound and may differ between nodes.
+	SameLeaderEpochs cluster.LeaderEpoch
 }
 
 // Broker is one registered broker.

@@ -99,8 +99,9 @@ func (c *client) listOffsetAs(level isolation, at placement, topic string, times
 	return resp.Topics[0].Partitions[0].Offset, nil
 }
 
+// epochEnd asks as a replica, which gets the exact end in a bucket topic too.
 func (c *client) epochEnd(at placement, topic string, epoch int32) (int64, error) {
-	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: at.Leader, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
 		{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
 	}}
 	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
