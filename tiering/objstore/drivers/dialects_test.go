@@ -211,6 +211,10 @@ func versionedBuckets(t *testing.T, m *objstoretest.Server, d driver) {
 		require.NoError(t, s.Delete(t.Context(), ownerKey(s)))
 		requireWarning(t, s.Guard, "keeps versions")
 	}
+	s := imitate(t, m, d, "")
+	require.NoError(t, m.Client().SuspendVersioning(t.Context(), s.bucket))
+	inspect(t, s.Guard)
+	requireWarning(t, s.Guard, "suspended, but each deleted segment or bundle leaves a delete marker")
 }
 
 // actionOf names the right that AWS checks for a request.

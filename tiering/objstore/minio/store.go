@@ -66,9 +66,9 @@ func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objsto
 	return info, nil
 }
 
-func (s *Store) versioned(ctx context.Context) (bool, error) {
+func (s *Store) versioned(ctx context.Context) (string, error) {
 	out, err := s.client.GetBucketVersioning(ctx, s.Config.Bucket)
-	return out.Enabled(), s.fail(ctx, objstore.VerbGet, "", err)
+	return out.Status, s.fail(ctx, objstore.VerbGet, "", err)
 }
 
 func (s *Store) deleteOne(ctx context.Context, key string) error {

@@ -73,9 +73,12 @@ func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objsto
 	return info, nil
 }
 
-func (s *Store) versioned(ctx context.Context) (bool, error) {
+func (s *Store) versioned(ctx context.Context) (string, error) {
 	out, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.Config.Bucket})
-	return err == nil && out.Status == types.BucketVersioningStatusEnabled, s.fail(ctx, objstore.VerbGet, "", err)
+	if err != nil {
+		return "", s.fail(ctx, objstore.VerbGet, "", err)
+	}
+	return string(out.Status), nil
 }
 
 // List implements objstore.Store.

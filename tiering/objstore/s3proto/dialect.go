@@ -39,6 +39,7 @@ type versioning int8
 const (
 	versioningOff versioning = iota
 	versioningOn
+	versioningSuspended
 	versioningUnreadable
 )
 
@@ -104,9 +105,11 @@ func (d dialect) traits(c Config) objstore.Traits {
 	warn(d.conditions != conditionsWork, "the store "+string(d.conditions)+" conditional writes (If-None-Match), "+
 		"so two brokers that claim this prefix at the same moment can both succeed; "+
 		"give each cluster its own prefix, and never start a copy of a broker's disks beside it")
+	const markers = "each deleted segment or bundle leaves a delete marker, which slows listings; " +
+		"add a lifecycle rule that expires noncurrent versions and delete markers"
 	warn(d.versioning == versioningOn || d.versioning == versioningUnreadable && d.versionIDs,
-		"the bucket keeps versions, so retention and deleted topics free no space in it; "+
-			"suspend versioning, or add a lifecycle rule that expires noncurrent versions and delete markers")
+		"the bucket keeps versions, so retention and deleted topics free no space in it, and "+markers)
+	warn(d.versioning == versioningSuspended, "the bucket's versioning is suspended, but "+markers)
 	warn(c.Checksum == ChecksumAuto && (d.checksum == ChecksumNone || d.checksum == ChecksumCRC32C && d.crcIgnored),
 		"the store verifies no checksum, so damage to an upload is found only when the object is read; "+
 			"use an https:// endpoint, and set remote.store.checksum=none to accept this")

@@ -23,7 +23,7 @@ type Requests struct {
 	DeleteOne func(ctx context.Context, key string) error
 	// DeleteMany sends sum with the list of keys, if its library can.
 	DeleteMany func(ctx context.Context, keys []string, sum Checksum) error
-	Versioned  func(ctx context.Context) (bool, error)
+	Versioned  func(ctx context.Context) (status string, err error)
 }
 
 // Write is one PUT.
@@ -252,12 +252,14 @@ func (s *Session) inspectConditions(ctx context.Context, key string, body objsto
 }
 
 func (s *Session) inspectVersioning(ctx context.Context) error {
-	switch on, err := s.send.Versioned(ctx); {
+	switch status, err := s.send.Versioned(ctx); {
 	case objstore.IsRetriable(err):
 		return err
 	case err != nil:
 		s.learn(func(d *dialect) { d.versioning = cmp.Or(d.versioning, versioningUnreadable) })
-	case on:
+	case status == "Suspended":
+		s.learn(func(d *dialect) { d.versioning = versioningSuspended })
+	case status == "Enabled":
 		s.learn(func(d *dialect) { d.versioning = versioningOn })
 	}
 	return nil
