@@ -77,6 +77,8 @@ type Node struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// BadObjects counts the damaged and missing objects that the broker knows of. Others may know the same ones.
 	BadObjects int `json:"badObjects,omitempty"`
+	// BundleDeletionFails says that the broker keeps failing to delete expired bundles.
+	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
 	// Cordoned says that all its log directories are in cordoned.log.dirs.

@@ -78,4 +78,6 @@ type Probed struct {
 	StoreError string             `json:"storeError,omitempty"` // as in Node
 	Unopened   bool               `json:"unopened,omitempty"`   // as in Node
 	BadObjects int                `json:"badObjects,omitempty"` // as in Node
+
+	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // as in Node
 }

@@ -28,7 +28,8 @@ func (n *Node) openBundles(context.Context) error {
 // deleteBundles begins to delete old bundles. It stops before the claim is released.
 func (n *Node) deleteBundles(context.Context) error {
 	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
-		Claim: n.ownership, Confirm: n.location.MayDelete,
+		Claim: n.ownership, Confirm: n.location.ConfirmSweep,
+		Recovering:  func() bool { return n.guard.Problem() != nil || n.meta.Image().RecoveryPending() },
 		Used:        func() bool { return n.meta.Image().Level() >= image.BucketLevel },
 		Responsible: func() bool { return n.location.TierIsOff() || n.location.Responsible() },
 	})

@@ -174,6 +174,9 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
 		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
 	}
+	if node.BundleDeletionFails = answer.BundleDeletionFails; node.BundleDeletionFails {
+		note("bundle-deletion-fails", "it cannot delete old bundles")
+	}
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
 		note("link-is-broken", report.BrokenLinks(node.Unreached))
 	}
@@ -247,6 +250,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		answer.StoreError = store.LastError
 	}
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
+	answer.BundleDeletionFails = r.Parts.Bundles.DeletionError() != nil
 	if !answer.Hung {
 		_, unopened, starved := r.Replicas.Servable()
 		answer.Unopened = len(unopened)+starved > 0

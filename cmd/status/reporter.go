@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/bundle"
 	"strandline/broker/groupcoord"
 	"strandline/broker/lifecycle"
 	"strandline/broker/queuecoord"
@@ -26,6 +25,7 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/billing"
+	"strandline/tiering/bundlestore"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -88,7 +88,7 @@ type Parts struct {
 	Ownership    *location.Ownership
 	Meter        *billing.Meter
 	Zones        *billing.ZoneMeter
-	Bundles      bundle.Store
+	Bundles      *bundlestore.Store
 	Cache        *rangecache.Cache
 	Remote       *remotelog.Log
 	Archiver     *archive.Archiver

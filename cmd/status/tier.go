@@ -28,6 +28,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" {
 		status.Store.Warnings = append(status.Store.Warnings, warning)
 	}
+	if err := r.Parts.Bundles.DeletionError(); err != nil {
+		status.Store.Warnings = append(status.Store.Warnings, err.Error())
+	}
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
 		if !store.OK {

@@ -155,7 +155,7 @@ var table = map[string][]string{
 	"cmd/status": {
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",
-		"broker/bundle", "broker/quota", "broker/traffic",
+		"tiering/bundlestore", "broker/quota", "broker/traffic",
 		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement",

@@ -121,3 +121,26 @@ func (z *zones) bundled(size int) {
 		return z.written() > 0
 	})
 }
+
+func TestBundlesThatOutliveTheirRetentionFailTheCheck(t *testing.T) {
+	t.Parallel()
+	z := twoZones(t, "bucket.write.retention.ms=1000")
+	z.store.Set(func(r *http.Request) (f kit.Fault) {
+		if r.URL.Query().Has("delete") || r.Method == http.MethodDelete && strings.Contains(r.URL.Path, "/bundles/") {
+			f.Status, f.Code = http.StatusForbidden, "AccessDenied"
+		}
+		return f
+	})
+	z.bundled(100)
+	kit.Eventually(t, kit.ClusterPatience, "a broker reports the failure", func() bool {
+		const failing = "strandline_bucket_deletion_failing"
+		return z.leader.Metric(failing)+z.receiver.Metric(failing) > 0
+	})
+	out, _, _ := z.receiver.CLI("", "tier", "status")
+	require.Contains(t, out, "old bundles cannot be deleted")
+	_, stderr, code := z.receiver.CLI("", "cluster", "status", "--check")
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "old bundles cannot be deleted")
+	_, stderr, code = z.receiver.CLI("", "cluster", "status", "--check", "--ignore-bad-objects")
+	require.Zero(t, code, stderr)
+}

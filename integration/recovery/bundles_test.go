@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,7 +14,7 @@ import (
 
 // leaveBundle puts a bundle into a folder store, as a broker that has died would leave it.
 func leaveBundle(t *testing.T, dir string, number int) {
-	folder := filepath.Join(dir, "bundles", fmt.Sprintf("20200101T00%02d", number))
+	folder := filepath.Join(dir, "bundles", time.Now().UTC().Format("20060102T1504"))
 	require.NoError(t, os.MkdirAll(folder, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(folder, fmt.Sprintf("9-00000000000000ab-%010d", number)), []byte("SLBU\x01records"), 0o644))
 }
@@ -40,6 +41,14 @@ func TestBundlesAreNotVerifiedOrRecoveredButDeleted(t *testing.T) {
 	require.Len(t, bundlesIn(t, dir), 1, "the store is another cluster's")
 	s.recover("--execute")
 	require.Equal(t, want, s.records("t"))
+	number := 1
+	kit.Eventually(t, kit.ClusterPatience, "a new bundle is deleted", func() bool {
+		number++
+		leaveBundle(t, dir, number)
+		return s.Node(1).Metric("strandline_bucket_bundles_total", `verb="delete"`, `result="ok"`) > 0
+	})
+	require.Len(t, filesIn(t, dir, "-00000000000000ab-0000000001"), 1)
+	s.run("tier", "resume")
 	kit.Eventually(t, kit.ClusterPatience, "the old cluster's bundle is deleted", func() bool { return len(bundlesIn(t, dir)) == 0 })
 }
 

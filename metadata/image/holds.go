@@ -14,6 +14,11 @@ func (i *Image) RecoveryObstacle() string { return i.obstacle("A recovery needs"
 // Recovering reports whether the recovery of a whole cluster has begun and not ended.
 func (i *Image) Recovering() bool { return i.meta.Recovering }
 
+// RecoveryPending reports whether a recovery runs, has topics left, or waits for `tier resume`.
+func (i *Image) RecoveryPending() bool {
+	return i.Recovering() || i.RestWaits() || len(i.Held(cluster.HoldOffline))+len(i.Held(cluster.HoldDeletion)) > 0
+}
+
 // Held returns the names of the topics with a hold.
 func (i *Image) Held(hold cluster.Hold) (names []string) {
 	for t := range i.Topics() {

@@ -205,6 +205,14 @@ groups:
           summary: "Bucket topics go direct on {{ $labels.instance }} because the object store fails, so their records cross zones at full price."
           remedy: "Run `strandline tier status`, which says whether writes or reads of bundles fail; mend the store, or raise bucket.write.timeout.ms if it is only slow."
 
+      - alert: StrandlineBundleDeletionFailing
+        expr: strandline_bucket_deletion_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Old bundles cannot be deleted by {{ $labels.instance }}, so erased records stay in the object store and it grows."
+          remedy: "Run `strandline tier status`, which has the cause; let the brokers list and delete under bundles/."
+
       - alert: StrandlineUploadsBehind
         expr: strandline_remote_oldest_pending_seconds > 1800
         for: 15m

@@ -365,6 +365,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_bucket_deletion_failing{job="strandline", instance="a"}', values: 0+0x60 1+0x59 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineBundleDeletionFailing, eval_time: 72m, exp_alerts: []}
+      - alertname: StrandlineBundleDeletionFailing
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a}
+            exp_annotations:
+              summary: "Old bundles cannot be deleted by a, so erased records stay in the object store and it grows."
+              remedy: "Run `strandline tier status`, which has the cause; let the brokers list and delete under bundles/."
+      - {alertname: StrandlineBundleDeletionFailing, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_remote_oldest_pending_seconds{job="strandline", instance="a"}', values: 1700+0x60 1900+0x59 1700+0x79}
     alert_rule_test:
       - {alertname: StrandlineUploadsBehind, eval_time: 75m, exp_alerts: []}

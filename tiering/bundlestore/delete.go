@@ -2,6 +2,9 @@ package bundlestore
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,7 +25,13 @@ const (
 	// stampPrecision is the coarsest unit of a store's modification times.
 	stampPrecision = time.Second
 	deleteBatch    = 1000
+	// listAllEvery is how often a listing includes the minutes that were emptied.
+	listAllEvery = 24 * time.Hour
+	// reportAfter is how long deletion must fail before DeletionError says so.
+	reportAfter = 10 * time.Second
 )
+
+var errRecoveryBegan = errors.New("a recovery began during the listing")
 
 // bundleName matches a key after its prefix. Other objects there are not deleted.
 var bundleName = regexp.MustCompile(`^\d{8}T\d{4}/\d+-[0-9a-f]{16}-\d{10,}$`)
@@ -44,6 +53,9 @@ type DeleterConfig struct {
 	Responsible func() bool
 	// Confirm returns why the other brokers forbid a deletion now, or nil.
 	Confirm func(context.Context) error
+	// Recovering reports whether a recovery is needed, runs, or waits for `tier resume` (U6).
+	// It must be up to date after Confirm.
+	Recovering func() bool
 }
 
 // deleter deletes bundles by their age alone (B10). Only its goroutine uses it.
@@ -53,7 +65,21 @@ type deleter struct {
 	clock   storeClock
 	listed  time.Time // when the last pass began that found no bundle; zero after any other pass
 	uses    uint64    // Store.uses at that time
-	failing bool
+	failing time.Time // since when every pass has failed; zero after a success
+	found   bool      // bundles were listed or used since the store was last seen without any
+	// from is the minute at which listings start, in Unix minutes; 0 lists everything. In a
+	// bucket with versioning, the minutes before it are full of delete markers.
+	from      int64
+	listedAll time.Time
+	// keepUntil is the store's time when this broker noticed a recovery; zero without one.
+	keepUntil time.Time
+}
+
+// DeletionError returns why this broker keeps failing to delete expired bundles, or nil.
+func (s *Store) DeletionError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.deletionErr
 }
 
 // StartDeleter deletes old bundles in the background, until stop is called.
@@ -83,14 +109,33 @@ func (d *deleter) run(ctx context.Context) {
 		case !d.due():
 		case d.Claim.MayDelete() != nil:
 			wait = min(every, claimCheckEvery)
+			d.report(nil) // another broker takes over, or the claim's failure is reported
 		case !d.Used() || d.Responsible():
-			err := d.pass(ctx)
-			if err != nil && !d.failing && ctx.Err() == nil {
-				d.s.cfg.Logger.Warn("old bundles cannot be deleted; the broker keeps trying", "error", err)
+			if err := d.pass(ctx); ctx.Err() == nil && !errors.Is(err, errRecoveryBegan) {
+				d.report(err)
 			}
-			d.failing = err != nil
+		default:
+			d.from, d.keepUntil = 0, time.Time{}
+			d.report(nil)
 		}
 	}
+}
+
+// report logs the first of a series of failures, and sets DeletionError if they last.
+func (d *deleter) report(err error) {
+	var lasting error
+	switch {
+	case err == nil:
+		d.failing = time.Time{}
+	case d.failing.IsZero():
+		d.failing = time.Now()
+		d.s.cfg.Logger.Warn("old bundles cannot be deleted; the broker keeps trying", "error", err)
+	case d.found && time.Since(d.failing) >= reportAfter:
+		lasting = fmt.Errorf("old bundles cannot be deleted, so erased records may stay in the store; the brokers must be able to list and delete under bundles/: %w", err)
+	}
+	d.s.mu.Lock()
+	defer d.s.mu.Unlock()
+	d.s.deletionErr = lasting
 }
 
 // due reports whether the store may hold bundles. Brokers write some that this one never
@@ -100,19 +145,55 @@ func (d *deleter) due() bool {
 		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleEveryMin)
 }
 
+// startAfter returns the key after which the next listing starts.
+func (d *deleter) startAfter(prefix string) string {
+	d.s.mu.Lock()
+	d.from, d.s.oldestUsed = min(d.from, d.s.oldestUsed), math.MaxInt64
+	d.s.mu.Unlock()
+	if d.from == 0 || time.Since(d.listedAll) >= listAllEvery {
+		d.from, d.listedAll = 0, time.Now()
+		return ""
+	}
+	return prefix + time.Unix(d.from*60, 0).UTC().Format(minuteLayout)
+}
+
+// noteRecovery sets or clears keepUntil.
+func (d *deleter) noteRecovery(ctx context.Context) (err error) {
+	if !d.Recovering() {
+		d.keepUntil = time.Time{}
+	} else if d.keepUntil.IsZero() {
+		d.keepUntil, err = d.Claim.StoreTime(ctx)
+	}
+	return err
+}
+
 // pass lists the bundles and deletes the old ones.
 func (d *deleter) pass(ctx context.Context) error {
 	store, age := d.s.cfg.Store, d.s.cfg.Settings.Retention+stampPrecision
 	prefix, began := manifest.BundlePrefix(store.Location()), time.Now()
-	d.listed, d.uses = time.Time{}, d.s.uses.Load()
+	uses := d.s.uses.Load()
+	d.listed, d.uses, d.found = time.Time{}, uses, d.found || uses != d.uses
+	if err := d.noteRecovery(ctx); err != nil {
+		return err
+	}
+	// Recent minutes may still get bundles, from a slow PUT or a writer whose clock is behind.
+	next := d.s.cfg.Now().Add(-max(age, time.Minute)-d.s.cfg.Settings.Timeout).Unix() / 60
 	var old []objstore.Info
 	var newest time.Time
 	kept := false
-	for info, err := range store.List(ctx, prefix, "") {
+	for info, err := range store.List(ctx, prefix, d.startAfter(prefix)) {
 		if err != nil {
 			return err
 		}
 		if !bundleName.MatchString(strings.TrimPrefix(info.Key, prefix)) {
+			continue
+		}
+		d.found = true
+		if minute, err := time.Parse(minuteLayout, info.Key[len(prefix):][:len(minuteLayout)]); err == nil {
+			next = min(next, minute.Unix()/60)
+		}
+		if !d.keepUntil.IsZero() && !info.Modified.After(d.keepUntil) {
+			kept = true
 			continue
 		}
 		if len(d.clock) == 0 {
@@ -133,10 +214,13 @@ func (d *deleter) pass(ctx context.Context) error {
 			old = old[:0]
 		}
 	}
-	if kept {
+	if !newest.IsZero() {
 		d.clock.saw(newest, time.Now())
 	}
 	err := d.delete(ctx, old)
+	if d.found = kept || err != nil; err == nil && d.Used() {
+		d.from = next
+	}
 	if d.clock.forget(began, age); err == nil && !kept {
 		d.listed, d.clock = began, nil
 	}
@@ -152,6 +236,9 @@ func (d *deleter) delete(ctx context.Context, old []objstore.Info) error {
 		keys[i], bytes = info.Key, bytes+info.Bytes
 	}
 	err := d.Confirm(ctx)
+	if d.keepUntil.IsZero() && d.Recovering() {
+		return errRecoveryBegan
+	}
 	if err == nil {
 		err = d.Claim.WhileOwner(ctx, func(ctx context.Context) error { return d.s.cfg.Store.Delete(ctx, keys...) })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -37,7 +38,8 @@ func (s skewed) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 // bypass its faults.
 type sweeping struct {
 	*broker
-	unused, excused, overruled atomic.Bool
+	unused, excused, overruled, recovering atomic.Bool
+	behind                                 atomic.Bool // it learns of a recovery only in Confirm
 }
 
 func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention time.Duration) *sweeping {
@@ -47,7 +49,9 @@ func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention
 	synctest.Wait()
 	stop := b.StartDeleter(DeleterConfig{
 		Claim: claim, Used: func() bool { return !b.unused.Load() }, Responsible: func() bool { return !b.excused.Load() },
+		Recovering: func() bool { return b.recovering.Load() && !b.behind.Load() },
 		Confirm: func(context.Context) error {
+			b.behind.Store(false)
 			if b.overruled.Load() {
 				return location.ErrUnsettled
 			}
@@ -183,4 +187,117 @@ func TestAStampFromTheFutureIsForgotten(t *testing.T) {
 	require.Equal(t, time.Hour, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
 	c.forget(now.Add(time.Minute), time.Minute)
 	require.Zero(t, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
+}
+
+// watched notes where the listings of bundles start, and can refuse requests for bundles.
+type watched struct {
+	objstore.Store
+	after            atomic.Value
+	whole            atomic.Int32
+	noList, noDelete atomic.Bool
+}
+
+func (s *watched) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
+	if prefix == "bundles/" {
+		if s.noList.Load() {
+			return func(yield func(objstore.Info, error) bool) { yield(objstore.Info{}, objstore.ErrUnavailable) }
+		}
+		if s.after.Store(after); after == "" {
+			s.whole.Add(1)
+		}
+	}
+	return s.Store.List(ctx, prefix, after)
+}
+
+func (s *watched) Delete(ctx context.Context, keys ...string) error {
+	if s.noDelete.Load() && len(keys) > 0 && strings.HasPrefix(keys[0], "bundles/") {
+		return objstore.ErrUnavailable
+	}
+	return s.Store.Delete(ctx, keys...)
+}
+
+func TestListingsSkipEmptiedMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		w := &watched{Store: store}
+		b := newSweeping(t, w, "c", 5*time.Minute)
+		writer := func(skew time.Duration) *broker {
+			return newBroker(t, 2, store, func(cfg *Config) { cfg.Now = func() time.Time { return time.Now().Add(skew) } })
+		}
+		for range 30 {
+			b.mustWrite(10)
+			pass(time.Minute)
+		}
+		require.Greater(t, w.after.Load(), "bundles/"+time.Now().Add(-8*time.Minute).UTC().Format(minuteLayout))
+
+		for _, skew := range []time.Duration{time.Hour, 0, -4 * time.Minute} {
+			writer(skew).mustWrite(10)
+			pass(7 * time.Minute)
+			require.Empty(t, keys(t, store, "bundles/"), skew)
+		}
+		_, err := b.Read(t.Context(), nil, writer(-time.Hour).mustWrite(10))
+		require.NoError(t, err)
+		pass(7 * time.Minute)
+		require.Empty(t, keys(t, store, "bundles/"), "a download shows that an emptied minute is in use")
+
+		pass(10 * time.Minute)
+		writer(-time.Hour).mustWrite(10)
+		require.EqualValues(t, 1, w.whole.Load())
+		pass(listAllEvery)
+		require.EqualValues(t, 2, w.whole.Load())
+		require.Empty(t, keys(t, store, "bundles/"))
+	})
+}
+
+func TestLastingFailuresOfDeletionAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &watched{Store: mem.New()}
+		b := newSweeping(t, w, "c", time.Second)
+		w.noList.Store(true)
+		pass(time.Minute)
+		require.NoError(t, b.DeletionError(), "no bundle is known")
+		w.noList.Store(false)
+		pass(time.Second)
+
+		for _, refuse := range []*atomic.Bool{&w.noDelete, &w.noList} {
+			refuse.Store(true)
+			b.mustWrite(10)
+			pass(reportAfter / 2)
+			require.NoError(t, b.DeletionError())
+			pass(5 * time.Minute)
+			require.ErrorIs(t, b.DeletionError(), objstore.ErrUnavailable)
+			require.EqualValues(t, 1, b.metric("deletion_failing"))
+			refuse.Store(false)
+			pass(5 * time.Second)
+			require.Zero(t, b.metric("deletion_failing"))
+			require.Empty(t, keys(t, w.Store, "bundles/"))
+		}
+
+		w.noDelete.Store(true)
+		b.mustWrite(10)
+		pass(time.Minute)
+		require.Error(t, b.DeletionError())
+		b.excused.Store(true)
+		pass(time.Second)
+		require.NoError(t, b.DeletionError(), "another broker deletes now")
+	})
+}
+
+func TestARecoveryKeepsOnlyTheBundlesFromBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		old := keyOf(store.Location(), newBroker(t, 2, store).mustWrite(10).Span.Bundle)
+		pass(time.Hour)
+		b := newSweeping(t, store, "c", time.Minute)
+		b.recovering.Store(true)
+		b.behind.Store(true)
+		pass(time.Minute)
+		b.mustWrite(10)
+		pass(time.Hour)
+		require.Equal(t, []string{old}, keys(t, store, "bundles/"))
+		require.Zero(t, b.logged("WARN"))
+
+		b.recovering.Store(false)
+		require.Less(t, until(t, noBundles(t, store)), 10*time.Second)
+	})
 }

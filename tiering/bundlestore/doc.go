@@ -14,6 +14,8 @@
 //     other broker is known to lack.
 //   - U5 A bundle's age is measured on the store's clock. It is deleted under this broker's
 //     claim, and not before its retention has passed.
+//   - U6 Bundles from before a recovery stay until `tier resume`. They may be the only copy
+//     of the lost cluster's last records.
 //
 // Goroutines: one for each request in flight, which Close ends, and one that deletes. A timer
 // runs while a span is in memory.

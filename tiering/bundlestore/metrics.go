@@ -40,6 +40,9 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "get"}}, func(s *Store) float64 {
 			return oneIf(s.reads.refusing(time.Now()))
 		}),
+		m.gauge(prometheus.GaugeOpts{Name: "strandline_bucket_deletion_failing", Help: "1 while this broker keeps failing to list or delete expired bundles."}, func(s *Store) float64 {
+			return oneIf(s.deletionErr != nil)
+		}),
 		m.gauge(prometheus.GaugeOpts{Name: "strandline_bucket_cache_bytes", Help: "Memory of the bundles that this broker keeps for reading or is downloading."}, func(s *Store) float64 {
 			return float64(s.cache.used)
 		}))

@@ -118,7 +118,7 @@ func (s *Store) hedgeAfter() time.Duration {
 func (s *Store) putOnce(ctx context.Context, body objstore.Body) (bundle.ID, error) {
 	id := bundle.ID{Minute: s.cfg.Now().Unix() / 60, Broker: s.cfg.Broker, Incarnation: s.incarnation, Number: s.number.Add(1)}
 	_, err := s.cfg.Store.Put(ctx, keyOf(s.cfg.Store.Location(), id), body, objstore.PutOptions{DefaultClass: true})
-	s.uses.Add(1)
+	s.used(id)
 	s.cfg.Metrics.count(objstore.VerbPut, 1, body.Size(), err)
 	return id, err
 }

@@ -106,7 +106,7 @@ func (s *Store) download(e *entry, period int) {
 
 func (s *Store) get(ctx context.Context, span bundle.Span, length int) ([]byte, error) {
 	b, err := objstore.ReadRange(ctx, s.cfg.Store, keyOf(s.cfg.Store.Location(), span.Bundle), int64(span.Position), int64(length))
-	s.uses.Add(1)
+	s.used(span.Bundle)
 	s.cfg.Metrics.count(objstore.VerbGet, 1, int64(length), err)
 	return b, err
 }

@@ -66,6 +66,8 @@ type Store struct {
 	usualPut      time.Duration // a moving average
 	misses        int           // downloads in a row that found no bundle
 	cache         cache
+	oldestUsed    int64 // the lowest minute of the bundles written or downloaded since the last listing
+	deletionErr   error
 }
 
 var _ bundle.Store = (*Store)(nil)
@@ -88,6 +90,14 @@ func (s *Store) Close() {
 	}
 	s.mu.Unlock()
 	s.running.Wait()
+}
+
+// used tells the deleter that a bundle may exist.
+func (s *Store) used(id bundle.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.oldestUsed = min(s.oldestUsed, id.Minute)
+	s.uses.Add(1)
 }
 
 // spawn runs f in a goroutine that Close waits for, unless the Store is closed. mu is held.

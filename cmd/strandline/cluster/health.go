@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -100,7 +101,7 @@ func firstTrouble(s *report.Cluster) *Trouble {
 	case s.Moves != nil:
 		t.Cause = movesText(s.Moves)
 	case t.Cause == "":
-		return damageTrouble(s)
+		return cmp.Or(damageTrouble(s), bundleTrouble(s))
 	}
 	return &t
 }
@@ -118,6 +119,13 @@ func damageTrouble(s *report.Cluster) *Trouble {
 		Cause:  "the object store has at least " + output.Counted(int64(objects), "bad object"),
 		Remedy: "`strandline tier status` has the remedy. After a repair, run `strandline tier verify`.",
 	}
+}
+
+func bundleTrouble(s *report.Cluster) *Trouble {
+	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.BundleDeletionFails }) {
+		return nil
+	}
+	return &Trouble{Cause: "old bundles cannot be deleted from the object store", Remedy: "`strandline tier status` has the cause."}
 }
 
 func nodeTrouble(n report.Node) *Trouble {
