@@ -59,7 +59,8 @@ func shareFetch(h *Handler, ctx context.Context, c call, _ *wire.Out) (Deferred,
 		forgotten = nil
 	}
 	f.acknowledge(req.ShareSessionEpoch)
-	if order := f.session.Update(added, forgotten); !req.IsRenewAck {
+	order, err := f.session.Update(added, forgotten)
+	if f.outcome = outcomeOf(err); err == nil && !req.IsRenewAck {
 		f.plan(&req, order)
 	}
 	return f, nil
@@ -92,6 +93,9 @@ func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicP
 	}
 	maxBytes = f.call.Quota.FetchMax(maxBytes)
 	f.fetch.Want = queuecoord.Want{Records: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, Bytes: maxBytes, MinOneBatch: true}
+	if req.MaxBytes <= 0 {
+		f.fetch.Want.Records = 0
+	}
 	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.attempt
 	for _, tp := range order {
 		p := f.part(tp)
@@ -110,9 +114,14 @@ func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicP
 func (f *shareFetching) attempt(acquire func()) {
 	img := f.h.cfg.Cluster.Image()
 	revocable := f.h.cfg.Authorizer != nil && img.Access().ACLs != f.img.Access().ACLs
+	if revocable && !f.h.rights(f.call).May(access.Read, access.Group, f.group) {
+		f.outcome = denied(codeGroupAuthorizationFailed)
+	}
 	for _, part := range f.fetch.Parts {
 		p := f.byName[part.TopicPartition]
 		switch state := p.topic.Partitions[p.Partition]; {
+		case f.outcome.code != codeNone:
+			p.Err = ErrDenied
 		case revocable && !f.h.rights(f.call).May(access.Read, access.Topic, p.topic.Name):
 			p.Err, p.code = ErrDenied, codeTopicAuthorizationFailed
 		case f.h.outdated(state) || f.h.floorInDoubt(img, p.topic, state):
@@ -135,7 +144,9 @@ func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.Deliver(0):
 		f.session.Fetch(ctx, &f.fetch)
 	}
-	f.awaitAcks(ctx)
+	if f.awaitAcks(ctx); f.outcome.code != codeNone {
+		f.parts = nil // none has records
+	}
 	bytes := 0
 	for _, p := range f.parts {
 		if bytes += p.Bytes; p.code == codeNone && p.Err != nil {

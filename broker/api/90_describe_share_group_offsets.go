@@ -1,13 +1,16 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/broker/queue"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
@@ -27,7 +30,7 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 	type item = kmsg.DescribeShareGroupOffsetsRequestGroup
 	req.Groups = merged(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
-	ends := endOffsets{h: h, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
+	starts, ends := newLogOffsets(h, partition.EarliestTimestamp), newLogOffsets(h, partition.LatestTimestamp)
 	var lags []func()
 	for i, asked := range req.Groups {
 		g := &resp.Groups[i]
@@ -57,13 +60,16 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 					continue
 				}
 				if p.StartOffset, p.LeaderEpoch = int64(q.Start), int32(max(q.LeaderEpoch, 0)); req.Version >= 1 && q.Start >= 0 {
-					end := ends.ask(ctx, topic, p.Partition)
-					lags = append(lags, func() { setLag(p, q, end) })
+					start, end := starts.ask(ctx, topic, p.Partition), ends.ask(ctx, topic, p.Partition)
+					lags = append(lags, func() { setLag(p, q, start, end) })
 				}
 			}
 		}
 	}
+	var asking sync.WaitGroup
+	asking.Go(func() { askOffsets(ctx, h, endOffsetsVersion, starts.leaders) })
 	askOffsets(ctx, h, endOffsetsVersion, ends.leaders)
+	asking.Wait()
 	for _, set := range lags {
 		set()
 	}
@@ -103,9 +109,12 @@ func shareOffsetsOf(h *Handler, c call, img *image.Image, asked kmsg.DescribeSha
 	return topic, out
 }
 
-func setLag(p *shareOffsetsPartition, q group.Queue, end *kmsg.ListOffsetsResponseTopicPartition) {
-	if p.ErrorCode, p.ErrorMessage = end.ErrorCode, usualMessage(end.ErrorCode); p.ErrorCode == codeNone {
-		p.Lag = q.Lag(cluster.Offset(end.Offset))
+// setLag leaves out the records that were deleted since the queue's last save.
+func setLag(p *shareOffsetsPartition, q group.Queue, start, end *kmsg.ListOffsetsResponseTopicPartition) {
+	p.ErrorCode = cmp.Or(end.ErrorCode, start.ErrorCode)
+	if p.ErrorMessage = usualMessage(p.ErrorCode); p.ErrorCode == codeNone {
+		q = queue.Trimmed(q, cluster.Offset(start.Offset)).Stored()
+		p.StartOffset, p.Lag = int64(q.Start), q.Lag(cluster.Offset(end.Offset))
 	}
 }
 
@@ -120,11 +129,16 @@ func usualMessage(code int16) *string {
 // endOffsetsVersion is the version of ListOffsets that endOffsets sends.
 const endOffsetsVersion = 7
 
-// endOffsets finds the high watermarks of partitions, each once.
+// endOffsets finds the high watermarks or the log start offsets of partitions, each once.
 type endOffsets struct {
-	h       *Handler
-	of      map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition
-	leaders offsetErrands
+	h         *Handler
+	of        map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition
+	leaders   offsetErrands
+	timestamp int64
+}
+
+func newLogOffsets(h *Handler, timestamp int64) *endOffsets {
+	return &endOffsets{h: h, timestamp: timestamp, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 }
 
 // ask returns the result for a partition. It is final once askOffsets has run on e.leaders.
@@ -135,7 +149,7 @@ func (e *endOffsets) ask(ctx context.Context, t *image.Topic, n int32) *kmsg.Lis
 	}
 	result := new(noOffset(n, codeLeaderNotAvailable))
 	e.of[tp] = result
-	item := kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: partition.LatestTimestamp}
+	item := kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: e.timestamp}
 	switch leader := t.Partitions[n].Leader; {
 	case leader == cluster.BrokerID(e.h.cfg.Broker.NodeID):
 		result.ErrorCode = codeNone

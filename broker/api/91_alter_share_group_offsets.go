@@ -6,12 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 )
 
 // alterShareGroupOffsets resets queues of an empty share group to new start offsets. It
-// creates a missing group.
+// creates a missing group. A start past the log's end becomes that end, so a start above 0
+// needs the partition's leader.
 func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	switch {
@@ -26,6 +28,16 @@ func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.A
 		return resp
 	}
 	img := h.cfg.Cluster.Image()
+	ends := newLogOffsets(h, partition.LatestTimestamp)
+	for _, t := range req.Topics {
+		topic, exists := img.Topic(t.Topic)
+		for _, p := range t.Partitions {
+			if exists && hasPartition(topic, p.Partition) && p.StartOffset > 0 {
+				ends.ask(ctx, topic, p.Partition)
+			}
+		}
+	}
+	askOffsets(ctx, h, endOffsetsVersion, ends.leaders)
 	var queues []group.StoredQueue
 	for _, t := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
@@ -34,24 +46,26 @@ func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.A
 			out.TopicID = topic.ID
 		}
 		for _, p := range t.Partitions {
-			code := topicCode
+			code, q := topicCode, group.Queue{Start: cluster.Offset(p.StartOffset)}
 			switch {
 			case code != codeNone:
 			case !hasPartition(topic, p.Partition):
 				code = codeUnknownTopicOrPartition
 			case p.StartOffset < int64(cluster.NoOffset):
 				code = codeInvalidRequest
-			default:
-				queues = append(queues, group.StoredQueue{
-					QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: group.Queue{Start: cluster.Offset(p.StartOffset)},
-				})
+			case p.StartOffset > 0:
+				end := ends.ask(ctx, topic, p.Partition)
+				code, q.Start, q.SavedEpoch = end.ErrorCode, min(q.Start, cluster.Offset(end.Offset)), cluster.LeaderEpoch(end.LeaderEpoch)
+			}
+			if code == codeNone {
+				queues = append(queues, group.StoredQueue{QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: q})
 			}
 			out.Partitions = append(out.Partitions,
 				kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: usualMessage(code)})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues); err != nil {
+	if err := changeQueues(ctx, h, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	return resp

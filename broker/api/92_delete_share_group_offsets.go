@@ -26,7 +26,11 @@ func deleteShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	had, err := h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
+	var had map[cluster.TopicID]bool
+	err := changeQueues(ctx, h, req.GroupID, func() (err error) {
+		had, err = h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
+		return err
+	})
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}

@@ -16,8 +16,8 @@ type ShareGroups interface {
 	DescribeShare(ctx context.Context, groupID string) (share.Description, error)
 	// Queues returns a group's queues, in the order of topic ids and partitions.
 	Queues(ctx context.Context, groupID string) ([]group.StoredQueue, error)
-	// ResetQueues gives queues new start offsets, and creates a missing group. It also
-	// fails with ErrNonEmptyGroup.
+	// ResetQueues gives queues new start offsets, and creates a missing group. Each comes with
+	// the log's epoch as its SavedEpoch. It also fails with ErrNonEmptyGroup.
 	ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error
 	// DeleteQueues deletes the queues of topics, and says which topics had any. It also
 	// fails with ErrNonEmptyGroup.
@@ -27,4 +27,15 @@ type ShareGroups interface {
 // shareGroupsOn reports whether the APIs of share groups are served.
 func shareGroupsOn(h *Handler) bool {
 	return h.cfg.ShareGroups != nil && groupKindOn(h, image.ShareFeature)
+}
+
+// changeQueues runs a reset or a deletion, and then has the leaders of the group's queues take
+// it in. A change that fails may have been made in part.
+func changeQueues(ctx context.Context, h *Handler, groupID string, change func() error) error {
+	if h.cfg.ShareGroups == nil || h.cfg.Queues == nil {
+		return change()
+	}
+	queues, _ := h.cfg.ShareGroups.Queues(ctx, groupID) // the change reports a coordinator's error
+	defer h.cfg.Queues.Refresh(ctx, queues)
+	return change()
 }

@@ -82,8 +82,8 @@ type Queue struct {
 	StateEpoch int64
 	// LeaderEpoch is the partition's leader epoch at the last load. It fences older leaders.
 	LeaderEpoch cluster.LeaderEpoch
-	// SavedEpoch is the LeaderEpoch of the last save, or cluster.NoLeaderEpoch if there
-	// was none since the creation or reset. A new leader cuts the queue at that epoch's end.
+	// SavedEpoch is the LeaderEpoch of the last save, or the log's epoch at a later reset, or
+	// cluster.NoLeaderEpoch. A new leader cuts the queue at that epoch's end.
 	SavedEpoch cluster.LeaderEpoch
 	// Sequence orders saves. The leader adds 1 for each new save. A load raises it
 	// above every save that an earlier load may still send.

@@ -62,6 +62,8 @@ type Groups struct {
 	counts  counts
 	cancel  func()
 
+	newQueues chan int32
+
 	drops struct {
 		sync.Mutex
 		// names are the topics deleted since the start, the newest last; bounded
@@ -81,6 +83,7 @@ func New(cfg Config) *Groups {
 		cfg.Now = time.Now
 	}
 	g := &Groups{cfg: cfg, counts: counts{members: map[counted]int64{}, rebalances: map[group.Type]int64{}, tallies: map[*shard]tally{}}}
+	g.newQueues = make(chan int32, 4096)
 	g.offsets = group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
 	g.classic = classic.Config{
 		InitialRebalanceDelay: cfg.Groups.InitialRebalanceDelay,

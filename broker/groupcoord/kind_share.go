@@ -52,7 +52,7 @@ type shareGroup struct {
 	*share.Group
 	groups *Groups
 	// queued has the partition count at which a topic was last found to have all its
-	// queues. It stays true, because only an empty group can lose them.
+	// queues. Only sweepQueues takes queues from a group with members.
 	queued map[cluster.TopicID]int
 }
 

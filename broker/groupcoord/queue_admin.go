@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// storedQueues yields the queues under a prefix of the view, less those of deleted topics.
+// storedQueues yields the queues under a prefix of the view, less those of topics that are gone for good.
 func storedQueues(r coordinator.Reader, img *image.Image, prefix []byte) iter.Seq2[group.StoredQueue, error] {
 	return func(yield func(group.StoredQueue, error) bool) {
 		for e, err := range r.Scan(prefix) {
@@ -23,7 +23,7 @@ func storedQueues(r coordinator.Reader, img *image.Image, prefix []byte) iter.Se
 			if err == nil {
 				q.Queue, err = group.ParseQueue(e.Value)
 			}
-			if _, exists := img.TopicByID(q.Topic); (exists || err != nil) && !yield(q, err) {
+			if (err != nil || img.ExistsOrMayReturn(q.Topic)) && !yield(q, err) {
 				return
 			}
 		}
@@ -31,7 +31,7 @@ func storedQueues(r coordinator.Reader, img *image.Image, prefix []byte) iter.Se
 }
 
 // Queues returns the committed queues of a group, in the order of topic ids and partitions.
-// It does not wait for the shard. A group that is not there has none.
+// It does not wait for the shard. A group that is not there has none. A queue's topic may be deleted.
 func (g *Groups) Queues(_ context.Context, groupID string) (queues []group.StoredQueue, err error) {
 	p, err := g.partition(groupID)
 	if err != nil {
@@ -63,6 +63,10 @@ func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
 		return nil
 	})
 }
+
+// NewQueues names a partition of Topic after queues were created, started, reset or cut in it. It is for
+// one reader, which misses partitions if it falls far behind.
+func (g *Groups) NewQueues() <-chan int32 { return g.newQueues }
 
 // inSteps runs step on a share group until it reports that nothing is left. Each step is
 // one batch, so a failure leaves the earlier ones done. With create, an unused id becomes
@@ -116,6 +120,9 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 			s.stateEpoch = max(s.stateEpoch, old.StateEpoch)
 			q := s.newQueue(s.now, given.Start)
 			q.Runs, q.Retries, q.DeadLetters, q.Expired, q.Dropped = given.Runs, old.Retries, old.DeadLetters, old.Expired, old.Dropped
+			if reset && q.Start > 0 {
+				q.SavedEpoch = given.SavedEpoch
+			}
 			if err := q.Check(); err != nil {
 				return false, err
 			}

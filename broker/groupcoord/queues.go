@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -37,6 +38,7 @@ func readQueue(r coordinator.Reader, k group.QueueKey) (group.Queue, error) {
 // make its state epoch differ from earlier shards', even if the group was deleted in between.
 func (s *shard) newQueue(now time.Time, start cluster.Offset) group.Queue {
 	s.stateEpoch = max(s.stateEpoch+1, now.UnixNano()+int64(s.leaderEpoch)<<32)
+	s.newQueues = true
 	return group.Queue{Start: start, StateEpoch: s.stateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, SavedEpoch: cluster.NoLeaderEpoch}
 }
 
@@ -97,7 +99,10 @@ func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*gro
 		var changed bool
 		var err error
 		if q, err = readQueue(s.reader, k); err == nil {
+			old := q
 			changed, err = change(&q)
+			// A leader's first save may decide the start, or cut the queue.
+			s.newQueues = q.SavedEpoch != old.SavedEpoch && (old.Start < 0 || q.Lag(math.MaxInt64) > old.Lag(math.MaxInt64))
 		}
 		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
 		if changed {
@@ -183,7 +188,8 @@ func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *gro
 	return false, nil
 }
 
-// sweepQueues looks at some queues, and drops those of deleted topics.
+// sweepQueues looks at some queues, and drops those of topics that are gone for good. An undeleted
+// topic finds its queues again, and their leaders cut them where its old epochs end.
 func (s *shard) sweepQueues(tx *coordinator.Tx) (done bool, err error) {
 	w, img := &s.sweep, s.g.cfg.Watch.Image()
 	var fx group.Effects
@@ -198,7 +204,10 @@ func (s *shard) sweepQueues(tx *coordinator.Tx) (done bool, err error) {
 			break
 		}
 		k, err := group.ParseQueueKey(e.Key)
-		if _, exists := img.TopicByID(k.Topic); err == nil && !exists {
+		if err == nil && !img.ExistsOrMayReturn(k.Topic) {
+			if c, ok := as[*shareGroup](s.groups[k.Group]); ok {
+				delete(c.queued, k.Topic)
+			}
 			fx.Records = append(fx.Records, group.Record{Key: k.RecordKey().Append(nil)})
 			bytes += len(e.Key)
 		}

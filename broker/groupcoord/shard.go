@@ -31,6 +31,8 @@ type shard struct {
 	// stateEpoch is the last one given to a queue.
 	stateEpoch  int64
 	leaderEpoch cluster.LeaderEpoch
+	// newQueues says that the next append creates, starts, resets or cuts a queue.
+	newQueues bool
 }
 
 func newShard(g *Groups, partition int32) *shard {
@@ -173,11 +175,18 @@ func (s *shard) append(tx *coordinator.Tx, fx group.Effects, failed func(error))
 		tx.Append(coordinator.Record{Key: r.Key, Value: r.Value})
 	}
 	s.store(fx.Records)
-	records, replies := len(fx.Records) > 0, fx.Replies
+	records, replies, newQueues := len(fx.Records) > 0, fx.Replies, s.newQueues
+	s.newQueues = false
 	s.g.counts.appended(fx.Records)
 	tx.Then(func(err error) {
 		if err != nil && records {
 			failed(err)
+		}
+		if err == nil && newQueues {
+			select {
+			case s.g.newQueues <- s.partition:
+			default:
+			}
 		}
 		for _, r := range replies {
 			if err != nil {

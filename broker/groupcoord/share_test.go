@@ -160,3 +160,31 @@ func TestRestoredQueuesReplaceNone(t *testing.T) {
 		require.Equal(t, []cluster.Offset{3, 5}, k.starts("g"))
 	})
 }
+
+func TestATopicThatReturnsGetsQueuesAgain(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		id := k.w.topic("t", 1)
+		m := k.mustShare("g", 0, "t")
+		k.w.apply(command.TopicDeleted{Topic: id})
+		<-time.After(time.Second)
+		k.w.apply(command.TopicCreated{ID: id, Name: "t", Partitions: 1}, command.PartitionsAdded{Topic: id, Total: 1, Partitions: alone(1)})
+		require.Empty(t, k.starts("g"))
+		k.mustShare("g", m.MemberEpoch)
+		require.Len(t, k.starts("g"), 1)
+	})
+}
+
+func TestTheBackupHearsOfCreationsAndCuts(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		key := group.QueueKey{Group: "g", Topic: k.w.topic("t", 1)}
+		k.mustShare("g", 0, "t")
+		for epoch, start := range []cluster.Offset{5, 9, 7} {
+			require.Len(t, k.groups.NewQueues(), []int{1, 2, 2}[epoch])
+			q, err := k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{QueueKey: key, LeaderEpoch: cluster.LeaderEpoch(epoch)})
+			require.NoError(t, err)
+			q.Sequence, q.Start = q.Sequence+1, start
+			require.NoError(t, k.groups.SaveQueue(t.Context(), group.SaveQueueRequest{QueueKey: key, Queue: q}))
+		}
+		require.Len(t, k.groups.NewQueues(), 3)
+	})
+}

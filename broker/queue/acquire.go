@@ -131,7 +131,7 @@ func (t *taking) add(first, end cluster.Offset, count int16) bool {
 }
 
 // company is the size of the largest delivery that may include a run. It halves from half
-// the delivery limit on, so a record that crashes its consumers takes no others with it.
+// the delivery limit on, so a record that crashes its consumers shares its last delivery with no other.
 func (q *Queue) company(r *run) int64 {
 	switch limit := q.Settings.DeliveryLimit; {
 	case r.deliveries < 2 || limit <= 2:

@@ -92,6 +92,13 @@ func New(stored group.Queue, settings group.ShareSettings) *Queue {
 	return q
 }
 
+// Trimmed returns a stored queue as a leader would load it, for display.
+func Trimmed(stored group.Queue, logStart cluster.Offset) *Queue {
+	q := New(stored, group.ShareSettings{})
+	q.Trim(logStart)
+	return q
+}
+
 // Stored returns the stored form, without its epochs and sequence.
 func (q *Queue) Stored() group.Queue {
 	total := q.earlier
@@ -259,18 +266,25 @@ func (q *Queue) StillDying(saved []group.Run) (dying []group.Run) {
 
 // Bury finishes the dying records of a range. written says that they have dead letters.
 func (q *Queue) Bury(first, end cluster.Offset, written bool) {
+	if n := q.FinishDying(first, end); written {
+		q.Counts.DeadLetters += n
+	} else {
+		q.Counts.Dropped += n
+	}
+}
+
+// FinishDying finishes the dying offsets of a range, and returns their number. It counts
+// nothing, as suits offsets without a record.
+func (q *Queue) FinishDying(first, end cluster.Offset) (finished int64) {
 	for r := range q.between(first, min(end, q.end())) {
 		if r.dying() {
-			if written {
-				q.Counts.DeadLetters += r.size()
-			} else {
-				q.Counts.Dropped += r.size()
-			}
+			finished += r.size()
 			r.status = done
 			q.version++
 		}
 	}
 	q.tidy()
+	return finished
 }
 
 // Holding is what one member holds.

@@ -41,6 +41,8 @@ const (
 	kindSave
 	// The call from the partition's leader to the leader of its dead letters.
 	kindAppend
+	// The call from the group's coordinator to the partition's leader. It is a kindCheck that loads no idle queue.
+	kindRefresh
 )
 
 // call has the fields of all kinds.
@@ -75,7 +77,7 @@ var errFailed = errors.New("the broker could not carry out the call")
 // outcomes lists the errors of replies. The index travels, so new ones go at the end.
 var outcomes = []error{
 	nil, errFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
-	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced,
+	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced, errBatchRefused,
 }
 
 // remoteError is an outcome with the words of the broker that had it.
@@ -262,7 +264,7 @@ func (q *Queues) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
 // serve starts a call. It does not block.
 func (q *Queues) serve(from *caller, c call, answer func(reply)) {
 	switch c.kind {
-	case kindWatch, kindUnwatch, kindCheck, kindAcquire, kindAcknowledge, kindLeave:
+	case kindWatch, kindUnwatch, kindCheck, kindAcquire, kindAcknowledge, kindLeave, kindRefresh:
 		q.serveAsLeader(from, c, answer)
 	default:
 		work := func() {

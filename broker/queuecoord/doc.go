@@ -10,6 +10,8 @@
 //   - The partition's leader keeps the owner. It loads and saves the queue on the group's
 //     coordinator, ends locks, writes dead letters, and tells the taps where to read.
 //
+// The coordinator's broker tells a leader of a reset or a deletion, and of the queues that it has inherited.
+//
 // Owns: share sessions, the queues in memory, their timers, and the calls between brokers.
 //
 // May not touch: the rules of a queue, Kafka's codes, rights, quotas, the members of groups.
@@ -21,7 +23,7 @@
 //
 // # Goroutines
 //
-// One per owner, and another while it has dead letters. One per remote read or release of a tap, one
+// One that notifies new leaders. One per owner, and another while it has dead letters. One per remote read or release of a tap, one
 // per load, save or append being served, and those of the streams. Close ends them all.
 //
 // # Locks
@@ -38,6 +40,7 @@
 //     rolls back. It delivers nothing while a save is overdue.
 //   - V4 A session gets no record before the owner has confirmed the state epoch for it.
 //   - V5 A record is saved as dying before its dead letter is appended, and is done only after.
+//   - V6 A queue with a start is loaded after each change of leader, whether or not a member fetches.
 //
 // # Errors
 //

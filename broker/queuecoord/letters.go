@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/broker/queue"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
@@ -33,6 +35,9 @@ const (
 	letterPauseMax = 5 * time.Second
 )
 
+// errBatchRefused says that a topic refuses the content of a batch, so a repetition cannot help.
+var errBatchRefused = errors.New("the topic refuses the dead letters")
+
 // startBurial starts to write dead letters if some are due, with o.mu held.
 func (o *owner) startBurial() {
 	if !o.burying && len(o.dying) > 0 {
@@ -52,15 +57,24 @@ func (o *owner) bury() {
 			return
 		}
 		o.mu.Unlock()
-		end, settings := runs[len(runs)-1].Last+1, o.q.Settings(o.key.Group)
+		settings := o.q.Settings(o.key.Group)
+		var l letters
 		var err error
 		if settings.DeadLetterTopic != "" {
-			end, err = o.writeLetters(img, settings, runs)
+			l, err = o.writeLetters(img, settings, runs)
+		} else {
+			for _, r := range runs {
+				l.covered = append(l.covered, queue.Span{First: r.First, End: r.Last + 1})
+			}
 		}
 		o.mu.Lock()
-		if o.stuck = err; err == nil && state == o.state {
-			for _, r := range runs {
-				state.Bury(r.First, min(r.Last+1, end), settings.DeadLetterTopic != "")
+		if state == o.state {
+			o.stuck = err
+			for _, s := range l.gaps {
+				state.FinishDying(s.First, s.End)
+			}
+			for _, s := range l.covered {
+				state.Bury(s.First, s.End, settings.DeadLetterTopic != "")
 			}
 			o.settle()
 		}
@@ -100,71 +114,112 @@ func (q *Queues) target(ctx context.Context, img *image.Image, s group.ShareSett
 	return t, nil
 }
 
-// writeLetters appends one batch, and returns the offset below which the runs have their letters.
-func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []group.Run) (cluster.Offset, error) {
+// writeLetters appends one batch. It halves a batch that the topic refuses, and sends a single
+// refused letter without its record's key and value. After an error, the result is empty.
+func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []group.Run) (letters, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, remoteMax)
 	defer cancel()
 	target, err := o.q.target(ctx, img, s)
 	if err != nil {
-		return 0, err
+		return letters{}, err
 	}
 	topic, ok := img.TopicByID(o.key.Topic)
 	if !ok {
-		return 0, partition.ErrNotLeader
+		return letters{}, partition.ErrNotLeader
 	}
 	limits := o.q.cfg.TopicSettings(img, target)
-	l := letters{
-		o: o, topic: topic.Name, copies: s.DeadLetterCopy, batch: recordbatch.NewBuilder(recordbatch.Options{}),
-		bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), letterBytesMax)),
-	}
-	end, err := l.fill(ctx, runs)
-	if err != nil {
-		return 0, fmt.Errorf("reading the record at offset %d: %w", end, err)
-	}
 	to := cluster.TopicPartition{Topic: target.ID, Partition: o.key.Partition % int32(len(target.Partitions))}
-	if err := o.q.begin(to, call{kind: kindAppend, key: keyOf("", to), bytes: l.batch.Build()}).Wait(ctx); err != nil {
-		return 0, fmt.Errorf("appending to partition %d of topic %s: %w", to.Partition, target.Name, err)
+	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
+		l := letters{
+			o: o, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
+			reads:    s.DeadLetterCopy || o.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact(),
+			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), letterBytesMax)),
+		}
+		if err := l.fill(ctx, runs); len(l.covered)+len(l.gaps) == 0 {
+			return letters{}, err
+		}
+		count := l.batch.Count()
+		if count == 0 {
+			return l, nil
+		}
+		switch err := o.q.begin(to, call{kind: kindAppend, key: keyOf("", to), bytes: l.batch.Build()}).Wait(o.ctx); {
+		case err == nil:
+			return l, nil
+		case errors.Is(err, errBatchRefused) && count > 1:
+			countMax = count / 2
+		case errors.Is(err, errBatchRefused) && copies:
+			countMax, copies = 1, false
+			runs = slices.DeleteFunc(runs, func(r group.Run) bool { return r.Last < l.covered[0].First })
+		default:
+			return letters{}, fmt.Errorf("appending to partition %d of topic %s: %w", to.Partition, target.Name, err)
+		}
 	}
-	return end, nil
 }
 
 // letters builds one batch of dead letters.
 type letters struct {
-	o        *owner
-	topic    string
-	copies   bool
-	bytesMax int
-	batch    *recordbatch.Builder
-	decoder  recordbatch.Decoder
-	// records has what is left of the source's batch that ends at read.
+	o     *owner
+	topic string
+	// reads says that the source is read, to copy its records or to find its gaps.
+	reads, copies, needsKeys bool
+	countMax, bytesMax       int
+	batch                    *recordbatch.Builder
+	// covered has the offsets with a letter in the batch, and gaps those that compaction has removed.
+	covered, gaps []queue.Span
+	decoder       recordbatch.Decoder
+	// records has what is left of the source's batch that ends at read. damaged says that it may lack some.
 	records []recordbatch.Record
 	read    cluster.Offset
+	damaged bool
 }
 
-// fill adds letters until the batch is full, and returns the offset after the last one.
-func (l *letters) fill(ctx context.Context, runs []group.Run) (at cluster.Offset, _ error) {
+// fill adds letters until the batch is full. It passes over a run that cannot be read, and
+// returns the first such error.
+func (l *letters) fill(ctx context.Context, runs []group.Run) (unreadable error) {
 	for _, r := range runs {
-		for at = r.First; at <= r.Last; at++ {
-			source, err := l.source(ctx, at)
+		for at := r.First; at <= r.Last; at++ {
+			source, gap, err := l.source(ctx, at)
 			if err != nil {
-				return at, err
+				unreadable = cmp.Or(unreadable, fmt.Errorf("reading the record at offset %d: %w", at, err))
+				break
 			}
-			headers, size := l.headers(r, at), recordBytes
-			for _, h := range headers {
-				size += len(h.Key) + len(h.Value) + recordBytes/4
+			if gap {
+				l.gaps = appendOffset(l.gaps, at)
+			} else if !l.add(r, at, source) {
+				return unreadable
 			}
-			if content := len(source.Key) + len(source.Value); recordbatch.HeaderBytes+size+content <= l.bytesMax {
-				size += content
-			} else {
-				source = recordbatch.Record{}
-			}
-			if l.batch.Count() > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, lettersBytes) {
-				return at, nil
-			}
-			l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)
 		}
 	}
-	return at, nil
+	return unreadable
+}
+
+func appendOffset(spans []queue.Span, at cluster.Offset) []queue.Span {
+	if last := len(spans) - 1; last >= 0 && spans[last].End == at {
+		spans[last].End++
+		return spans
+	}
+	return append(spans, queue.Span{First: at, End: at + 1})
+}
+
+// add adds one letter, unless the batch is full.
+func (l *letters) add(r group.Run, at cluster.Offset, source recordbatch.Record) bool {
+	headers, size := l.headers(r, at), recordBytes
+	for _, h := range headers {
+		size += len(h.Key) + len(h.Value) + recordBytes/4
+	}
+	if !l.copies || recordbatch.HeaderBytes+size+len(source.Key)+len(source.Value) > l.bytesMax {
+		source = recordbatch.Record{}
+	}
+	if l.needsKeys && source.Key == nil { // with a null value, the letter would be a tombstone
+		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at), append([]byte{}, source.Value...)
+	}
+	size += len(source.Key) + len(source.Value)
+	if n := l.batch.Count(); n >= l.countMax || n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, lettersBytes) {
+		return false
+	}
+	l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)
+	l.covered = appendOffset(l.covered, at)
+	return true
 }
 
 func (l *letters) headers(r group.Run, at cluster.Offset) (headers []recordbatch.Header) {
@@ -185,18 +240,22 @@ func (l *letters) headers(r group.Run, at cluster.Offset) (headers []recordbatch
 	return headers
 }
 
-// source returns the record to copy. It is empty if the record is gone or cannot be decoded.
-func (l *letters) source(ctx context.Context, at cluster.Offset) (recordbatch.Record, error) {
-	if l.copies && at >= l.read {
-		if err := l.decode(ctx, at); err != nil && !errors.Is(err, partition.ErrOffsetOutOfRange) {
-			return recordbatch.Record{}, err
+// source returns the record to copy. It is empty if the log start has passed the record, or if it
+// cannot be decoded. gap says that the log has no record at the offset.
+func (l *letters) source(ctx context.Context, at cluster.Offset) (_ recordbatch.Record, gap bool, _ error) {
+	if !l.reads || at < l.o.replica.LogStartOffset() {
+		return recordbatch.Record{}, false, nil
+	}
+	if at >= l.read {
+		if err := l.decode(ctx, at); err != nil || at >= l.read { // a new leader's high watermark may trail
+			return recordbatch.Record{}, false, cmp.Or(err, partition.ErrOffsetNotAvailable)
 		}
 	}
 	i, found := slices.BinarySearchFunc(l.records, at, func(r recordbatch.Record, o cluster.Offset) int { return int(r.Offset - o) })
 	if !found {
-		return recordbatch.Record{}, nil
+		return recordbatch.Record{}, !l.damaged, nil
 	}
-	return l.records[i], nil
+	return l.records[i], false, nil
 }
 
 // decode reads the batch that holds an offset.
@@ -206,7 +265,8 @@ func (l *letters) decode(ctx context.Context, at cluster.Offset) error {
 		return err
 	}
 	defer p.release()
-	if l.records, l.read = nil, p.End; len(p.batches) == 0 {
+	if l.records, l.damaged = nil, false; len(p.batches) == 0 {
+		l.read = p.End
 		return nil
 	}
 	batch := make(recordbatch.Batch, p.batches[0].bytes)
@@ -215,7 +275,7 @@ func (l *letters) decode(ctx context.Context, at cluster.Offset) error {
 	}
 	l.read = p.batches[0].End
 	for record, err := range l.decoder.Records(batch) {
-		if err == nil && record.Offset >= at {
+		if l.damaged = l.damaged || err != nil; err == nil && record.Offset >= at {
 			l.records = append(l.records, record)
 		}
 	}
@@ -232,6 +292,11 @@ func (q *Queues) appendLetters(ctx context.Context, tp cluster.TopicPartition, b
 		return partition.ErrNotLeader
 	}
 	_, ack, err := replica.Append(partition.AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: partition.FromClient})
+	for _, refusal := range []error{partition.ErrMessageTooLarge, partition.ErrRecordListTooLarge, partition.ErrInvalidRecord, partition.ErrCorruptBatch} {
+		if errors.Is(err, refusal) {
+			return fmt.Errorf("%w: %w", errBatchRefused, err)
+		}
+	}
 	if err != nil {
 		return err
 	}

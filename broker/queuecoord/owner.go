@@ -71,7 +71,7 @@ type unsaved struct {
 func (q *Queues) serveAsLeader(from *caller, c call, answer func(reply)) {
 	q.mu.Lock()
 	o, err := q.owners[c.key], error(nil)
-	if o == nil && c.kind != kindUnwatch && c.kind != kindLeave {
+	if o == nil && c.kind != kindUnwatch && c.kind != kindLeave && c.kind != kindRefresh {
 		o, err = q.startOwner(c.key)
 	}
 	if o == nil {
@@ -116,7 +116,7 @@ func (o *owner) serve(from *caller, c call, answer func(reply)) {
 	case c.kind == kindUnwatch:
 		o.unwatch(func(w watcher) bool { return w == watcher{from, c.number} })
 		return
-	case c.kind == kindCheck:
+	case c.kind == kindCheck, c.kind == kindRefresh:
 		o.checks = append(o.checks, answer)
 		poke(o.work)
 		return

@@ -41,6 +41,7 @@ type Groups interface {
 	LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error)
 	SaveQueue(ctx context.Context, req group.SaveQueueRequest) error
 	ShareSettings(groupID string) group.ShareSettings
+	AllQueues(partition int32, fn func(group.StoredQueue)) error
 }
 
 // Watch is this broker's copy of the metadata.
@@ -93,6 +94,7 @@ type Queues struct {
 
 	mu       sync.Mutex
 	sessions map[sessionKey]*Session
+	limits   sessionLimits
 	taps     map[group.QueueKey]*tap
 	owners   map[group.QueueKey]*owner
 	retired  queue.Counts // of the owners that are gone
@@ -101,6 +103,7 @@ type Queues struct {
 // New returns Queues that take calls from the mesh.
 func New(cfg Config) *Queues {
 	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, taps: map[group.QueueKey]*tap{}, owners: map[group.QueueKey]*owner{}}
+	q.limits = newSessionLimits(cfg.SessionsMax, sessionsBytesMax)
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.local = &caller{ctx: q.ctx}
 	q.changed.Store(new(make(chan struct{})))
@@ -109,6 +112,7 @@ func New(cfg Config) *Queues {
 	})
 	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.follow))
 	q.streams.Listen()
+	q.spawn(q.notifyNewLeaders)
 	return q
 }
 

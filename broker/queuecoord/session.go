@@ -3,6 +3,7 @@ package queuecoord
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -15,7 +16,7 @@ import (
 var (
 	ErrSessionNotFound = errors.New("the share session was not found")
 	ErrSessionEpoch    = errors.New("the share session has another epoch")
-	ErrSessionLimit    = errors.New("the broker has reached group.share.max.share.sessions")
+	ErrSessionLimit    = errors.New("the broker or this connection has reached its limit of share sessions (group.share.max.share.sessions) or of their memory")
 )
 
 // The epochs of a request that opens a session, and of one that closes it.
@@ -38,6 +39,9 @@ type Session struct {
 	opened int
 	detach func() bool
 	closed bool
+	charge charge
+	// incompleteAt is the cluster's number of partitions when Update left out an unknown one, or nil.
+	incompleteAt *int
 	// order has the partitions to fetch, and seats has the same. One that gave records goes to the end.
 	order []cluster.TopicPartition
 	seats map[cluster.TopicPartition]*seat
@@ -51,26 +55,24 @@ func (q *Queues) Open(conn context.Context, groupID, member string) (*Session, e
 	for key := (sessionKey{groupID, member}); ; {
 		q.mu.Lock()
 		s := q.sessions[key]
-		if s == nil && len(q.sessions) < q.cfg.SessionsMax {
-			s = &Session{q: q, key: key, seats: map[cluster.TopicPartition]*seat{}, used: map[cluster.TopicPartition]struct{}{}}
+		if s == nil {
+			s = &Session{q: q, key: key, used: map[cluster.TopicPartition]struct{}{}}
 			q.sessions[key] = s
 		}
 		q.mu.Unlock()
-		if s == nil {
-			q.cfg.LimitHit(LimitSessions)
-			return nil, ErrSessionLimit
-		}
-		if s.open(conn) {
+		if err := s.open(conn); err == nil {
 			return s, nil
+		} else if !errors.Is(err, ErrSessionNotFound) {
+			return nil, err
 		}
 	}
 }
 
-func (s *Session) open(conn context.Context) bool {
+func (s *Session) open(conn context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return false
+		return ErrSessionNotFound
 	}
 	s.reset()
 	s.epoch, s.opened = 1, s.opened+1
@@ -82,7 +84,25 @@ func (s *Session) open(conn context.Context) bool {
 			s.closeLocked()
 		}
 	})
-	return true
+	return s.account(conn.Done())
+}
+
+// account charges a connection for the session, with s.mu held. It closes a session that exceeds a limit.
+func (s *Session) account(conn connection) error {
+	next := charge{conn, usage{1, len(s.key.group) + entryBytes*(1+max(len(s.seats), len(s.used)))}}
+	if next == s.charge {
+		return nil
+	}
+	s.q.mu.Lock()
+	fits := s.q.limits.replace(s.charge, next)
+	s.q.mu.Unlock()
+	if !fits {
+		s.q.cfg.LimitHit(LimitSessions)
+		s.closeLocked()
+		return ErrSessionLimit
+	}
+	s.charge = next
+	return nil
 }
 
 // reset parts the session from its connection and its partitions, with s.mu held.
@@ -93,8 +113,7 @@ func (s *Session) reset() {
 	for _, seat := range s.seats {
 		seat.leave()
 	}
-	clear(s.seats)
-	s.order = nil
+	s.seats, s.order, s.incompleteAt = map[cluster.TopicPartition]*seat{}, nil, nil
 }
 
 // Continue returns the session of a later request, and counts that request. It fails with
@@ -114,7 +133,7 @@ func (q *Queues) Continue(groupID, member string, epoch int32) (*Session, error)
 	case s.closed:
 		return nil, ErrSessionNotFound
 	case epoch == CloseEpoch:
-	case epoch != s.epoch:
+	case epoch != s.epoch, s.incompleteAt != nil && *s.incompleteAt != q.cfg.Watch.Image().PartitionCount():
 		return nil, ErrSessionEpoch
 	default:
 		s.epoch = s.epoch%math.MaxInt32 + 1
@@ -141,6 +160,7 @@ func (s *Session) closeLocked() {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
 	delete(s.q.sessions, s.key)
+	s.q.limits.add(s.charge, -1)
 }
 
 func (s *Session) release(tp cluster.TopicPartition) {
@@ -148,18 +168,20 @@ func (s *Session) release(tp cluster.TopicPartition) {
 	s.q.send(leader, call{kind: kindLeave, key: keyOf(s.key.group, tp), member: s.key.member}, nil)
 }
 
-// Update adds and forgets partitions, and returns those to fetch, in order.
-func (s *Session) Update(add, forget []cluster.TopicPartition) []cluster.TopicPartition {
+// Update adds and forgets partitions, and returns those to fetch, in order. It fails with
+// ErrSessionLimit, and has then closed the session.
+func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicPartition, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil
+		return nil, nil
 	}
 	for _, tp := range add {
 		if s.seats[tp] == nil {
 			s.seats[tp], s.order = &seat{}, append(s.order, tp)
 		}
 	}
+	most := len(s.seats)
 	drop := func(tp cluster.TopicPartition) {
 		if seat := s.seats[tp]; seat != nil {
 			seat.leave()
@@ -176,16 +198,20 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) []cluster.TopicPa
 		if _, _, ok := img.Partition(tp); !ok {
 			if unknown++; unknown > unknownMax {
 				drop(tp)
+				s.incompleteAt = new(img.PartitionCount())
 			}
 		}
 	}
-	s.order = slices.DeleteFunc(s.order, dropped)
-	return named
+	if len(s.seats) < most { // a map and a slice keep the room of deleted entries
+		s.seats, s.order = maps.Collect(maps.All(s.seats)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
+	}
+	return named, s.account(s.charge.conn)
 }
 
-// unknownMax bounds the partitions of a session that this broker does not know. A client
-// names a partition once, and may have heard of it first.
-const unknownMax = 10_000
+// unknownMax bounds the partitions of a session that this broker does not know. A client names
+// a partition once, and may have heard of it first. If it names more, Continue has it open
+// the session again once the cluster has other partitions.
+const unknownMax = 64
 
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
 // effect before any later fetch of the session.

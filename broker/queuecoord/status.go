@@ -37,7 +37,9 @@ func (q *Queues) Snapshot(groupID string) (all []Status) {
 	}
 	for _, o := range owners {
 		o.mu.Lock()
-		if o.state != nil && (groupID == "" || groupID == o.key.Group) {
+		if o.state != nil && o.ctx.Err() == nil && (groupID == "" || groupID == o.key.Group) {
+			o.state.Trim(o.replica.LogStartOffset())
+			o.settle()
 			all = append(all, Status{o.key, o.state.Summary(), text(o.stuck), text(o.trouble)})
 		}
 		o.mu.Unlock()
@@ -71,7 +73,7 @@ var (
 	sessionsDesc = prometheus.NewDesc("strandline_share_sessions", "Open share sessions.", nil, nil)
 	queuesDesc   = prometheus.NewDesc("strandline_share_queues", "Queues that this broker has loaded as their partition's leader.", nil, nil)
 	recordsDesc  = prometheus.NewDesc("strandline_share_records_total",
-		"Records of this broker's queues, by event: delivered, retried, accepted, released, rejected, timed_out, exhausted, dead_letter or expired.", []string{"event"}, nil)
+		"Records of this broker's queues, by event: delivered, retried, accepted, released, rejected, timed_out, exhausted, dead_letter, dropped or expired.", []string{"event"}, nil)
 	savesDesc       = prometheus.NewDesc("strandline_share_saves_total", "Attempts to save a queue on its group's coordinator.", nil, nil)
 	failedSavesDesc = prometheus.NewDesc("strandline_share_save_failures_total", "Saves of a queue that failed.", nil, nil)
 )
@@ -95,7 +97,7 @@ func (q *Queues) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(failedSavesDesc, prometheus.CounterValue, float64(q.failedSaves.Load()))
 	for event, n := range map[string]int64{
 		"delivered": c.Delivered, "retried": c.Retries, "accepted": c.Accepted, "released": c.Released, "rejected": c.Rejected,
-		"timed_out": c.TimedOut, "exhausted": c.Exhausted, "dead_letter": c.DeadLetters, "expired": c.Expired,
+		"timed_out": c.TimedOut, "exhausted": c.Exhausted, "dead_letter": c.DeadLetters, "dropped": c.Dropped, "expired": c.Expired,
 	} {
 		to <- prometheus.MustNewConstMetric(recordsDesc, prometheus.CounterValue, float64(n), event)
 	}

@@ -19,12 +19,16 @@ const (
 	pauseMax = 200 * time.Millisecond
 	// overdueAfter is how long the coordinator may take before deliveries stop.
 	overdueAfter = time.Second
+	// checkInterval is how long an owner may outlast a reset or deletion of which it was not told.
+	checkInterval = 30 * time.Second
 )
 
 var errOverdue = errors.New("the group's coordinator has not answered yet")
 
 // run keeps the stored queue up to date until the owner retires (V3).
 func (o *owner) run() {
+	check := time.NewTicker(checkInterval)
+	defer check.Stop()
 	for failures := 0; ; {
 		_, changed := o.q.image()
 		switch busy, err := o.step(); {
@@ -45,6 +49,8 @@ func (o *owner) run() {
 		default:
 			select {
 			case <-o.work:
+			case <-check.C:
+				o.q.send(o.q.cfg.Self, call{kind: kindRefresh, key: o.key}, nil)
 			case <-o.ctx.Done():
 			}
 		}
@@ -145,7 +151,7 @@ func (o *owner) put(stored group.Queue) error {
 }
 
 func dyingRuns(stored group.Queue) []group.Run {
-	return slices.DeleteFunc(stored.Runs, func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
+	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
 }
 
 // load fences earlier leaders and takes the stored queue. If no other leader or reset has changed that
@@ -187,11 +193,12 @@ func (o *owner) load() error {
 	if keep {
 		written = o.header.LeaderEpoch
 	}
-	end := cluster.NoOffset
-	if written != cluster.NoLeaderEpoch && written < epoch {
-		if _, end, err = replica.EpochEnd(epoch, written); err != nil {
-			return err
-		}
+	if written == cluster.NoLeaderEpoch || written > epoch {
+		written = epoch // which ends with the log
+	}
+	_, end, err := replica.EpochEnd(epoch, written)
+	if err != nil {
+		return err
 	}
 	o.install(stored, keep, end)
 	return nil
@@ -206,7 +213,7 @@ func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
 	}
 	if !keep {
 		o.answerSaved(queue.ErrNotHeld)
-		o.counted, o.saved = o.counts(), 0
+		o.counted, o.saved, o.stuck = o.counts(), 0, nil
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
 	}
 	if end != cluster.NoOffset {

@@ -27,12 +27,14 @@ type QueueWork struct {
 	// These records wait for another attempt, or for the dead-letter topic.
 	AwaitingRetry      int64 `json:"awaitingRetry"`
 	AwaitingDeadLetter int64 `json:"awaitingDeadLetter"`
-	// These count since the queue's creation or reset. Expired records left the log unfinished.
+	// These count since the queue's creation. Expired records left the log unfinished.
 	// Dropped records were rejected or had no attempt left, and got no dead letter.
 	Retries     int64 `json:"retries"`
 	DeadLetters int64 `json:"deadLetters"`
 	Expired     int64 `json:"expired"`
 	Dropped     int64 `json:"dropped"`
+	// DeadLetterTopic is empty if the group has none, or if the caller may not describe it.
+	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
 	// DeadLetterError says why dead letters wait, and SaveError why nothing is delivered.
 	DeadLetterError string `json:"deadLetterError,omitempty"`
 	SaveError       string `json:"saveError,omitempty"`

@@ -65,7 +65,7 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	requireHidden(t, hideInTier, tier+" Undeleted") // an older release
 	requireHidden(t, hideInPartition, "Seals NextRetention Copies"+compaction)
 	requireHidden(t, hideInPartition, "Seals NextRetention Copies TierCompaction")
-	requireHidden(t, hideInQueue, "Topic")
+	requireHidden(t, hideInQueue, "Topic DeadLetterTopic")
 	requireHidden(t, hideInVerification, "Store Run Key Problem Topic Unknown")
 }
 

@@ -36,10 +36,11 @@ type queueQuestion struct {
 
 // ledQueue is what a partition's leader knows of a queue.
 type ledQueue struct {
-	Leading bool               `json:"leading"`
-	End     cluster.Offset     `json:"end"`
-	AgeMs   *int64             `json:"ageMs"`
-	Loaded  *queuecoord.Status `json:"loaded"`
+	Leading  bool               `json:"leading"`
+	LogStart cluster.Offset     `json:"logStart"`
+	End      cluster.Offset     `json:"end"`
+	AgeMs    *int64             `json:"ageMs"`
+	Loaded   *queuecoord.Status `json:"loaded"`
 }
 
 // QueueStates completes stored queues with what their leaders know. Each must have a start
@@ -81,7 +82,7 @@ func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []g
 func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Queue {
 	s := led.Loaded
 	if s == nil {
-		s = &queuecoord.Status{Summary: queue.New(stored.Queue, group.ShareSettings{}).Summary()}
+		s = &queuecoord.Status{Summary: queue.Trimmed(stored.Queue, led.LogStart).Summary()}
 	}
 	q := report.Queue{Topic: topic, Partition: stored.Partition, Start: int64(s.Start), QueueWork: report.QueueWork{
 		OldestAgeMs: led.AgeMs, Held: map[string]int64{}, AwaitingRetry: s.Retrying, AwaitingDeadLetter: s.Dying,
@@ -92,9 +93,6 @@ func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Que
 	}
 	if led.Leading {
 		q.Lag = new(max(int64(led.End-s.Start)-s.Finished, 0))
-		if led.Loaded == nil && s.Dying > 0 {
-			q.DeadLetterError = "the partition's leader loads the queue when a member fetches; start one"
-		}
 	}
 	return q
 }
@@ -120,7 +118,7 @@ func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queue
 			continue
 		}
 		a := &answers[i]
-		if *a = (ledQueue{Leading: true, End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
+		if *a = (ledQueue{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
 		if oldest := (recordPlace{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
@@ -190,6 +188,9 @@ func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error)
 	}
 	page := make([]report.Queues, len(names))
 	for n, state := range r.QueueStates(ctx, q.img, stored) {
+		if name := r.Parts.Queues.Settings(stored[n].Group).DeadLetterTopic; name != "" && !q.hides(name) {
+			state.DeadLetterTopic = name
+		}
 		page[indexes[n]] = append(page[indexes[n]], hideInQueue(q.filter, state))
 	}
 	return page, nil

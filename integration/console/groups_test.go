@@ -313,6 +313,7 @@ func TestShareGroupPage(t *testing.T) {
 	b.Reloading("#held", "1")
 	b.See("#members tbody tr", "worker"+markup, "\t1")
 	b.See("#letters", "waiting")
+	b.See("#dead-letter-topic a", "dlq.absent")
 	b.See("#partitions thead", "Start", "Oldest", "Dead letters")
 	b.Shoot("queue")
 

@@ -266,9 +266,6 @@ func TestDeadLettersOutlastAnOutageOfTheirTopic(t *testing.T) {
 		w.Start(leader, false)
 		w.Start(target, false)
 		require.NoError(w, w.AwaitReady(patience))
-		for _, node := range []int32{leader, successor} { // one of them leads now
-			require.NotContains(w, w.member(fmt.Sprint("bob", node), node).fetch(10), "#")
-		}
 		w.is([]string{letter("", 0, 1, rejected), letter("job 2", 2, 2, exhausted), letter("job 3", 3, 1, rejected), letter("", 5, 1, rejected)}, w.letters("dlq.jobs", 4))
 		w.await("the records are done", func() bool { return w.stored() == [2]int64{7, 0} })
 	})

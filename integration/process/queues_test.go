@@ -3,6 +3,7 @@ package process
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,13 +54,18 @@ func (s shell) jobs(topic string, values ...string) {
 
 func TestQueueCommands(t *testing.T) {
 	t.Parallel()
-	server := kit.Start(t, map[string]string{
+	settings := map[string]string{
 		"offsets.topic.num.partitions": "2", "group.share.min.record.lock.duration.ms": "1000",
 		"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+	}
+	server := kit.Start(t, maps.Clone(settings))
+	t.Run("rights", func(t *testing.T) { // on its own server, since a hidden topic withholds the texts that the others read
+		t.Parallel()
+		queueRights(shell{kit.Start(t, settings), t}, "rights")
 	})
 	for name, run := range map[string]func(shell, string){
 		"manual": queuesOfTheManual, "print": printedIsAccepted, "start": queueBegins, "held": heldRecords, "stuck": stuckLetters,
-		"pipe": closedPipeReleases, "mistakes": queueMistakes, "rights": queueRights, "dropped": droppedRecords,
+		"pipe": closedPipeReleases, "mistakes": queueMistakes, "dropped": droppedRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -156,6 +162,7 @@ func stuckLetters(s shell, name string) {
 	g := s.awaitQueue(name, "the cause is known", func(g shareGroup) bool { return g.Queue.DeadLetterError != "" })
 	require.EqualValues(s.t, 2, g.Queue.AwaitingDeadLetter)
 	require.Contains(s.t, s.does("", "group", "describe", name), "topic dlq.late does not exist")
+	require.Regexp(s.t, `dead-letter topic\s+dlq.late`, s.does("", "group", "describe", name))
 	require.EqualValues(s.t, 2, s.Metric("strandline_share_dead_letters_waiting", `group="stuck"`))
 	s.fails(1, "", []string{"consume", name, "--share", name, "--exit-at-end", "--timeout", "3s"}, "no progress")
 	s.does("", "topic", "create", "dlq.late", "--config", "errors.deadletterqueue.group.enable=true")
@@ -168,6 +175,7 @@ func droppedRecords(s shell, name string) {
 	out, stderr, code := s.CLI("", "consume", name, "--share", name, "--exit-at-end", "--exec", `while read j; do case $j in a) exit 1;; b) exit 65;; esac; echo "did $j"; done`)
 	require.Zero(s.t, code, stderr)
 	require.Equal(s.t, "did c\n", out)
+	require.EqualValues(s.t, 2, s.Metric("strandline_share_dropped_records_total", `group="`+name+`"`))
 	require.Contains(s.t, stderr, "offset 0 failed at attempt 2")
 	require.EqualValues(s.t, 2, s.shareGroup(name).Queue.Dropped)
 	require.Regexp(s.t, `dropped 2 records .*errors.deadletterqueue.topic.name`, s.does("", "group", "describe", name))
@@ -239,6 +247,7 @@ func queueRights(s shell, name string) {
 	s.fails(1, "", []string{"group", "configs", name}, "GROUP_AUTHORIZATION_FAILED")
 
 	require.Contains(s.t, s.queuesPage(name), `"topic":"rights"`)
+	require.NotContains(s.t, s.queuesPage(name), "secret")
 	for _, resource := range []string{"--topic", "--group"} {
 		rule := []string{"--principal", "ANONYMOUS", "--deny", "--operation", "Describe", resource, name}
 		s.does("", append([]string{"acl", "grant"}, rule...)...)

@@ -118,16 +118,8 @@ func portrayQueues(w *world, c *cluster, p portrait) error {
 	return nil
 }
 
-// concedeQueues drops the queues of an undeleted topic, and takes those of an emptied one to its end.
+// concedeQueues takes the queues of an emptied topic to its end.
 func concedeQueues(w *world, plan *recovery.Plan, before portrait) {
-	for _, t := range plan.Topics {
-		if t.Action == recovery.Undelete && slices.ContainsFunc(t.Partitions, func(p recovery.PlanPartition) bool { return before[queueFact(t.Name, p.Partition)] != "" }) {
-			w.twin.await("deleting queues", func() error {
-				answers, err := w.twin.DeleteShareGroupOffsets(ctx, shareGroup, t.Name)
-				return cmp.Or(err, answers.Error())
-			})
-		}
-	}
 	for _, name := range w.emptied(plan) {
 		for n := range w.twin.topics()[name].Partitions {
 			if before[queueFact(name, n)] != "" {

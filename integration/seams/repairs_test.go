@@ -2,6 +2,7 @@ package seams
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,7 +38,7 @@ type damaged struct {
 }
 
 // withFaults runs a test in a process of its own, as TestSeams does.
-func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged)) {
+func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged), files ...map[string]string) {
 	path := os.Getenv(logVariable)
 	if path == "" {
 		t.Parallel()
@@ -56,7 +57,11 @@ func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged)) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		d := &damaged{objects: mem.New(), log: path}
 		d.faults = faultstore.New(d.objects, 1)
-		d.cluster = start(t, "the cluster", sim.Plain{Seed: 1, Nodes: nodes, Store: d.faults, Log: log, Configure: func(string, map[string]string) {}})
+		d.cluster = start(t, "the cluster", sim.Plain{Seed: 1, Nodes: nodes, Store: d.faults, Log: log, Configure: func(_ string, settings map[string]string) {
+			for _, file := range files {
+				maps.Copy(settings, file)
+			}
+		}})
 		d.create("t", 1, "cleanup.policy", "delete")
 		test(t, d)
 	})

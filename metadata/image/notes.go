@@ -172,6 +172,14 @@ type DeletedTopic struct {
 	Replication     int               `json:"replication"`
 	TieredByDefault bool              `json:"tieredByDefault,omitempty"`
 	Configs         map[string]string `json:"configs,omitempty"`
+	// LeaderEpoch is the highest of its partitions. The topic's queues may have seen it.
+	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch,omitempty"`
+}
+
+// ExistsOrMayReturn reports whether a topic exists, or is noted for an undelete.
+func (i *Image) ExistsOrMayReturn(id cluster.TopicID) bool {
+	_, exists := i.TopicByID(id)
+	return exists || i.configs[deletedNotes][cluster.UUID(id).String()] != ""
 }
 
 // DeletedTopics yields the noted topics that do not exist again, in a stable order.
@@ -200,7 +208,11 @@ func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.
 		}
 	}
 	for _, t := range topics {
-		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs}) // the type always encodes
+		var epoch cluster.LeaderEpoch
+		for _, p := range t.Partitions {
+			epoch = max(epoch, p.LeaderEpoch)
+		}
+		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch}) // the type always encodes
 		if windowMs > 0 && t.Tiered && len(notes) < deletedNotesMax && len(text) <= noteBytesMax {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}

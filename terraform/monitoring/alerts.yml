@@ -313,7 +313,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Share group {{ $labels.group }} cannot write its dead letters for {{ $labels.topic }}."
-          remedy: "Mend the cause that `strandline group describe` shows, and start a worker if the group has none; the records wait until then."
+          remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
+
+      # increase() would miss the drops before a queue's first scrape, or around a change of coordinator.
+      - alert: StrandlineQueueDroppedRecords
+        expr: |
+          count by (job, group, topic) (
+            max by (job, group, topic, partition) (strandline_share_dropped_records_total) > 0
+            unless on (job, group, topic, partition) (
+              last_over_time(strandline_share_dropped_records_total[1h] offset 30m)
+              == on (job, group, topic, partition) group_left ()
+              max by (job, group, topic, partition) (strandline_share_dropped_records_total)
+            )
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} has dropped records of {{ $labels.topic }} that were rejected or had no attempt left."
+          remedy: "Read the logs of its workers, and name a dead-letter topic with `strandline group alter`; see docs/queues.md."
 
       - alert: StrandlineGroupsRebalancing
         expr: sum by (job) (rate(strandline_group_rebalances_total[10m])) * 60 > 5

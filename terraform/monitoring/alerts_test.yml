@@ -565,9 +565,31 @@ tests:
           - exp_labels: {severity: warning, job: strandline, group: stuck, topic: t}
             exp_annotations:
               summary: "Share group stuck cannot write its dead letters for t."
-              remedy: "Mend the cause that `strandline group describe` shows, and start a worker if the group has none; the records wait until then."
+              remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
       - {alertname: StrandlineGroupStalled, eval_time: 40m, exp_alerts: []}
       - {alertname: StrandlineDeadLettersStuck, eval_time: 70m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_share_dropped_records_total{job="strandline", instance="a", group="again", topic="t", partition="0"}', values: 2+0x50 3+0x50}
+      - {series: 'strandline_share_dropped_records_total{job="strandline", instance="a", group="young", topic="t", partition="0"}', values: _x50 1+0x50}
+      - {series: 'strandline_share_dropped_records_total{job="strandline", instance="a", group="sound", topic="t", partition="0"}', values: 0+0x100}
+      - {series: 'strandline_share_dropped_records_total{job="strandline", instance="a", group="moved", topic="t", partition="0"}', values: 2+0x50}
+      - {series: 'strandline_share_dropped_records_total{job="strandline", instance="b", group="moved", topic="t", partition="0"}', values: _x50 2+0x50}
+    alert_rule_test:
+      - {alertname: StrandlineQueueDroppedRecords, eval_time: 45m, exp_alerts: []}
+      - alertname: StrandlineQueueDroppedRecords
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, group: again, topic: t}
+            exp_annotations:
+              summary: "Share group again has dropped records of t that were rejected or had no attempt left."
+              remedy: "Read the logs of its workers, and name a dead-letter topic with `strandline group alter`; see docs/queues.md."
+          - exp_labels: {severity: warning, job: strandline, group: young, topic: t}
+            exp_annotations:
+              summary: "Share group young has dropped records of t that were rejected or had no attempt left."
+              remedy: "Read the logs of its workers, and name a dead-letter topic with `strandline group alter`; see docs/queues.md."
+      - {alertname: StrandlineQueueDroppedRecords, eval_time: 95m, exp_alerts: []}
 
   - interval: 1m
     input_series:

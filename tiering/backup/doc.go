@@ -20,7 +20,7 @@
 //   - B7 A SCRAM credential enters the store only if every registered broker allows that. While
 //     a broker of an older release is registered, a snapshot repeats those of the last one.
 //
-// Goroutines: one seals segments, two write objects, and one flushes for full disks;
+// Goroutines: one seals segments, three write objects, and one flushes for full disks;
 // Keeper.Close waits for them.
 //
 // Errors: those of the store. Damaged and newer objects give the errors of tiering/manifest.

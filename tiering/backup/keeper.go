@@ -44,6 +44,8 @@ type Config struct {
 	Guard Guard
 	// Queues reads the queues of share groups in a partition of OffsetsTopic.
 	Queues func(partition int32, fn func(group.StoredQueue)) error
+	// NewQueues names a partition of OffsetsTopic in which queues were created or reset.
+	NewQueues <-chan int32
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
 	OffsetsTopic string
@@ -66,6 +68,8 @@ type Keeper struct {
 	done   sync.WaitGroup
 
 	tenures map[cluster.TopicPartition]*tenure // belongs to sealDue
+	// groupConfigs has a value after the configs of a group have changed.
+	groupConfigs chan struct{}
 
 	mu     sync.Mutex
 	series map[Series]*series
@@ -73,7 +77,7 @@ type Keeper struct {
 
 // NewKeeper returns a Keeper that does nothing by itself before Start.
 func NewKeeper(cfg Config) *Keeper {
-	return &Keeper{cfg: cfg, cancel: func() {}, tenures: map[cluster.TopicPartition]*tenure{}, series: map[Series]*series{}}
+	return &Keeper{cfg: cfg, cancel: func() {}, tenures: map[cluster.TopicPartition]*tenure{}, series: map[Series]*series{}, groupConfigs: make(chan struct{}, 1)}
 }
 
 // Start begins to seal segments and to write objects when they are due. It also runs each
@@ -99,6 +103,7 @@ func (k *Keeper) Start(tasks ...func(context.Context)) {
 		k.done.Go(func() { every(time.Second, task) })
 	}
 	k.done.Go(func() { k.saveFirst(ctx) })
+	k.done.Go(func() { k.saveNewQueues(ctx) })
 }
 
 // Close cancels running work and waits for it.

@@ -5,11 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/tiering/manifest"
@@ -175,6 +177,51 @@ func (k *Keeper) saveFirst(ctx context.Context) {
 		if k.hasUploads() && !onTick.premature(k.cfg.Image(), Cluster) {
 			k.saveAll(ctx)
 			return
+		}
+	}
+}
+
+// saveNewQueues saves created and reset queues without waiting for the tick. After a recovery
+// without them, their groups would skip records. It does the same for the configs of groups.
+func (k *Keeper) saveNewQueues(ctx context.Context) {
+	due, failures := map[Series]occasion{}, 0
+	var pause <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case p := <-k.cfg.NewQueues:
+			due[Series(p)] = onFlush
+		case <-k.groupConfigs:
+			due[Cluster] = onTick
+		case <-pause:
+			pause = nil
+		}
+		if pause != nil || len(due) == 0 {
+			continue
+		}
+		round, cancel := context.WithTimeout(ctx, saveMax)
+		maps.DeleteFunc(due, func(id Series, on occasion) bool {
+			if !k.Wanted() || on.premature(k.cfg.Image(), id) { // a recovery saves what it restores
+				return true
+			}
+			err := k.save(round, id, on)
+			return err == nil || errors.Is(err, errNotWriter)
+		})
+		cancel()
+		if failures++; len(due) == 0 {
+			failures = 0
+		}
+		pause = time.After(backoff.Pause(failures, time.Second, 4*time.Second))
+	}
+}
+
+// Follow takes in a change of the metadata. It does not block.
+func (k *Keeper) Follow(_ *image.Image, d *image.Delta) {
+	if len(d.Groups) > 0 && d.From.Index() > 0 { // the first delta has the whole image
+		select {
+		case k.groupConfigs <- struct{}{}:
+		default:
 		}
 	}
 }

@@ -28,6 +28,8 @@ type foundTopic struct {
 	described bool
 	// seenMs is when it was last known to exist, and deletedMs is 0 unless it was deleted.
 	seenMs, deletedMs int64
+	// deletedEpoch is its highest leader epoch at its last deletion.
+	deletedEpoch cluster.LeaderEpoch
 	// manifest is the latest of all its partitions, or nil.
 	manifest *manifest.Manifest
 	ahead    bool
@@ -53,7 +55,7 @@ func (p *planner) findTopics() []*foundTopic {
 	takeDeleted := func(clusterID string, id cluster.TopicID, d image.DeletedTopic) {
 		if t := all[id]; t != nil {
 			t.own, t.Replication, t.TieredByDefault = d.Configs, d.Replication, d.TieredByDefault
-			t.clusterID, t.described, t.seenMs = clusterID, true, d.DeletedMs
+			t.clusterID, t.described, t.seenMs, t.deletedEpoch = clusterID, true, d.DeletedMs, d.LeaderEpoch
 		}
 	}
 	for i := range slices.Backward(v.backups) {

@@ -29,9 +29,9 @@ func (p *planner) planOffsets() {
 		}
 		for _, offsets := range b.Offsets {
 			// take returns the topic of a position that is to be restored from this object, or nil.
-			take := func(id string, topic backup.TopicID, partition int32) *foundTopic {
+			take := func(id string, topic backup.TopicID, partition int32, share bool) *foundTopic {
 				t, at := byID[topic], position{id, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
-				if t == nil || t.deletedMs != 0 || partition >= t.Partitions || taken[at] || t.backup != nil && t.backup.Generation > b.Generation {
+				if t == nil || partition >= t.Partitions || taken[at] || !t.takesPositionsFrom(&b, share) {
 					return nil
 				}
 				if taken[at] = true; later[image.GroupMark(id)] {
@@ -53,11 +53,20 @@ func (p *planner) planOffsets() {
 	}
 }
 
+// takesPositionsFrom reports whether a backup's offsets, or with share its queues, apply to the topic.
+// Only queues outlast a deletion, and only the cluster that deleted the topic had their last state.
+func (t *foundTopic) takesPositionsFrom(b *backup.Backup, share bool) bool {
+	if t.deletedMs != 0 {
+		return share && b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID
+	}
+	return t.backup == nil || t.backup.Generation <= b.Generation
+}
+
 // planPositions plans the offsets and queues of one object for which take returns a topic.
-func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32) *foundTopic) {
+func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic) {
 	for _, g := range groups {
 		for _, o := range g.Offsets {
-			if t := take(g.ID, o.Topic, o.Partition); t != nil {
+			if t := take(g.ID, o.Topic, o.Partition, false); t != nil {
 				end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
 				p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
 					Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
@@ -66,7 +75,7 @@ func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, ta
 		}
 	}
 	for _, q := range queues {
-		if take(q.Group, q.Topic, q.Partition) != nil {
+		if take(q.Group, q.Topic, q.Partition, true) != nil {
 			p.planQueue(q.Stored())
 		}
 	}

@@ -86,6 +86,9 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	p.checkRoom()
 	p.nameDifferences()
 	p.planOffsets()
+	if !p.everything {
+		p.planShareGroupConfigs(owed)
+	}
 	if p.inherits && !p.everything {
 		p.nameRest(owed)
 	}
@@ -140,7 +143,7 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn(about("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets", t.Name)
+		p.warn(about("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets, except those of share groups", t.Name)
 	case len(p.survey.topics[t.ID]) == 0:
 		p.warn(about("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
@@ -166,7 +169,7 @@ func (p *planner) planTopic(t *foundTopic) {
 
 func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 	n := part.tp.Partition
-	epoch := max(part.leaderEpoch(part.segments), part.summary.LastEpoch)
+	epoch := max(part.leaderEpoch(part.segments), part.summary.LastEpoch, t.deletedEpoch)
 	if t.saved != nil {
 		epoch = max(epoch, t.saved.LeaderEpoch)
 	}

@@ -106,16 +106,7 @@ func (p *planner) planSettings(s settings) {
 	p.protectExistingTopics(s.configs[""])
 	maps.Copy(p.defaults, s.configs[""])
 	for _, name := range slices.Sorted(maps.Keys(s.configs)) {
-		change := request.AlterConfig{Kind: request.GroupResource, Name: name}
-		if name == "" {
-			change.Kind = request.BrokerResource
-		}
-		for _, key := range slices.Sorted(maps.Keys(s.configs[name])) {
-			change.Ops = append(change.Ops, request.ConfigOp{Key: key, Value: s.configs[name][key]})
-		}
-		if len(change.Ops) > 0 {
-			p.configs = append(p.configs, change)
-		}
+		p.planConfigChange(name, s.configs[name])
 	}
 	p.access = s.rows
 	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = s.tables.Credentials.Len(), s.tables.ACLs.Len(), s.tables.Quotas.Len()
@@ -124,6 +115,34 @@ func (p *planner) planSettings(s settings) {
 	}
 	p.nameUnsavedUsers(s)
 	p.nameFeatures()
+}
+
+// planConfigChange restores the configs of a group, or with "" those of all brokers.
+func (p *planner) planConfigChange(name string, configs map[string]string) {
+	change := request.AlterConfig{Kind: request.GroupResource, Name: name}
+	if name == "" {
+		change.Kind = request.BrokerResource
+	}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		change.Ops = append(change.Ops, request.ConfigOp{Key: key, Value: configs[key]})
+	}
+	if len(change.Ops) > 0 {
+		p.configs = append(p.configs, change)
+	}
+}
+
+// planShareGroupConfigs restores the configs of the groups whose queues return, and takes them
+// out of owed. Without its dead-letter topic, for example, a queue would drop records.
+func (p *planner) planShareGroupConfigs(owed settings) {
+	for _, id := range slices.Sorted(maps.Keys(p.queues)) {
+		configs := owed.configs[id]
+		// Once the rest is given up, deleted configs are not noted. A group with any config stays as it is.
+		if !p.inherits && len(p.img.GroupConfig(id)) == 0 && len(p.legacies) > 0 {
+			configs = p.legacies[0].Snapshot.GroupConfigs[id]
+		}
+		p.planConfigChange(id, configs)
+		delete(owed.configs, id)
+	}
 }
 
 // protectExistingTopics drops the broker configs under which a topic of this cluster would

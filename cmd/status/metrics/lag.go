@@ -30,6 +30,8 @@ var (
 		"Age of a share group's oldest unfinished record, by its batch's timestamp, or 0 without one. Reported like strandline_group_lag.", "group", "topic", "partition")
 	queueLetters = desc("strandline_share_dead_letters_waiting",
 		"Records that a share group has given up and that wait for its dead-letter topic. Reported like strandline_group_lag.", "group", "topic", "partition")
+	queueDropped = desc("strandline_share_dropped_records_total",
+		"Records that a share group has given up without a dead letter, since the queue's creation. Reported like strandline_group_lag.", "group", "topic", "partition")
 )
 
 const (
@@ -41,7 +43,7 @@ const (
 
 // Lag compares what this broker's groups have committed with the ends of the logs.
 func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
-	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, queueAge, queueLetters}, func(out samples) {
+	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, queueAge, queueLetters, queueDropped}, func(out samples) {
 		limit := int(r.Broker.PartitionSeriesMax)
 		if limit == 0 {
 			return
@@ -91,6 +93,7 @@ func (s samples) queues(r *status.Reporter, img *image.Image, stored []group.Sto
 		labels := []string{stored[i].Group, q.Topic, strconv.Itoa(int(q.Partition))}
 		s.gauge(groupCommitted, float64(q.Start), labels...)
 		s.gauge(queueLetters, float64(q.AwaitingDeadLetter), labels...)
+		s.counter(queueDropped, float64(q.Dropped), labels...)
 		if q.Lag != nil {
 			s.gauge(groupLag, float64(*q.Lag), labels...)
 		}

@@ -162,6 +162,7 @@ func (d *Group) setQueues(queues report.Queues) {
 		sum.DeadLetters += q.DeadLetters
 		sum.Expired += q.Expired
 		sum.Dropped += q.Dropped
+		sum.DeadLetterTopic = q.DeadLetterTopic
 		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
 	}
 	if d.Queue = sum; d.Age().Ms.OK {
@@ -186,6 +187,9 @@ func (d *Group) printQueueTotals(w io.Writer) {
 		}
 		fmt.Fprintf(w, "oldest unfinished\t%s\nheld\t%d\nretries\t%d made, %d waiting\ndead letters\t%d written, %d waiting\n",
 			age, HeldRecords(q), q.Retries, q.AwaitingRetry, q.DeadLetters, q.AwaitingDeadLetter)
+		if q.DeadLetterTopic != "" {
+			fmt.Fprintf(w, "dead-letter topic\t%s\n", output.Shown(q.DeadLetterTopic))
+		}
 		if q.DeadLetterError != "" {
 			fmt.Fprintf(w, "warning\tdead letters cannot be written: %s\n", output.Shown(q.DeadLetterError))
 		}

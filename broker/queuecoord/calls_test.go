@@ -1,0 +1,28 @@
+package queuecoord
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/group"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
+)
+
+func TestCallsAndRepliesSurviveTheWire(t *testing.T) {
+	span := queue.Span{First: 3, End: 9}
+	c := call{
+		kind: kindRefresh, key: group.QueueKey{Group: "g", Topic: cluster.TopicID{1}, Partition: 2}, epoch: 4, member: "m", number: 5,
+		offer: queue.Offer{Span: span, Batches: []queue.Span{span}, MaxRecords: 6, Exact: true}, acks: []queue.Ack{{Span: span, Type: queue.Reject}}, bytes: []byte("b"),
+	}
+	require.Equal(t, c, readCall(varint.NewReader(c.appendTo(nil))))
+	for _, err := range outcomes {
+		sent := reply{err: err, next: 7, turn: 8, deliveries: []queue.Delivery{{Span: span, Count: 2}}, bytes: []byte("b")}
+		got := readReply(varint.NewReader(sent.appendTo(nil)))
+		require.ErrorIs(t, got.err, err)
+		got.err = err
+		require.Equal(t, sent, got)
+	}
+}

@@ -1,0 +1,84 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+const (
+	// notifyCallsMax bounds the calls in flight, since each may write to a coordinator.
+	notifyCallsMax = 128
+	// notifyPause is the least time between two scans of the stored queues.
+	notifyPause = time.Second
+)
+
+// Refresh returns once the leaders of some queues have taken in their reset or deletion. A leader
+// that does not answer in time does so at its next save, or within checkInterval.
+func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
+	ctx, cancel := context.WithTimeout(ctx, 2*overdueAfter)
+	defer cancel()
+	q.notify(ctx, kindRefresh, queues)
+}
+
+// notify calls the leaders of queues, and reports whether all have answered.
+func (q *Queues) notify(ctx context.Context, k kind, queues []group.StoredQueue) bool {
+	answered := true
+	for some := range slices.Chunk(queues, notifyCallsMax) {
+		var calls []Pending
+		for _, s := range some {
+			calls = append(calls, q.begin(partitionOf(s.QueueKey), call{kind: k, key: s.QueueKey}))
+		}
+		for _, c := range calls {
+			err := c.Wait(ctx)
+			answered = answered && (err == nil || errors.Is(err, group.ErrQueueNotFound))
+		}
+	}
+	return answered
+}
+
+// notifyNewLeaders has the queues that this broker coordinates loaded after a change of leader,
+// also those without members (V6).
+func (q *Queues) notifyNewLeaders() {
+	for q.ctx.Err() == nil {
+		img, changed := q.image()
+		if due, complete := q.queuesToLoad(img); q.notify(q.ctx, kindCheck, due) && complete {
+			select {
+			case <-changed:
+			case <-q.ctx.Done():
+			}
+		}
+		pause(q.ctx, nil, notifyPause)
+	}
+}
+
+// queuesToLoad scans this broker's coordinators. complete is false while one cannot be read.
+func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, complete bool) {
+	t, ok := img.Topic(q.cfg.GroupsTopic)
+	if !ok || img.Level() < image.GroupKindsLevel {
+		return nil, true
+	}
+	add := func(s group.StoredQueue) {
+		if leader, epoch := leaderOf(img, partitionOf(s.QueueKey)); leader != cluster.NoBroker && needsLoad(s.Queue, epoch) {
+			due = append(due, group.StoredQueue{QueueKey: s.QueueKey})
+		}
+	}
+	complete = true
+	for n, p := range t.Partitions {
+		if p.Leader == q.cfg.Self && q.cfg.Groups.AllQueues(int32(n), add) != nil {
+			complete = false
+		}
+	}
+	return due, complete
+}
+
+// needsLoad reports whether the leader of an epoch has work on a queue: to cut it where the log
+// has lost records, or to write dead letters. An undecided start waits for a member.
+func needsLoad(s group.Queue, epoch cluster.LeaderEpoch) bool {
+	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(dyingRuns(s)) > 0)
+}
