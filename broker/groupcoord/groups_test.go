@@ -370,6 +370,21 @@ func TestOffsetsOfDeletedTopicsGo(t *testing.T) {
 	})
 }
 
+func TestAnEmptyGroupStaysUntilTheRetentionCheck(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		k.w.topic("t", 1)
+		j := k.stable("g", "t")
+		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		require.NoError(t, err)
+		for range 3 {
+			require.Contains(t, k.list(), "g")
+			k.w.apply(command.TopicDeleted{Topic: k.w.topic("other", 1)})
+			<-time.After(40 * time.Second)
+		}
+		require.Empty(t, k.list())
+	}, "offsets.retention.check.interval.ms", "100000")
+}
+
 func TestTextsThatNoRecordHoldsAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		ctx, long := t.Context(), strings.Repeat("x", textMax+1)

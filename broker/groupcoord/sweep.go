@@ -32,6 +32,9 @@ type sweep struct {
 	phase   int    // 0: offsets; n: the groups of kinds[n-1]; then queues
 	cursor  []byte // the view key to go on from
 	began   time.Time
+	// expiry is when a pass next removes empty groups. As in Kafka, neither a start nor a
+	// deleted topic brings that forward.
+	expiry time.Time
 	// deleted are the names of topics that were deleted before the pass began.
 	deleted map[string]time.Time
 	seen    int64 // of Groups.dropped
@@ -53,6 +56,7 @@ type tally struct {
 
 func (s *shard) beginSweeping(now time.Time) {
 	s.sweep = sweep{next: now.Add(min(firstSweep, s.g.cfg.Groups.OffsetsRetentionCheck)), seen: s.g.dropped.Load()}
+	s.sweep.expiry = now.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 }
 
 // noticeDrops has a pass begin where a topic was deleted since the last one.
@@ -110,7 +114,7 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 		return
 	}
 	if !w.running {
-		*w = sweep{running: true, began: now, deleted: s.g.droppedNames(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
+		*w = sweep{running: true, began: now, expiry: w.expiry, deleted: s.g.droppedNames(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
 		w.tally.empty = map[group.Type]int64{}
 	}
 	var done bool
@@ -138,7 +142,10 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 	} else {
 		s.g.counts.swept(s, w.tally)
 		s.stored, w.stored = w.stored, stored{}
-		w.running, w.next = false, w.began.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
+		if !w.began.Before(w.expiry) {
+			w.expiry = w.began.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
+		}
+		w.running, w.next = false, w.expiry
 		if w.again || !w.next.After(now) {
 			w.again, w.next = false, now.Add(sweepPause)
 		}
@@ -259,7 +266,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, l layout) (done b
 		w.tally.empty[l.typ]++
 		if has, err := hasOffsets(s.reader, k.Group); err != nil {
 			return false, err
-		} else if has {
+		} else if has || w.began.Before(w.expiry) {
 			continue
 		}
 		g, err := s.load(now, k.Group)
