@@ -223,8 +223,8 @@ bench-tier: ## the tier with a store as far away as S3, beside plain requests; L
 bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
-bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store; two minutes
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$$' -benchtime 1x $(TESTFLAGS)
+bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; seven minutes
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
 bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
 	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration

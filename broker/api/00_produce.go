@@ -162,7 +162,7 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 			}
 			at, records := waiting{topic: i, partition: j}, from.Partitions[j].Records
 			tp := cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}
-			client.Count(traffic.Produce, topic.ID, len(records))
+			p.meter(client, topic, tp, records)
 			full := blocked[tp]
 			if p.forwards(img, topic, result.Partition) {
 				p.prepare(topic, at, records, full)

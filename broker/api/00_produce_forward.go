@@ -12,6 +12,7 @@ import (
 
 	"strandline/broker/forward"
 	"strandline/broker/partition"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -68,6 +69,9 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 // submit hands the outbound part over. It blocks the connection while the buffer is full.
 func (p *production) submit(ctx context.Context) (err error) {
 	if len(p.outbound.batches) == 0 {
+		if p.call.lane != nil {
+			p.call.lane.NoteOrdinary(p.size())
+		}
 		return nil
 	}
 	if p.call.lane == nil {
@@ -78,9 +82,26 @@ func (p *production) submit(ctx context.Context) (err error) {
 		w.TransactionalID = new(strings.Clone(*id))
 	}
 	p.outbound.batches = nil
-	p.outbound.pending, err = p.call.lane.Submit(w)
+	if p.outbound.pending, err = p.call.lane.Submit(w, p.size()); err != nil {
+		return err
+	}
+	p.h.cfg.Traffic.CountHeldBack(&p.call.metered, p.call.ClientID, p.call.Principal, p.call.Remote, p.outbound.pending.HeldBackBytes())
 	p.failed = p.failed || p.req.Acks == 0 && p.call.lane.Lost()
-	return err
+	return nil
+}
+
+func (p *production) size() (s forward.Size) {
+	for i := range p.req.Topics {
+		for _, part := range p.req.Topics[i].Partitions {
+			bytes := len(part.Records)
+			records, timestamp, _ := peekBatch(part.Records)
+			if s.Records, s.Bytes = s.Records+records, s.Bytes+bytes; bytes > s.LargestBatch {
+				s.LargestBatch, s.Timestamp = bytes, time.UnixMilli(timestamp)
+			}
+			s.Large = s.Large || traffic.LargeBatch(bytes, records)
+		}
+	}
+	return s
 }
 
 func (o *outbound) done() bool { return o.pending == nil || isClosed(o.pending.Done()) }

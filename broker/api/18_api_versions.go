@@ -19,6 +19,7 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 // apiVersions answers with the table of APIs.
 func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	c.zone.command = req.ClientSoftwareName == CommandSoftware
+	c.forecast.Java = req.ClientSoftwareName == "apache-kafka-java"
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = h.checkClient(req); resp.ErrorCode == codeNone {
 		h.describeVersions(resp, req.Version)

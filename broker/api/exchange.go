@@ -44,8 +44,9 @@ type Conn struct {
 
 	memo authorizer.Memo
 
-	metered traffic.Conn
-	zone    zoneMemo
+	metered  traffic.Conn
+	forecast traffic.Forecast
+	zone     zoneMemo
 }
 
 // Anonymous is the principal of a connection without a login or a certificate.

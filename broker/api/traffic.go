@@ -1,9 +1,35 @@
 package api
 
-import "strandline/broker/traffic"
+import (
+	"time"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/traffic"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
 
 // meterOf returns the counter of a request's bytes between zones. The connection's reader
 // calls it, before the call is detached.
 func meterOf(h *Handler, c call, zone string) traffic.Client {
 	return h.cfg.Traffic.Client(&c.metered, zone, c.ClientID, c.Principal, c.Remote)
+}
+
+// meter counts a produced batch, and whether it would go direct if its topic were a bucket topic.
+func (p *production) meter(client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte) {
+	if client == (traffic.Client{}) {
+		return
+	}
+	client.Count(traffic.Produce, topic.ID, len(batch))
+	if records, _, idempotent := peekBatch(batch); !topic.Bucket() && p.req.Acks != 0 && p.call.forecast.HeldBack(time.Now(), tp, len(batch), records, idempotent) {
+		p.h.cfg.Traffic.CountUntuned(topic.ID, len(batch))
+	}
+}
+
+// peekBatch reads the header of a batch that is not validated yet. Other formats count as one record.
+func peekBatch(b recordbatch.Batch) (records int, timestamp int64, idempotent bool) {
+	if len(b) < recordbatch.HeaderBytes || isMessageSet(b) {
+		return 1, 0, false
+	}
+	return max(int(b.RecordCount()), 1), b.MaxTimestamp(), b.HasProducerID()
 }

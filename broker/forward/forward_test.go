@@ -193,7 +193,7 @@ func TestAClosedConnectionDropsItsUnsentBatchesUnlessNoAckIsDue(t *testing.T) {
 		l, unacknowledged := w.brokers[1].Open(conn), request("acks=0", 2)
 		unacknowledged.Acks = 0
 		w.write(l, "a", 1)
-		_, err := l.Submit(unacknowledged)
+		_, err := l.Submit(unacknowledged, oneBatch)
 		require.NoError(w, err)
 		end()
 		l.Await(tp(2))
@@ -202,7 +202,7 @@ func TestAClosedConnectionDropsItsUnsentBatchesUnlessNoAckIsDue(t *testing.T) {
 		require.False(w, l.Lost())
 
 		w.elect(2, 3, 3)
-		_, err = l.Submit(unacknowledged)
+		_, err = l.Submit(unacknowledged, oneBatch)
 		require.NoError(w, err)
 		l.Await(tp(2))
 		require.True(w, l.Lost())
@@ -215,7 +215,7 @@ func TestAFullBufferPausesTheProducer(t *testing.T) {
 		w.write(l, "a", 1, 2)
 		conn, end := context.WithTimeout(w.Context(), linger/2)
 		defer end()
-		_, err := w.brokers[1].Open(conn).Submit(request("gone", 1))
+		_, err := w.brokers[1].Open(conn).Submit(request("gone", 1), oneBatch)
 		require.ErrorIs(w, err, context.DeadlineExceeded)
 		large := w.write(l, "larger than the buffer", 0, 1, 2)
 		require.Equal(w, linger, time.Since(began))

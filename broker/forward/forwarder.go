@@ -141,6 +141,7 @@ func (f *Forwarder) Close() error {
 // Why records travel without a bundle.
 const (
 	causeSmall     = "small"
+	causeHeldBack  = "held_back"
 	causePutFailed = "put_failed"
 	causeGetFailed = "get_failed"
 	causeStopping  = "stopping"
@@ -151,7 +152,7 @@ type metrics struct {
 	direct  *prometheus.CounterVec
 }
 
-var directCauses = []string{causeSmall, causePutFailed, causeGetFailed, causeStopping}
+var directCauses = []string{causeSmall, causeHeldBack, causePutFailed, causeGetFailed, causeStopping}
 
 // DirectBytes returns the bytes that took no bundle since the start, by cause.
 func (f *Forwarder) DirectBytes() map[string]float64 {
@@ -175,7 +176,7 @@ func newMetrics(reg prometheus.Registerer) metrics {
 		}),
 		direct: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_bucket_direct_bytes_total",
-			Help: "Bytes of bucket topics that reached their leader without a bundle, by cause (small, put_failed, get_failed or stopping).",
+			Help: "Bytes of bucket topics that reached their leader without a bundle, by cause (small, held_back, put_failed, get_failed or stopping).",
 		}, []string{"cause"}),
 	}
 	for _, cause := range directCauses {

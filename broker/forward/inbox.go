@@ -10,26 +10,27 @@ import (
 	"strandline/internal/varint"
 )
 
-// inbox is a leader's end of one receiver's stream. Downloads run at once, and parcels
-// then go on in order. From there on, each waits only for those of its own lane.
+// inbox is a leader's end of one receiver's stream. Downloads run at once, and the parcels
+// of a partition then go on in order. From there on, each waits only for those of its own lane.
 type inbox struct {
 	f        *Forwarder
 	ctx      context.Context // ends with the stream
 	receiver cluster.BrokerID
 
 	mu    sync.Mutex
-	last  *turn
-	lanes map[uint64]*turn // the last turn of each lane with an unanswered parcel
+	last  map[cluster.TopicPartition]*turn // of each partition with an unanswered parcel
+	lanes map[uint64]*turn                 // the last turn of each lane with an unanswered parcel
 }
 
 // turn is one parcel's place in the order. Each channel is closed after that step.
 type turn struct {
 	session                    Session
+	partitions                 []cluster.TopicPartition
 	loaded, appended, answered chan struct{}
 }
 
 func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *inbox {
-	return &inbox{f: f, ctx: ctx, receiver: receiver, lanes: map[uint64]*turn{}}
+	return &inbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*turn{}, lanes: map[uint64]*turn{}}
 }
 
 func (x *inbox) serve(in *varint.Reader, reply func(ordered.Body)) {
@@ -55,8 +56,15 @@ func (x *inbox) start(p *parcel, answer func([]Result)) {
 	t := &turn{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	before, inLane := x.last, x.lanes[p.lane]
-	x.last, x.lanes[p.lane] = t, t
+	var before []*turn
+	for _, b := range p.Batches {
+		if last := x.last[b.TP]; last != nil && last != t {
+			before = append(before, last)
+		}
+		x.last[b.TP], t.partitions = t, append(t.partitions, b.TP)
+	}
+	inLane := x.lanes[p.lane]
+	x.lanes[p.lane] = t
 	if inLane != nil {
 		t.session = inLane.session
 	} else {
@@ -65,8 +73,8 @@ func (x *inbox) start(p *parcel, answer func([]Result)) {
 	x.f.workers.Go(func() {
 		defer x.end(p.lane, t)
 		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.askReceiver(p)
-		if before != nil {
-			<-before.loaded
+		for _, earlier := range before {
+			<-earlier.loaded
 		}
 		close(t.loaded)
 		if inLane != nil {
@@ -91,6 +99,11 @@ func (x *inbox) end(lane uint64, t *turn) {
 	defer x.mu.Unlock()
 	if x.lanes[lane] == t {
 		delete(x.lanes, lane)
+	}
+	for _, tp := range t.partitions {
+		if x.last[tp] == t {
+			delete(x.last, tp)
+		}
 	}
 }
 

@@ -31,7 +31,10 @@ const (
 	batchBytes = 16 << 10
 )
 
-var topic = cluster.TopicID{9}
+var (
+	topic    = cluster.TopicID{9}
+	oneBatch = Size{Records: 16, Bytes: batchBytes, LargestBatch: batchBytes}
+)
 
 // world is three forwarders in three zones. Partition i is led by broker i%3+1.
 type world struct {
@@ -168,7 +171,7 @@ func request(name string, partitions ...int32) Write {
 }
 
 func (w *world) write(l *Lane, name string, partitions ...int32) *Pending {
-	p, err := l.Submit(request(name, partitions...))
+	p, err := l.Submit(request(name, partitions...), oneBatch)
 	require.NoError(w, err)
 	return p
 }
@@ -200,6 +203,7 @@ func (w *world) empty() {
 		f.memory.Release(f.memoryMax())
 		require.Empty(w, f.sent)
 		require.Empty(w, f.own.lanes)
+		require.Empty(w, f.own.last)
 	}
 }
 

@@ -20,6 +20,10 @@ type Lane struct {
 	// Forwarder.mu guards these.
 	open map[cluster.TopicPartition][]*item // oldest first
 	lost bool
+	pace pace
+	// newest is the last write, and load is the last load that got one. Each is nil once it is done.
+	newest *Pending
+	load   *load
 }
 
 // Pending is a write that has been submitted.
@@ -32,6 +36,9 @@ type Pending struct {
 	timer  *time.Timer
 	left   int // items without a result
 	done   chan struct{}
+	// requests counts this request and those behind it whose responses wait only for it.
+	requests      int
+	heldBackBytes int
 }
 
 // item is a batch at the receiver. Forwarder.mu guards it.
@@ -52,7 +59,7 @@ func (f *Forwarder) Open(conn context.Context) *Lane {
 
 // Submit takes over a write with at least one batch. It blocks while the buffer is full,
 // and fails only if the connection ends meanwhile.
-func (l *Lane) Submit(w Write) (*Pending, error) {
+func (l *Lane) Submit(w Write, size Size) (*Pending, error) {
 	f, img := l.f, l.f.cfg.Image()
 	p := &Pending{lane: l, write: w, items: make([]item, len(w.Batches)), left: len(w.Batches), done: make(chan struct{})}
 	p.write.Batches = nil
@@ -77,8 +84,29 @@ func (l *Lane) Submit(w Write) (*Pending, error) {
 	for i := range p.items {
 		l.open[p.items[i].TP] = append(l.open[p.items[i].TP], &p.items[i])
 	}
-	f.loadLocked(p, writable)
+	way := throughStore
+	if f.cfg.Settings.Adaptive && w.Acks != 0 {
+		way, p.requests, l.newest = l.pace.sent(time.Now(), size), 1, p
+	}
+	if way == throughStore {
+		f.loadLocked(p, writable)
+	} else if bytes := f.bypassLocked(p); way == heldBack {
+		p.heldBackBytes = bytes
+	}
 	return p, nil
+}
+
+// NoteOrdinary notes a request without forwarded batches. Responses keep their order, so
+// the store holds it back too.
+func (l *Lane) NoteOrdinary(size Size) {
+	l.f.mu.Lock()
+	defer l.f.mu.Unlock()
+	now := time.Now()
+	if l.pace.sent(now, size); l.newest != nil {
+		l.newest.requests++
+	} else {
+		l.pace.answered(now, 1)
+	}
 }
 
 // Await returns once the lane has no unanswered batch for a partition. An append that
@@ -104,6 +132,9 @@ func (l *Lane) Lost() bool {
 	defer l.f.mu.Unlock()
 	return l.lost
 }
+
+// HeldBackBytes returns the bytes that go direct because the store held their connection back.
+func (p *Pending) HeldBackBytes() int { return p.heldBackBytes }
 
 // Done is closed when every batch has its result.
 func (p *Pending) Done() <-chan struct{} { return p.done }
@@ -152,6 +183,9 @@ func (it *item) settleLocked(r Result) {
 	p.lane.lost = p.lane.lost || p.write.Acks == 0 && r.failed()
 	if p.left--; p.left == 0 {
 		p.timer.Stop()
+		if p.lane.pace.answered(time.Now(), p.requests); p.lane.newest == p {
+			p.lane.newest = nil
+		}
 		f.memory.Release(p.bytes)
 		close(p.done)
 	}

@@ -36,6 +36,7 @@ func (f *Forwarder) loadLocked(p *Pending, writable bool) {
 		})
 		f.filling, f.queue = l, append(f.queue, l)
 	}
+	p.lane.load = l
 	for i := range p.items {
 		it := &p.items[i]
 		if l.items = append(l.items, it); it.readers != nil {
@@ -48,6 +49,26 @@ func (f *Forwarder) loadLocked(p *Pending, writable bool) {
 	if !writable || l.bytes == 0 || l.bytes >= f.cfg.Settings.MaxBytes || f.hurried.Err() != nil {
 		f.sealLocked()
 	}
+}
+
+// bypassLocked sends a write direct, behind only those of its own connection (B4). It returns
+// the bytes that a bundle would have carried.
+func (f *Forwarder) bypassLocked(p *Pending) (bytes int) {
+	before := p.lane.load
+	for i := range p.items {
+		it := &p.items[i]
+		if it.readers != nil {
+			bytes, it.readers = bytes+len(it.Records), nil
+		}
+		if before != nil {
+			before.items = append(before.items, it)
+		}
+	}
+	f.metrics.direct.WithLabelValues(causeHeldBack).Add(float64(bytes))
+	if before == nil {
+		f.releaseLocked(p)
+	}
+	return bytes
 }
 
 // sealLocked closes the open load, and starts its PUT if it is worth one.
@@ -122,7 +143,9 @@ func (f *Forwarder) readyLocked(l *load) {
 		}
 		for rest := next.items; len(rest) > 0; {
 			p := rest[0].of
-			f.releaseLocked(p)
+			if f.releaseLocked(p); p.lane.load == next {
+				p.lane.load = nil
+			}
 			rest = rest[len(p.items):]
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// clientsMax bounds the table of clients without a zone. A full table drops its smaller half.
+	// clientsMax bounds a table of clients. A full table drops its smaller half.
 	clientsMax = 1024
 	// nameMax is how many bytes of a client id or a principal the table keeps.
 	nameMax = 200
@@ -29,8 +29,9 @@ type Conn struct{ last *caller }
 
 type caller struct {
 	Identity
-	rawID   string
-	pending atomic.Int64 // bytes that the table lacks, because its lock was taken
+	rawID string
+	// Bytes that a table lacks, because its lock was taken.
+	pending, pendingHeldBack atomic.Int64
 }
 
 // Client counts the bytes of one request. It may outlive the request's frame, and any
@@ -56,6 +57,10 @@ func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote 
 			}
 		}
 	}
+	return Client{meter: m, reach: Unknown, caller: c.caller(clientID, principal, remote)}
+}
+
+func (c *Conn) caller(clientID []byte, principal, remote string) *caller {
 	clientID = clientID[:min(len(clientID), nameMax)]
 	if c.last == nil || c.last.rawID != string(clientID) {
 		host, _, err := net.SplitHostPort(remote)
@@ -66,7 +71,16 @@ func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote 
 		principal = strings.Clone(principal[:min(len(principal), nameMax)])
 		c.last = &caller{Identity: Identity{strings.ToValidUTF8(id, "?"), host, strings.ToValidUTF8(principal, "?")}, rawID: id}
 	}
-	return Client{meter: m, reach: Unknown, caller: c.last}
+	return c.last
+}
+
+// CountHeldBack counts bytes of bucket topics that went direct because the store held their
+// client back. Only the connection's reader may call it.
+func (m *Meter) CountHeldBack(c *Conn, clientID []byte, principal, remote string, bytes int) {
+	if m != nil && bytes > 0 {
+		who := c.caller(clientID, principal, remote)
+		m.heldBack.add(who.Identity, &who.pendingHeldBack, bytes)
+	}
 }
 
 // Count counts bytes that the client produced or consumed.
@@ -75,13 +89,8 @@ func (c Client) Count(cause Cause, topic cluster.TopicID, bytes int) {
 		return
 	}
 	c.meter.add(Flow{topic, cause, c.reach}, bytes)
-	if c.reach != Unknown {
-		return
-	}
-	c.caller.pending.Add(int64(bytes))
-	if t := &c.meter.clients; t.mu.TryLock() {
-		t.addLocked(c.caller.Identity, c.caller.pending.Swap(0))
-		t.mu.Unlock()
+	if c.reach == Unknown {
+		c.meter.clients.add(c.caller.Identity, &c.caller.pending, bytes)
 	}
 }
 
@@ -96,7 +105,15 @@ type clientTable struct {
 	weights []int64 // scratch
 }
 
-func (t *clientTable) addLocked(id Identity, bytes int64) {
+func (t *clientTable) add(id Identity, pending *atomic.Int64, more int) {
+	if pending.Add(int64(more)); !t.mu.TryLock() {
+		return
+	}
+	defer t.mu.Unlock()
+	if t.rows == nil {
+		t.rows = map[Identity]clientRow{}
+	}
+	bytes := pending.Swap(0)
 	row, ok := t.rows[id]
 	if !ok && len(t.rows) >= clientsMax {
 		t.halveLocked()
@@ -120,13 +137,25 @@ func (t *clientTable) halveLocked() {
 // Clients returns the bytes of the largest clients without a zone. A count may be too low:
 // it starts again if the table has dropped the client, and it may lack the latest request.
 func (m *Meter) Clients() map[Identity]float64 {
-	clients := map[Identity]float64{}
 	if m == nil {
-		return clients
+		return nil
 	}
-	m.clients.mu.Lock()
-	defer m.clients.mu.Unlock()
-	for id, row := range m.clients.rows {
+	return m.clients.bytes()
+}
+
+// HeldBack is like Clients, for the bytes of CountHeldBack.
+func (m *Meter) HeldBack() map[Identity]float64 {
+	if m == nil {
+		return nil
+	}
+	return m.heldBack.bytes()
+}
+
+func (t *clientTable) bytes() map[Identity]float64 {
+	clients := map[Identity]float64{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, row := range t.rows {
 		clients[id] = float64(row.bytes)
 	}
 	return clients
@@ -138,9 +167,11 @@ func (m *Meter) Age() {
 	if m == nil {
 		return
 	}
-	m.clients.mu.Lock()
-	defer m.clients.mu.Unlock()
-	for id, row := range m.clients.rows {
-		m.clients.rows[id] = clientRow{row.bytes, row.weight / 2}
+	for _, t := range []*clientTable{&m.clients, &m.heldBack} {
+		t.mu.Lock()
+		for id, row := range t.rows {
+			t.rows[id] = clientRow{row.bytes, row.weight / 2}
+		}
+		t.mu.Unlock()
 	}
 }

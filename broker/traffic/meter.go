@@ -18,12 +18,13 @@ const (
 	Consume                  // from a broker to a consumer
 	Replication              // from a leader to a follower
 	Forward                  // from the broker that received a bucket topic's records to the leader
+	Untuned                  // the part of Produce that would go direct after a switch; always Inside, so never billed
 	causes
 )
 
 // String is "" for a cause of a later release.
 func (c Cause) String() string {
-	return [...]string{"produce", "consume", "replication", "forward", ""}[min(c, causes)]
+	return [...]string{"produce", "consume", "replication", "forward", "untuned", ""}[min(c, causes)]
 }
 
 // Reach says where the other end is.
@@ -48,10 +49,11 @@ type counters [causes][reaches]atomic.Int64
 
 // Meter counts one broker's bytes. It is safe for concurrent use. A nil Meter counts nothing.
 type Meter struct {
-	zone    string
-	image   func() *image.Image
-	topics  sync.Map // cluster.TopicID to *counters
-	clients clientTable
+	zone   string
+	image  func() *image.Image
+	topics sync.Map // cluster.TopicID to *counters
+	// clients have no zone, and heldBack go direct.
+	clients, heldBack clientTable
 
 	reading sync.Mutex
 	deleted map[Flow]float64 // the flows of deleted topics
@@ -62,7 +64,7 @@ func New(zone string, latest func() *image.Image) *Meter {
 	if zone == "" {
 		return nil
 	}
-	return &Meter{zone: zone, image: latest, deleted: map[Flow]float64{}, clients: clientTable{rows: map[Identity]clientRow{}}}
+	return &Meter{zone: zone, image: latest, deleted: map[Flow]float64{}}
 }
 
 // Sent counts bytes that this broker sends to another, if that one is in another zone.
@@ -73,6 +75,11 @@ func (m *Meter) Sent(cause Cause, topic cluster.TopicID, to cluster.BrokerID, by
 	if b, ok := m.image().Broker(to); ok && b.Rack != "" && b.Rack != m.zone {
 		m.add(Flow{topic, cause, Across}, bytes)
 	}
+}
+
+// CountUntuned counts produced bytes that a Forecast expects to go direct.
+func (m *Meter) CountUntuned(topic cluster.TopicID, bytes int) {
+	m.add(Flow{topic, Untuned, Inside}, bytes)
 }
 
 func (m *Meter) add(f Flow, bytes int) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -118,4 +119,27 @@ func TestBytesThatMissTheLockAreAddedLater(t *testing.T) {
 	m.clients.mu.Unlock()
 	client.Count(Consume, topic, 1)
 	require.Equal(t, map[Identity]float64{alice("busy"): 41}, m.Clients())
+}
+
+func TestWhichProducersWouldGoDirect(t *testing.T) {
+	for name, c := range map[string]struct {
+		java, idempotent                  bool
+		batchBytes, perSecond, partitions int
+		want                              bool
+	}{
+		"Java at 1 MB/s":                {true, true, 5000, 200, 1, true},
+		"the same on twelve partitions": {true, true, 5000, 200, 12, false},
+		"Java at 100 KB/s":              {true, true, 1000, 100, 1, false},
+		"Connect at 100 KB/s":           {true, false, 1000, 100, 1, true},
+		"tuned Java":                    {true, true, 100_000, 100, 1, false},
+		"librdkafka":                    {false, false, 5000, 200, 1, false},
+		"another client with full batches of 16 KiB": {false, true, 16_000, 200, 1, true},
+	} {
+		f, now, got := Forecast{Java: c.java}, time.Unix(1, 0), false
+		for i := range 3 * c.perSecond {
+			now = now.Add(time.Second / time.Duration(c.perSecond))
+			got = f.HeldBack(now, cluster.TopicPartition{Topic: topic, Partition: int32(i % c.partitions)}, c.batchBytes, 10, c.idempotent)
+		}
+		require.Equal(t, c.want, got, name)
+	}
 }

@@ -48,7 +48,7 @@ func (q Query) addZones(status *report.Tier, answers map[cluster.BrokerID]report
 	}
 	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.wants, readings, first.Bucket, first.Prices)
 	if !q.caller.Shows(pageRights[report.ClientsPath], access.Cluster, access.ClusterName) {
-		zones.Clients, zones.ClientsHidden = nil, true
+		zones.Clients, zones.HeldBack, zones.ClientsHidden = nil, nil, true
 	}
 	status.Zones = &zones
 }

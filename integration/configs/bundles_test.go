@@ -20,6 +20,19 @@ const (
 
 // bundleRows show the keys of bucket topics.
 var bundleRows = map[string]func(*testing.T){
+	"bucket.write.adaptive.enable": func(t *testing.T) {
+		z := twoZones(t, "bucket.write.adaptive.enable=true")
+		z.bundled(100)
+		conn := kit.Dial(t, z.receiver.Addr)
+		kit.Eventually(t, patience, "a producer that waits for each record is named", func() bool {
+			for range 20 {
+				conn.Call(kit.Produce(9, "t", 0, batch(100, time.Now())))
+			}
+			out, _, _ := z.receiver.CLI("", "tier", "status")
+			return strings.Contains(out, "client that goes direct")
+		})
+		require.Positive(t, z.receiver.Metric(directMetric, `cause="held_back"`))
+	},
 	"bucket.write.linger.ms": func(t *testing.T) {
 		z := twoZones(t, "bucket.write.linger.ms=1000")
 		z.bundled(100)
@@ -86,7 +99,7 @@ type zones struct {
 func twoZones(t *testing.T, settings ...string) *zones {
 	z := &zones{t: t, objects: distant.Start(t)}
 	z.store = kit.StartProxy(t, strings.TrimPrefix(z.objects.URL, "http://"))
-	all := []string{"bucket.write.min.bytes=0"}
+	all := []string{"bucket.write.min.bytes=0", "bucket.write.adaptive.enable=false"}
 	for key, value := range z.objects.Properties() {
 		all = append(all, key+"="+value)
 	}

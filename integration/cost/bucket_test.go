@@ -37,7 +37,7 @@ var farStore = distant.Link{Delay: 50 * time.Millisecond, PutDelay: 150 * time.M
 // TestBucketTopicStaysInItsZones counts the bytes on every socket between two zones.
 func TestBucketTopicStaysInItsZones(t *testing.T) {
 	// On a busy machine, bundles are small and late. Neither may send them direct here.
-	z := startZones(t, map[string]string{"bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000"})
+	z := startZones(t, map[string]string{"bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000", "bucket.write.adaptive.enable": "false"})
 	ordinary, bucket := z.steady("direct", 2*time.Second), z.steady("bucket", 2*time.Second)
 	t.Logf("bytes between zones for each byte written: %.4f, and %.4f for an ordinary topic", bucket.crossedShare(), ordinary.crossedShare())
 	require.Greater(t, ordinary.crossedShare(), 2.6, "two copies, and two thirds of the producers' bytes")

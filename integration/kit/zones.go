@@ -26,7 +26,7 @@ func (c *Cluster) InZones() *Cluster {
 // write every bundle, however small, and wait for the store as long as they can.
 func StartZones(t testing.TB, set map[string]string) *Cluster {
 	t.Helper()
-	all := map[string]string{"remote.store.url": "file://" + t.TempDir(), "bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000"}
+	all := map[string]string{"remote.store.url": "file://" + t.TempDir(), "bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000", "bucket.write.adaptive.enable": "false"}
 	maps.Copy(all, set)
 	c := NewCluster(t, 3, all).InZones()
 	c.Start()

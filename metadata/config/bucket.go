@@ -19,12 +19,15 @@ type Bucket struct {
 	Timeout     time.Duration // bucket.write.timeout.ms
 	BufferBytes int           // bucket.write.buffer.bytes
 	Retention   time.Duration // bucket.write.retention.ms
+	Adaptive    bool          // bucket.write.adaptive.enable
 }
 
 func bucketKeys() []Key {
 	return []Key{
 		def(defaultWritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
 			"The write.path that a new topic gets if it sets none. bucket applies once every node supports it and the brokers share a store, and never to internal topics.").ours(),
+		def("bucket.write.adaptive.enable", Bool, "true", nil,
+			"Whether a connection goes direct while the store's latency holds it back. With false, a producer with small batches stays slow, and its records can expire.").ours(),
 		def("bucket.write.linger.ms", Int, "250", within{0, 10_000}, "Age at which a bundle of bucket topics is closed and written.").ours(),
 		def("bucket.write.max.bytes", Int, "8388608", within{1, 256 << 20}, "Size at which a bundle is closed and written.").ours(),
 		def("bucket.write.min.bytes", Int, "131072", atLeast(0),
@@ -40,5 +43,6 @@ func (v values) bucket() Bucket {
 	return Bucket{
 		Linger: v.ms("bucket.write.linger.ms"), MaxBytes: int(v.int64("bucket.write.max.bytes")), MinBytes: int(v.int64("bucket.write.min.bytes")),
 		Timeout: v.ms("bucket.write.timeout.ms"), BufferBytes: int(v.bytes("bucket.write.buffer.bytes")), Retention: v.timeout("bucket.write.retention.ms"),
+		Adaptive: v.bool("bucket.write.adaptive.enable"),
 	}
 }

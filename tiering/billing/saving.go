@@ -30,6 +30,8 @@ type Saving struct {
 	AvoidedBytes float64 `json:"avoidedBytes"`
 	// Store is the use of the store beyond that of the present bucket topics.
 	Store Amounts `json:"store"`
+	// UntunedShare is the share of the produced bytes that would go direct, and save nothing.
+	UntunedShare float64 `json:"untunedShare,omitempty"`
 	// NoBundles is OneZone, SmallBundles or "".
 	NoBundles string `json:"noBundles,omitempty"`
 }
@@ -45,9 +47,10 @@ func (s *Saving) reprice(prices config.Prices) {
 // load describes an ordinary topic. Its amounts are bytes a month.
 type load struct {
 	brokers  []cluster.BrokerID // with replicas; none if the topic would take the ordinary path
-	produced float64
-	bundled  float64 // between zones, which bundles would avoid
-	steered  float64 // between zones, which consumers would read in their own
+	produced float64            // without untuned
+	untuned  float64            // produced by clients that would go direct
+	bundled  float64            // between zones, which bundles would avoid
+	steered  float64            // between zones, which consumers would read in their own
 }
 
 // planner knows the cluster into which a topic would be switched.
@@ -93,6 +96,8 @@ func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
 			l.produced += f.PerMonth
 		}
 		switch {
+		case f.Cause == traffic.Untuned && p.bucket.Adaptive:
+			l.untuned += f.PerMonth
 		case f.Reach != traffic.Across:
 		case f.Cause == traffic.Consume:
 			l.steered += near * f.PerMonth
@@ -101,6 +106,10 @@ func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
 		default:
 			l.bundled += f.PerMonth
 		}
+	}
+	if l.untuned = min(l.untuned, l.produced); l.untuned > 0 {
+		l.bundled *= 1 - l.untuned/l.produced
+		l.produced -= l.untuned
 	}
 	return l
 }
@@ -132,7 +141,9 @@ func (p planner) saving(loads ...load) *Saving {
 		s.Store[Put] += more
 		s.Store[Get] += more * float64(readers[id])
 	}
+	var untuned, all float64
 	for _, l := range loads {
+		untuned, all = untuned+l.untuned, all+l.untuned+l.produced
 		s.AvoidedBytes += l.steered
 		for _, id := range l.brokers {
 			if p.bundles(p.received[id]+added[id]) > 0 {
@@ -142,5 +153,6 @@ func (p planner) saving(loads ...load) *Saving {
 			}
 		}
 	}
+	s.UntunedShare = untuned / max(all, 1)
 	return s
 }

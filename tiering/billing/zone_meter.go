@@ -31,8 +31,9 @@ func (b Bytes) largestFirst(o Bytes) int {
 
 // ZoneReading is one broker's traffic.
 type ZoneReading struct {
-	Flows   []FlowBytes  `json:"flows"`
-	Clients []ZoneClient `json:"clients"`
+	Flows    []FlowBytes  `json:"flows"`
+	Clients  []ZoneClient `json:"clients"`
+	HeldBack []ZoneClient `json:"heldBack,omitempty"`
 	// Direct has the bytes of bucket topics that took no bundle, by reason.
 	Direct map[string]Bytes `json:"direct"`
 	// ObservedSeconds is 0 while the observation is too short for a projection.
@@ -51,11 +52,11 @@ type ZoneMeter struct {
 	// Direct returns the totals behind ZoneReading.Direct. Its result is not changed.
 	Direct func() map[string]float64
 
-	mu      sync.Mutex
-	from    time.Time
-	flows   history[traffic.Flow]
-	clients history[traffic.Identity]
-	direct  history[string]
+	mu                sync.Mutex
+	from              time.Time
+	flows             history[traffic.Flow]
+	clients, heldBack history[traffic.Identity]
+	direct            history[string]
 }
 
 // Run reads the counters at each mark until ctx ends. Call it once the broker is ready.
@@ -82,8 +83,9 @@ func (m *ZoneMeter) Read() ZoneReading {
 	now := time.Now()
 	flows, observed := m.flows.read(m.from, now, m.Traffic.Flows())
 	clients, _ := m.clients.read(m.from, now, m.Traffic.Clients())
+	heldBack, _ := m.heldBack.read(m.from, now, m.Traffic.HeldBack())
 	direct, _ := m.direct.read(m.from, now, m.Direct())
-	r := ZoneReading{Clients: largestClients(clients, clientsSent), Direct: direct}
+	r := ZoneReading{Clients: largestClients(clients, clientsSent), HeldBack: largestClients(heldBack, clientsSent), Direct: direct}
 	for flow, bytes := range flows {
 		r.Flows = append(r.Flows, FlowBytes{flow, bytes})
 	}

@@ -17,7 +17,7 @@ const Zone = "zone"
 // Unknown is the cause of all bytes of clients without a zone. They may or may not cross zones.
 const Unknown = "unknown"
 
-// clientsNamed is how many clients without a zone an estimate names.
+// clientsNamed is how many clients each list of an estimate names.
 const clientsNamed = 10
 
 // ZoneCauses lists the causes of bytes between zones, in the order of a bill.
@@ -59,7 +59,7 @@ type ZoneTopic struct {
 	ZoneCost
 }
 
-// ZoneClient is a client without a zone, with its bytes of all topics.
+// ZoneClient is a client with its bytes of all topics.
 type ZoneClient struct {
 	traffic.Identity
 	Priced
@@ -70,6 +70,8 @@ type ZoneEstimate struct {
 	ZoneCost              // of Topics
 	Topics   []*ZoneTopic `json:"topics"`                       // with such traffic, the largest first
 	Clients  []ZoneClient `json:"clientsWithoutZone,omitempty"` // the largest
+	// HeldBack are the largest clients that go direct because the store held them back.
+	HeldBack []ZoneClient `json:"clientsHeldBack,omitempty"`
 	// Direct has the bytes of all bucket topics that took no bundle, by reason.
 	Direct map[string]Bytes `json:"direct,omitempty"`
 	Prices config.Prices    `json:"prices"`
@@ -81,7 +83,7 @@ type ZoneEstimate struct {
 // NewZoneEstimate sums the brokers' readings of the shown topics.
 func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings map[cluster.BrokerID]*ZoneReading, bucket config.Bucket, prices config.Prices) *ZoneEstimate {
 	e := &ZoneEstimate{ZoneCost: newZoneCost(), Topics: []*ZoneTopic{}, Direct: map[string]Bytes{}, Prices: config.Prices{}}
-	flows, clients := map[cluster.TopicID][]FlowBytes{}, map[traffic.Identity]Bytes{}
+	flows, clients, heldBack := map[cluster.TopicID][]FlowBytes{}, map[traffic.Identity]Bytes{}, map[traffic.Identity]Bytes{}
 	plan := newPlanner(img, bucket)
 	for _, b := range img.Brokers() {
 		r := readings[b.ID]
@@ -103,13 +105,17 @@ func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings m
 		for _, c := range r.Clients {
 			addTo(clients, c.Identity, c.Bytes)
 		}
+		for _, c := range r.HeldBack {
+			addTo(heldBack, c.Identity, c.Bytes)
+			plan.received[b.ID] = max(plan.received[b.ID]-c.PerMonth, 0)
+		}
 		for reason, bytes := range r.Direct {
 			addTo(e.Direct, reason, bytes)
 		}
 	}
 	e.finish()
 	maps.DeleteFunc(e.Direct, func(_ string, b Bytes) bool { return b.SinceStart == 0 })
-	e.Clients = largestClients(clients, clientsNamed)
+	e.Clients, e.HeldBack = largestClients(clients, clientsNamed), largestClients(heldBack, clientsNamed)
 	var loads []load
 	for t := range img.Topics() {
 		if !shown(t) || !slices.ContainsFunc(flows[t.ID], func(f FlowBytes) bool { return CauseOf(f.Flow) != "" }) {
@@ -165,8 +171,10 @@ func (e *ZoneEstimate) Reprice(prices config.Prices) {
 	for _, t := range e.Topics {
 		t.reprice(e.Prices)
 	}
-	for i := range e.Clients {
-		e.Clients[i].reprice(e.Prices)
+	for _, clients := range [][]ZoneClient{e.Clients, e.HeldBack} {
+		for i := range clients {
+			clients[i].reprice(e.Prices)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // mibps is the bytes a month of 1 MiB/s.
 const mibps = 730 * 3600 << 20
 
-var defaultBucket = config.Bucket{Linger: 250 * time.Millisecond, MaxBytes: 8 << 20, MinBytes: 128 << 10}
+var defaultBucket = config.Bucket{Linger: 250 * time.Millisecond, MaxBytes: 8 << 20, MinBytes: 128 << 10, Adaptive: true}
 
 // zoned is a cluster with a broker in each of its racks.
 type zoned struct {
@@ -106,7 +106,9 @@ func TestWhatASwitchSaves(t *testing.T) {
 		"full bundles":         {func(z *zoned) { z.ordinary("t", 192, 1, 2, 3) }, 192*135.5 - 2*183, ""},
 		"one replica":          {func(z *zoned) { z.ordinary("t", 10, 1) }, 0, OneZone},
 		// Half of the crossing producers have a replica in their zone. Two brokers write, and one reads each bundle.
-		"two replicas": {func(z *zoned) { z.ordinary("t", 10, 1, 2) }, 0.99*(513+171) - 113.5, ""},
+		"two replicas":         {func(z *zoned) { z.ordinary("t", 10, 1, 2) }, 0.99*(513+171) - 113.5, ""},
+		"half would go direct": {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 5) }, 5*135.5 - 183, ""},
+		"all would go direct":  {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 10) }, 0, SmallBundles},
 		"consumers are steered without bundles": {func(z *zoned) {
 			z.flow(z.ordinary("t", 1, 1, 2, 3), traffic.Consume, traffic.Across, 2)
 		}, 102.7, SmallBundles},

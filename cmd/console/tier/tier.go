@@ -20,7 +20,7 @@ import (
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost,
+	"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost, "tuning": func() string { return tier.Tuning },
 	"zoneBill": tier.ZoneBillOf, "zoneItem": tier.ZoneItemOf, "zoneCost": tier.ZoneCostText, "switchText": tier.SwitchText,
 })
 

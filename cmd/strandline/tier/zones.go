@@ -30,10 +30,19 @@ var causeLabels = map[string]string{
 
 var directReasons = map[string]string{
 	"small":      "their bundles were smaller than bucket.write.min.bytes. After a switch, producers fill bundles better from their next metadata refresh on",
+	"held_back":  "the store's latency held their producers back, or a broker tested for a second whether it does",
 	"put_failed": "the store did not take their bundles",
 	"get_failed": "the store did not return their bundles",
 	"stopping":   "a broker was stopping",
 }
+
+// Tuning names the settings with which a producer is fast enough through the store.
+const Tuning = "To go through the store, a Java producer needs `batch.size=1000000` and `linger.ms=100`. " +
+	"Put `producer.override.` before each for a connector, and `TARGET.producer.` for MirrorMaker. " +
+	"librdkafka needs `linger.ms=100`, and few partitions if it is idempotent. No producer may wait for each record."
+
+// untunedShown is the least share of a topic's bytes for which the text mentions untuned producers.
+const untunedShown = 0.01
 
 // ZoneBill is the traffic between zones in words.
 type ZoneBill struct {
@@ -82,6 +91,13 @@ func SwitchText(t *billing.ZoneTopic) string {
 }
 
 func savingText(s *billing.Saving) string {
+	if s.UntunedShare < untunedShown || s.NoBundles == billing.OneZone {
+		return amountText(s)
+	}
+	return fmt.Sprintf("%s; untuned producers would send %.0f %% of the bytes direct", amountText(s), 100*s.UntunedShare)
+}
+
+func amountText(s *billing.Saving) string {
 	switch saves := s.DollarsPerMonth >= 0.005; {
 	case saves && s.NoBundles != "":
 		return fmt.Sprintf("would save %s a month, only on consumers", output.Dollars(s.DollarsPerMonth))
@@ -127,6 +143,12 @@ func zoneNotes(z *report.Zones) (notes []string) {
 		notes = append(notes, fmt.Sprintf("All bucket topics together have sent %s direct since the start, and %s a month at the recent rate: %s.",
 			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(directReasons[reason], reason)))
 	}
+	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.Switch != nil && t.Switch.UntunedShare >= untunedShown }) {
+		notes = append(notes, Tuning)
+	}
+	if z.ClientsHidden && z.Direct["held_back"].SinceStart > 0 {
+		notes = append(notes, "The names of the clients that go direct need DescribeConfigs on the cluster.")
+	}
 	if z.Causes[billing.Unknown].SinceStart > 0 {
 		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
 			"NAME must equal a broker's rack, which `strandline cluster status` shows.")
@@ -171,6 +193,14 @@ func printZones(w io.Writer, z *report.Zones) {
 	for _, c := range z.Clients {
 		l := ZoneItemOf(z, billing.Unknown, c.Priced)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.Shown(c.ClientID)), output.Shown(c.Host), output.Shown(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
+	}
+	if len(z.HeldBack) > 0 {
+		fmt.Fprintln(w, "\nclient that goes direct (all bucket topics)\taddress\tprincipal\tsince start\ta month")
+		for _, c := range z.HeldBack {
+			l := ZoneItemOf(z, "", c.Priced)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.Shown(c.ClientID)), output.Shown(c.Host), output.Shown(c.Principal), l.SinceStart, l.PerMonth)
+		}
+		fmt.Fprintln(w, Tuning)
 	}
 	fmt.Fprintf(w, "\n%s\n", strings.Join(bill.Notes, "\n"))
 }

@@ -52,12 +52,13 @@ func (p Plan) BucketSettings(node int32) map[string]string {
 	}
 	r := p.rand(11)
 	return map[string]string{
-		"broker.rack":               zones[1+(node-1)%3],
-		"bucket.write.linger.ms":    pick(r, "10", "50", "50", "150"),
-		"bucket.write.max.bytes":    pick(r, "300", "8388608", "8388608"),
-		"bucket.write.min.bytes":    pick(r, "0", "0", "0", "250"), // 250 sends some bundles direct, between the others
-		"bucket.write.timeout.ms":   fmt.Sprint(bundleTimeout.Milliseconds()),
-		"bucket.write.retention.ms": fmt.Sprint(BundleRetention.Milliseconds()),
+		"broker.rack":                  zones[1+(node-1)%3],
+		"bucket.write.linger.ms":       pick(r, "10", "50", "50", "150"),
+		"bucket.write.max.bytes":       pick(r, "300", "8388608", "8388608"),
+		"bucket.write.min.bytes":       pick(r, "0", "0", "0", "250"), // 250 sends some bundles direct, between the others
+		"bucket.write.timeout.ms":      fmt.Sprint(bundleTimeout.Milliseconds()),
+		"bucket.write.retention.ms":    fmt.Sprint(BundleRetention.Milliseconds()),
+		"bucket.write.adaptive.enable": pick(r, "false", "false", "true"),
 	}
 }
 
