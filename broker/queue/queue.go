@@ -72,6 +72,9 @@ func (c *Counts) Add(o Counts) {
 type Queue struct {
 	// Settings may be replaced at any time.
 	Settings group.ShareSettings
+	// Compacted says that a batch may have offsets without a record. Exhausted offsets then
+	// wait as for a dead letter, so that only records count as dropped.
+	Compacted bool
 	// Counts covers the time since New.
 	Counts Counts
 
@@ -206,7 +209,7 @@ func (q *Queue) release(r *run, now time.Time) {
 }
 
 func (q *Queue) giveUp(r *run, cause group.RunState) {
-	if r.status = (status{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" {
+	if r.status = (status{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" && (!q.Compacted || cause == group.RunRejected) {
 		q.Counts.Dropped += r.size()
 		r.status = done
 	}

@@ -63,9 +63,7 @@ func (o *owner) bury() {
 		if settings.DeadLetterTopic != "" {
 			l, err = o.writeLetters(img, settings, runs)
 		} else {
-			for _, r := range runs {
-				l.covered = append(l.covered, queue.Span{First: r.First, End: r.Last + 1})
-			}
+			l, err = o.findDropped(runs)
 		}
 		o.mu.Lock()
 		if state == o.state {
@@ -132,7 +130,7 @@ func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []gro
 	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
 		l := letters{
 			o: o, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
-			reads:    s.DeadLetterCopy || o.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact(),
+			reads:    s.DeadLetterCopy || o.compacted(),
 			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), letterBytesMax)),
 		}
 		if err := l.fill(ctx, runs); len(l.covered)+len(l.gaps) == 0 {
@@ -156,6 +154,21 @@ func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []gro
 	}
 }
 
+// findDropped tells records from gaps, for a group without a dead-letter topic.
+func (o *owner) findDropped(runs []group.Run) (letters, error) {
+	ctx, cancel := context.WithTimeout(o.ctx, remoteMax)
+	defer cancel()
+	l := letters{o: o, reads: o.compacted()}
+	err := l.fill(ctx, runs)
+	return l, err
+}
+
+func (o *owner) compacted() bool {
+	img := o.q.cfg.Watch.Image()
+	topic, ok := img.TopicByID(o.key.Topic)
+	return ok && o.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
+}
+
 // letters builds one batch of dead letters.
 type letters struct {
 	o     *owner
@@ -163,7 +176,7 @@ type letters struct {
 	// reads says that the source is read, to copy its records or to find its gaps.
 	reads, copies, needsKeys bool
 	countMax, bytesMax       int
-	batch                    *recordbatch.Builder
+	batch                    *recordbatch.Builder // nil: no letters are built
 	// covered has the offsets with a letter in the batch, and gaps those that compaction has removed.
 	covered, gaps []queue.Span
 	decoder       recordbatch.Decoder
@@ -185,7 +198,9 @@ func (l *letters) fill(ctx context.Context, runs []group.Run) (unreadable error)
 			}
 			if gap {
 				l.gaps = appendOffset(l.gaps, at)
-			} else if !l.add(r, at, source) {
+			} else if l.batch == nil || l.add(r, at, source) {
+				l.covered = appendOffset(l.covered, at)
+			} else {
 				return unreadable
 			}
 		}
@@ -218,7 +233,6 @@ func (l *letters) add(r group.Run, at cluster.Offset, source recordbatch.Record)
 		return false
 	}
 	l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)
-	l.covered = appendOffset(l.covered, at)
 	return true
 }
 

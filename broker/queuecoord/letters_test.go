@@ -87,6 +87,20 @@ func TestOffsetsWithoutARecordGetNoLetter(t *testing.T) {
 	}
 }
 
+func TestOffsetsWithoutARecordDoNotCountAsDropped(t *testing.T) {
+	bubble(t, func(k *kit) {
+		_, _, err := k.jobs.Append(partition.AppendRequest{Records: batchOf("a", "b").AppendEmptied(nil), RequiredAcks: 1, Origin: partition.FromCoordinator})
+		require.NoError(k, err)
+		k.write("c")
+		k.locked(func() {
+			k.settings.DeadLetterTopic, k.stored.Runs = "", []group.Run{{Last: 2, State: group.RunExhausted}}
+		})
+		k.elect()
+		q := k.settled()
+		k.is([]int64{3, 1}, []int64{int64(q.Start), q.Dropped})
+	}, "cleanup.policy=compact")
+}
+
 func TestAnUnreadableRecordHoldsUpNoOtherRun(t *testing.T) {
 	bubble(t, func(k *kit) {
 		dlq := k.create("dlq")

@@ -227,7 +227,7 @@ func (o *owner) follow(img *image.Image) {
 	if o.state == nil {
 		return
 	}
-	o.state.Settings = o.q.Settings(o.key.Group)
+	o.state.Settings, o.state.Compacted = o.q.Settings(o.key.Group), o.compacted()
 	if epoch > o.header.LeaderEpoch {
 		o.loaded = false
 		poke(o.work)

@@ -215,6 +215,7 @@ func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
 		o.answerSaved(queue.ErrNotHeld)
 		o.counted, o.saved, o.stuck = o.counts(), 0, nil
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
+		o.state.Compacted = o.compacted()
 	}
 	if end != cluster.NoOffset {
 		o.state.Cut(end)
