@@ -51,7 +51,7 @@ linters:
         linters:
           - errorlint
       # The cause of an orderly stop is a value that only this package makes.
-      - path: cmd/serve/run\.go
+      - path: server/serve/run\.go
         linters:
           - errorlint
       # Sentences that Apache Kafka's clients are shown, word for word.

@@ -184,7 +184,7 @@ test-long-release: tools-deploy ## make release for all four targets
 	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy
 
 fuzz: ## every fuzz target for FUZZTIME, one after the other
-	@grep -rlE '^func Fuzz' --include='*_test.go' broker internal cmd metadata schema tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
+	@grep -rlE '^func Fuzz' --include='*_test.go' admin broker internal cmd metadata schema server tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
 	  for target in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$dir/*_test.go | cut -c6-); do \
 	    echo "$$dir $$target"; \
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
@@ -209,7 +209,7 @@ deadcode: ## fail for a function that the binary cannot reach
 lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
 	cd table && $(LINT) ./...
-	$(LINT) --build-tags steps ./cmd/...
+	$(LINT) --build-tags steps ./server/serve
 	$(LINT) --build-tags planted ./internal/planted ./tiering/compaction ./integration/simulation
 	$(LINT) --build-tags deploy,moto ./integration/deploy
 	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk

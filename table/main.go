@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/tiering/objstore"
 )
 

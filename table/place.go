@@ -17,10 +17,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/configfile"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/configfile"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/metadata/config"
 	"strandline/table/warehouse"
 	"strandline/tiering/location"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
 	"strandline/table/columns"
 	"strandline/table/rules"
 	"strandline/table/source"

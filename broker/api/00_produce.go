@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

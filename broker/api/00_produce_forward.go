@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/forward"
+	"strandline/broker/bucket/forward"
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/fetchsession"
 	"strandline/broker/partition"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

@@ -3,9 +3,9 @@ package api
 import (
 	"encoding/binary"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
 	"strandline/broker/queuecoord"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

@@ -3,12 +3,12 @@ package api
 import (
 	"context"
 
-	"strandline/broker/forward"
+	"strandline/broker/bucket/forward"
+	"strandline/broker/bucket/traffic"
+	"strandline/broker/bucket/zone"
 	"strandline/broker/quota"
 	"strandline/broker/security/authorizer"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
-	"strandline/broker/zone"
 )
 
 // Conn is the handlers' state for one connection. A Deferred may read the fields that

@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/bucket/forward"
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/fetchsession"
-	"strandline/broker/forward"
 	"strandline/broker/queuecoord"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
-	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"

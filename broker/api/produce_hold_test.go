@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
-	"strandline/broker/forward"
+	"strandline/broker/bucket/forward"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"

@@ -3,8 +3,8 @@ package api
 import (
 	"time"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/storage/recordbatch"
-	"strandline/broker/traffic"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )

@@ -3,7 +3,7 @@ package api
 import (
 	"net/netip"
 
-	"strandline/broker/zone"
+	"strandline/broker/bucket/zone"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/zone"
+	"strandline/broker/bucket/zone"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

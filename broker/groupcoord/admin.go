@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 	"strandline/broker/quota"
@@ -26,7 +26,7 @@ const (
 // Describe implements broker/api's GroupAdmin.
 func (g *Groups) Describe(ctx context.Context, groupID string) (group.Description, error) {
 	var d group.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		err := s.describe(now, groupID, &d)
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
@@ -58,7 +58,7 @@ func (s *shard) describe(now time.Time, id string, d *group.Description) error {
 
 // reply answers a request that appends nothing, once all earlier records are
 // committed.
-func (s *shard) reply(tx *coordinator.Tx, r group.Reply) {
+func (s *shard) reply(tx *coordruntime.Tx, r group.Reply) {
 	s.append(tx, group.Effects{Replies: []group.Reply{r}}, func(error) {})
 }
 
@@ -68,7 +68,7 @@ func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer
 		return consumer.Description{}, err
 	}
 	var d consumer.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		e, err := s.find(now, groupID)
 		switch c, ok := as[*consumerGroup](e); {
 		case err != nil:
@@ -97,7 +97,7 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	}
 	for {
 		more := false
-		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 			var err error
 			if more, err = s.delete(now, tx, groupID, token); err != nil {
 				s.reply(tx, group.Reply{Token: token, Err: err})
@@ -111,7 +111,7 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 
 // delete deletes some offsets or queues of a group, or, where no more than that are left,
 // the group with them.
-func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group.Token) (more bool, err error) {
+func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token group.Token) (more bool, err error) {
 	e, err := s.find(now, id)
 	if err != nil {
 		return false, err
@@ -220,7 +220,7 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFilter) ([]group.Listed, error) {
 	var list []group.Listed
 	seen := map[string]bool{}
-	_, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.Token) {
 		for _, e := range s.groups {
 			seen[e.id] = true
 			if l := e.group.Listed(); filter.Selects(l) {
@@ -232,7 +232,7 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 	if err != nil {
 		return nil, err
 	}
-	err = g.runtime.Read(p, func(r coordinator.Reader) error {
+	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
 		for l, err := range storedGroups(r, seen) {
 			switch {
 			case ctx.Err() != nil:
@@ -253,7 +253,7 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 
 // storedGroups are the groups that the view knows, as they are while they have no
 // members, each once and without those that were seen.
-func storedGroups(r coordinator.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
+func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
 		for _, k := range kinds {
 			for l, err := range k.list(r) {
@@ -278,7 +278,7 @@ func storedGroups(r coordinator.Reader, seen map[string]bool) iter.Seq2[group.Li
 }
 
 // listSets lists the groups that have a set in a part of the view, as empty groups.
-func listSets(r coordinator.Reader, view group.ViewKind, typ group.Type, protocolType string) iter.Seq2[group.Listed, error] {
+func listSets(r coordruntime.Reader, view group.ViewKind, typ group.Type, protocolType string) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
 		for id, err := range storedIDs(r, view) {
 			if !yield(group.Listed{GroupID: id, ProtocolType: protocolType, State: group.Empty, Type: typ}, err) {
@@ -289,7 +289,7 @@ func listSets(r coordinator.Reader, view group.ViewKind, typ group.Type, protoco
 }
 
 // storedIDs are the groups that have entries in a part of the view, pending ones included, each once.
-func storedIDs(r coordinator.Reader, view group.ViewKind) iter.Seq2[string, error] {
+func storedIDs(r coordruntime.Reader, view group.ViewKind) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		pending := map[string]bool{}
 		for p, err := range r.Pending([]byte{byte(view)}) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/quota"
@@ -18,7 +18,7 @@ type call struct {
 }
 
 // event is the work that a call runs on a shard. token identifies the call.
-type event func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token)
+type event func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token)
 
 // ask runs an event on the shard of a group and waits for the answer, no longer
 // than ctx lasts, and at most patience where that is positive.
@@ -32,7 +32,7 @@ func (g *Groups) ask(ctx context.Context, groupID string, patience time.Duration
 
 func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Duration, ev event) (group.Reply, error) {
 	c := &call{done: make(chan group.Reply, 1)}
-	err := g.runtime.Do(p, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+	err := g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 		defer quota.Of(ctx).Work().End()
 		s, ok := m.(*shard)
 		if !ok {
@@ -67,13 +67,13 @@ func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Durati
 func translate(err error) error {
 	kind := error(nil)
 	switch {
-	case errors.Is(err, coordinator.ErrLoading):
+	case errors.Is(err, coordruntime.ErrLoading):
 		kind = group.ErrCoordinatorLoading
-	case errors.Is(err, coordinator.ErrNotCoordinator), errors.Is(err, coordinator.ErrClosed),
+	case errors.Is(err, coordruntime.ErrNotCoordinator), errors.Is(err, coordruntime.ErrClosed),
 		errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrFencedLeaderEpoch),
 		errors.Is(err, partition.ErrStorage), errors.Is(err, partition.ErrDiskFull):
 		kind = group.ErrNotCoordinator
-	case errors.Is(err, coordinator.ErrBusy), errors.Is(err, partition.ErrNotEnoughReplicas), errors.Is(err, partition.ErrNotEnoughReplicasAfterAppend):
+	case errors.Is(err, coordruntime.ErrBusy), errors.Is(err, partition.ErrNotEnoughReplicas), errors.Is(err, partition.ErrNotEnoughReplicasAfterAppend):
 		kind = group.ErrCoordinatorNotAvailable
 	default:
 		return err

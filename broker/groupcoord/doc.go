@@ -1,6 +1,6 @@
 // Package groupcoord runs consumer groups: it joins the pure groups of each kind
 // (the subpackages of broker/group), committed offsets and the queues of share groups
-// to the log that keeps them (broker/coordinator).
+// to the log that keeps them (broker/coordruntime).
 //
 // Owns, for each partition of __consumer_offsets that this broker leads: the
 // in-memory groups (those with members or waiting requests); the routing of

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
@@ -23,12 +23,12 @@ const regexRefresh = 10 * time.Minute
 // Topic is the topic that groups are kept in.
 const Topic = "__consumer_offsets"
 
-// AppendViewKey implements coordinator.Schema.
+// AppendViewKey implements coordruntime.Schema.
 func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	return group.AppendViewKey(dst, recordKey)
 }
 
-// SetBytes implements coordinator.Schema: the offsets of a group are a set, and so
+// SetBytes implements coordruntime.Schema: the offsets of a group are a set, and so
 // are its own records if its kind has several.
 func (Schema) SetBytes(viewKey []byte) int {
 	isSet := func(k kind) bool { l := k.layout(); return l.set && viewKey[0] == byte(l.view) }
@@ -94,8 +94,8 @@ func New(cfg Config) *Groups {
 	return g
 }
 
-// Machine makes the state of a partition; see coordinator.Config.NewMachine.
-func (g *Groups) Machine(partition int32, epoch cluster.LeaderEpoch) coordinator.Machine {
+// Machine makes the state of a partition; see coordruntime.Config.NewMachine.
+func (g *Groups) Machine(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
 	s := newShard(g, partition)
 	s.leaderEpoch = epoch
 	return s

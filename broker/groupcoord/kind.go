@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 )
 
@@ -20,10 +20,10 @@ type kind interface {
 	// load makes a group of its records. It may keep their bytes, but not the slice.
 	load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
 	// list yields the kind's groups in the view, each as it is without members.
-	list(r coordinator.Reader) iter.Seq2[group.Listed, error]
+	list(r coordruntime.Reader) iter.Seq2[group.Listed, error]
 	// checkFetch says whether a member may read its group's offsets. It returns nil
 	// for a group of another kind. It runs beside the shard, so it reads only r.
-	checkFetch(g *Groups, r coordinator.Reader, id string, req group.OffsetFetchRequest) error
+	checkFetch(g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
 	// rebalances says whether writing a record of this type counts as a rebalance.
 	rebalances(t group.RecordType) bool
 }
@@ -63,12 +63,12 @@ type layout struct {
 }
 
 // readHead returns a group's head record; false if the group is not of this kind.
-func (l layout) readHead(r coordinator.Reader, id string) (coordinator.Entry, bool, error) {
+func (l layout) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
 	return r.Get(group.RecordKey{Type: l.head, Group: id}.ViewKey())
 }
 
 // read returns a group's records; none if the group is not of this kind.
-func (l layout) read(r coordinator.Reader, id string) ([]group.Record, error) {
+func (l layout) read(r coordruntime.Reader, id string) ([]group.Record, error) {
 	head, ok, err := l.readHead(r, id)
 	if err != nil || !ok {
 		return nil, err
@@ -87,6 +87,6 @@ func (l layout) read(r coordinator.Reader, id string) ([]group.Record, error) {
 }
 
 // cloneRecord copies an entry of a scan, which is valid only until the next one.
-func cloneRecord(e coordinator.Entry) group.Record {
+func cloneRecord(e coordruntime.Entry) group.Record {
 	return group.Record{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value)}
 }

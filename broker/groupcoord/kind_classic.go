@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
 )
@@ -24,7 +24,7 @@ func (classicKind) load(g *Groups, now time.Time, id string, records []group.Rec
 	return classicGroup{c}, nil
 }
 
-func (classicKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+func (classicKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
 		for e, err := range r.Scan([]byte{byte(group.ClassicKind)}) {
 			if err != nil {
@@ -44,7 +44,7 @@ func (classicKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
 }
 
 // checkFetch allows any client: classic members do not name themselves in OffsetFetch.
-func (classicKind) checkFetch(*Groups, coordinator.Reader, string, group.OffsetFetchRequest) error {
+func (classicKind) checkFetch(*Groups, coordruntime.Reader, string, group.OffsetFetchRequest) error {
 	return nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 )
@@ -28,11 +28,11 @@ func (consumerKind) load(g *Groups, now time.Time, id string, records []group.Re
 	return &consumerGroup{c, g}, nil
 }
 
-func (consumerKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+func (consumerKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return listSets(r, group.ConsumerKind, group.Consumer, group.ConsumerProtocol)
 }
 
-func (k consumerKind) checkFetch(g *Groups, r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
+func (k consumerKind) checkFetch(g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
 		return err
 	}

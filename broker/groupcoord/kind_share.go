@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/share"
 	"strandline/internal/cluster"
@@ -34,12 +34,12 @@ func (shareKind) load(g *Groups, now time.Time, id string, records []group.Recor
 	return newShareGroup(g, c), nil
 }
 
-func (shareKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+func (shareKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return listSets(r, group.ShareKind, group.Share, share.ProtocolType)
 }
 
 // checkFetch allows every request, because a share group has no offsets.
-func (shareKind) checkFetch(*Groups, coordinator.Reader, string, group.OffsetFetchRequest) error {
+func (shareKind) checkFetch(*Groups, coordruntime.Reader, string, group.OffsetFetchRequest) error {
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (g *Groups) ShareHeartbeat(ctx context.Context, groupID string, req share.H
 	var resp *group.ConsumerHeartbeatResponse
 	for more := true; more; {
 		first := resp == nil
-		r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 			req.Token = token
 			more = s.shareHeartbeat(now, tx, groupID, req, first)
 		})
@@ -159,7 +159,7 @@ func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
 
 // shareHeartbeat runs the heartbeat if first is set, and creates missing queues of the
 // member's topics. more says that some are still missing.
-func (s *shard) shareHeartbeat(now time.Time, tx *coordinator.Tx, id string, req share.HeartbeatRequest, first bool) (more bool) {
+func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req share.HeartbeatRequest, first bool) (more bool) {
 	e, c, err := s.findShare(now, id, first && req.MemberEpoch == group.JoinEpoch)
 	if err != nil {
 		s.refuse(tx, e, req.Token, err)
@@ -194,7 +194,7 @@ func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Descr
 		return share.Description{}, err
 	}
 	var d share.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		e, c, err := s.findShare(now, groupID, false)
 		if err == nil {
 			d = c.Describe(g.topics.get())

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/streams"
 	"strandline/internal/cluster"
@@ -32,11 +32,11 @@ func (streamsKind) load(g *Groups, now time.Time, id string, records []group.Rec
 	return &streamsGroup{s, g}, nil
 }
 
-func (streamsKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+func (streamsKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return listSets(r, group.StreamsKind, group.Streams, streams.ProtocolType)
 }
 
-func (k streamsKind) checkFetch(_ *Groups, r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
+func (k streamsKind) checkFetch(_ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
 		return err
 	}
@@ -107,7 +107,7 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 		return streams.Response{}, err
 	}
 	var resp streams.Response
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		e, err := s.find(now, groupID)
 		var fx group.Effects
 		if err == nil {
@@ -163,7 +163,7 @@ func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.D
 		return streams.Description{}, err
 	}
 	var d streams.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		e, err := s.find(now, groupID)
 		switch live, ok := as[*streamsGroup](e); {
 		case err != nil:

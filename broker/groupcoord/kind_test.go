@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 )
 
@@ -28,7 +28,7 @@ func (k thirdKind) load(g *Groups, now time.Time, id string, records []group.Rec
 	return thirdGroup{c}, err
 }
 
-func (thirdKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+func (thirdKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return listSets(r, group.ConsumerKind, third, group.ConsumerProtocol)
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
@@ -191,8 +191,8 @@ type kit struct {
 	fs       disk.FS
 	w        *world
 	cfg      config.Groups
-	views    *coordinator.Views
-	runtime  *coordinator.Runtime
+	views    *coordruntime.Views
+	runtime  *coordruntime.Runtime
 	groups   *Groups
 	replicas []*replica
 	epoch    cluster.LeaderEpoch
@@ -218,10 +218,10 @@ func bubble(t *testing.T, run func(t *testing.T, k *kit), props ...string) {
 
 func (k *kit) open() {
 	var err error
-	k.views, err = coordinator.OpenViews(coordinator.ViewsConfig{FS: k.fs, Dir: "/m/views"})
+	k.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{FS: k.fs, Dir: "/m/views"})
 	require.NoError(k.t, err)
 	k.groups = New(Config{Watch: k.w, Verifier: k, Groups: k.cfg})
-	k.runtime = coordinator.New(coordinator.Config{Topic: Topic, Views: k.views, Schema: Schema{}, NewMachine: k.groups.Machine})
+	k.runtime = coordruntime.New(coordruntime.Config{Topic: Topic, Views: k.views, Schema: Schema{}, NewMachine: k.groups.Machine})
 	k.groups.Start(k.runtime)
 	topic, _ := k.w.Image().Topic(Topic)
 	k.replicas = nil
@@ -297,7 +297,7 @@ func (k *kit) inMemory() []string {
 	var ids []string
 	for _, r := range k.replicas {
 		done := make(chan struct{})
-		require.NoError(k.t, k.runtime.Do(r.TopicPartition().Partition, func(_ time.Time, m coordinator.Machine, _ *coordinator.Tx) {
+		require.NoError(k.t, k.runtime.Do(r.TopicPartition().Partition, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
 			for id := range m.(*shard).groups {
 				ids = append(ids, id)
 			}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 )
@@ -29,7 +29,7 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 	active := make([][]string, len(loaded))
 	for i, p := range loaded {
 		var ids []string
-		_, err := g.askPartition(ctx, p, 0, func(s *shard, _ time.Time, _ *coordinator.Tx, token group.Token) {
+		_, err := g.askPartition(ctx, p, 0, func(s *shard, _ time.Time, _ *coordruntime.Tx, token group.Token) {
 			for id := range s.groups {
 				ids = append(ids, id)
 			}
@@ -44,7 +44,7 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 	}
 	c := &collection{g: g, ctx: ctx, limit: limit, seen: map[string]bool{}}
 	for i, p := range loaded {
-		c.read(p, func(r coordinator.Reader) error {
+		c.read(p, func(r coordruntime.Reader) error {
 			for _, id := range active[i] {
 				if err := c.group(r, id, true); err != nil {
 					return err
@@ -54,7 +54,7 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 		})
 	}
 	for _, p := range loaded {
-		c.read(p, func(r coordinator.Reader) error {
+		c.read(p, func(r coordruntime.Reader) error {
 			for _, kind := range []group.ViewKind{group.OffsetKind, group.ShareKind} {
 				for id, err := range storedIDs(r, kind) {
 					if err == nil && !c.seen[id] {
@@ -81,7 +81,7 @@ type collection struct {
 	more    bool
 }
 
-func (c *collection) read(partition int32, fn func(coordinator.Reader) error) {
+func (c *collection) read(partition int32, fn func(coordruntime.Reader) error) {
 	if !c.more {
 		_ = c.g.runtime.Read(partition, fn) // not led any more, or full
 	}
@@ -89,7 +89,7 @@ func (c *collection) read(partition int32, fn func(coordinator.Reader) error) {
 
 // group adds a group's offsets and queues. It fails if the limit is reached or the view
 // cannot be read.
-func (c *collection) group(r coordinator.Reader, id string, active bool) error {
+func (c *collection) group(r coordruntime.Reader, id string, active bool) error {
 	c.seen[id] = true
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), nil) {
 		if err == nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 )
@@ -74,7 +74,7 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 	if err := checkTexts(texts...); err != nil {
 		return refused, err
 	}
-	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		s.join(now, tx, groupID, req)
 	})
@@ -84,7 +84,7 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 	return refused, err
 }
 
-func (s *shard) join(now time.Time, tx *coordinator.Tx, id string, req group.JoinRequest) {
+func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.JoinRequest) {
 	e, err := s.find(now, id)
 	c, takesJoins := as[classicProtocol](e)
 	_, isConsumer := as[*consumerGroup](e)
@@ -104,7 +104,7 @@ func (s *shard) join(now time.Time, tx *coordinator.Tx, id string, req group.Joi
 }
 
 // joinFirst begins a classic group. old is nil, or an empty group that makes room.
-func (s *shard) joinFirst(now time.Time, tx *coordinator.Tx, id string, old *entry, req group.JoinRequest) (err error) {
+func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *entry, req group.JoinRequest) (err error) {
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
 	}
@@ -122,7 +122,7 @@ func (s *shard) joinFirst(now time.Time, tx *coordinator.Tx, id string, old *ent
 }
 
 // refuse answers a request with an error. e is what find returned for it.
-func (s *shard) refuse(tx *coordinator.Tx, e *entry, token group.Token, err error) {
+func (s *shard) refuse(tx *coordruntime.Tx, e *entry, token group.Token, err error) {
 	s.reply(tx, group.Reply{Token: token, Err: err})
 	s.keepOrEvict(e)
 }
@@ -132,7 +132,7 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 	if err := checkGroupID(groupID); err != nil {
 		return group.SyncResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Sync(now, req) })
 	})
@@ -143,7 +143,7 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 }
 
 // ofMember runs an event for a client that claims to be a member of the group.
-func (s *shard) ofMember(now time.Time, tx *coordinator.Tx, id string, token group.Token, run func(classicProtocol) group.Effects) {
+func (s *shard) ofMember(now time.Time, tx *coordruntime.Tx, id string, token group.Token, run func(classicProtocol) group.Effects) {
 	e, err := s.find(now, id)
 	if c, ok := as[classicProtocol](e); ok && !c.Idle() {
 		s.apply(tx, e, run(c))
@@ -157,7 +157,7 @@ func (g *Groups) Heartbeat(ctx context.Context, groupID string, req group.Heartb
 	if err := checkGroupID(groupID); err != nil {
 		return err
 	}
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Heartbeat(now, req) })
 	})
@@ -169,7 +169,7 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 	if err := checkGroupID(groupID); err != nil {
 		return group.LeaveResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		e, err := s.find(now, groupID)
 		if c, ok := as[classicProtocol](e); ok {
@@ -199,7 +199,7 @@ func (g *Groups) ConsumerHeartbeat(ctx context.Context, groupID string, req grou
 	if err := checkTexts(heartbeatTexts(req)...); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		s.consumerHeartbeat(now, tx, groupID, req)
 	})
@@ -219,7 +219,7 @@ func heartbeatTexts(req group.ConsumerHeartbeatRequest) []string {
 	return texts
 }
 
-func (s *shard) consumerHeartbeat(now time.Time, tx *coordinator.Tx, id string, req group.ConsumerHeartbeatRequest) {
+func (s *shard) consumerHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req group.ConsumerHeartbeatRequest) {
 	e, err := s.find(now, id)
 	if err != nil {
 		s.reply(tx, group.Reply{Token: req.Token, Err: err})

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -33,7 +33,7 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 	if len(groupID) > textMax {
 		return group.CommitResponse{}, group.ErrInvalidGroupID
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		e, fx := s.commit(now, groupID, req)
 		s.applyOffsets(tx, e, fx)
@@ -88,7 +88,7 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 	}
 	var resp group.OffsetFetchResponse
 	refused := error(nil)
-	err = g.runtime.Read(p, func(r coordinator.Reader) error {
+	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
 		if refused = g.checkFetch(r, groupID, req); refused != nil {
 			return nil
 		}
@@ -115,7 +115,7 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 }
 
 // checkFetch says whether a member may read its group's offsets.
-func (g *Groups) checkFetch(r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
+func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if req.MemberID == "" && req.MemberEpoch < 0 {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (g *Groups) checkFetch(r coordinator.Reader, id string, req group.OffsetFet
 	return nil
 }
 
-func (g *Groups) someOffsets(r coordinator.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
+func (g *Groups) someOffsets(r coordruntime.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
 	out := make([]group.FetchedOffset, len(asked))
 	for i, p := range asked {
 		name := group.PartitionName{Topic: p.Topic, Partition: p.Partition}
@@ -155,7 +155,7 @@ func (g *Groups) someOffsets(r coordinator.Reader, id string, asked []group.Fetc
 	return out, nil
 }
 
-func (g *Groups) allOffsets(r coordinator.Reader, id string, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
+func (g *Groups) allOffsets(r coordruntime.Reader, id string, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
 	img := g.cfg.Watch.Image()
 	var out []group.FetchedOffset
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), unstable) {
@@ -187,7 +187,7 @@ func fetched(name group.PartitionName, o group.CommittedOffset) group.FetchedOff
 }
 
 // storedOffsets parses offsets of one group.
-func storedOffsets(entries iter.Seq2[coordinator.Entry, error], pending map[group.PartitionName]bool) iter.Seq2[group.StoredOffset, error] {
+func storedOffsets(entries iter.Seq2[coordruntime.Entry, error], pending map[group.PartitionName]bool) iter.Seq2[group.StoredOffset, error] {
 	return func(yield func(group.StoredOffset, error) bool) {
 		for e, err := range entries {
 			o := group.StoredOffset{}
@@ -202,7 +202,7 @@ func storedOffsets(entries iter.Seq2[coordinator.Entry, error], pending map[grou
 	}
 }
 
-func storedOffset(e coordinator.Entry) (group.StoredOffset, error) {
+func storedOffset(e coordruntime.Entry) (group.StoredOffset, error) {
 	k, err := group.ParseRecordKey(e.Key)
 	if err != nil {
 		return group.StoredOffset{}, err
@@ -216,7 +216,7 @@ func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.Of
 	if err := cmp.Or(checkGroupID(groupID), checkKeys(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		req.Token = token
 		if err := s.deleteOffsets(now, tx, groupID, req); err != nil {
 			s.reply(tx, group.Reply{Token: token, Err: err})
@@ -228,7 +228,7 @@ func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.Of
 	return group.OffsetDeleteResponse{}, err
 }
 
-func (s *shard) deleteOffsets(now time.Time, tx *coordinator.Tx, id string, req group.OffsetDeleteRequest) error {
+func (s *shard) deleteOffsets(now time.Time, tx *coordruntime.Tx, id string, req group.OffsetDeleteRequest) error {
 	e, err := s.find(now, id)
 	if err != nil {
 		return err
@@ -271,7 +271,7 @@ func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 
 // hasOffsets says whether a group has offsets, committed or in an open
 // transaction.
-func hasOffsets(r coordinator.Reader, id string) (bool, error) {
+func hasOffsets(r coordruntime.Reader, id string) (bool, error) {
 	prefix := group.ViewPrefix(group.OffsetKind, id)
 	for _, err := range r.Scan(prefix) {
 		return err == nil, err

@@ -4,17 +4,17 @@ import (
 	"context"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txnroute"
 	"strandline/metadata/image"
 )
 
-// Runtime runs the shards; *coordinator.Runtime is one.
+// Runtime runs the shards; *coordruntime.Runtime is one.
 type Runtime interface {
-	Do(partition int32, fn func(now time.Time, m coordinator.Machine, tx *coordinator.Tx)) error
-	Read(partition int32, fn func(coordinator.Reader) error) error
+	Do(partition int32, fn func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx)) error
+	Read(partition int32, fn func(coordruntime.Reader) error) error
 	Led() (loaded, loading []int32)
-	BeginVerification(partition int32, p coordinator.Producer, adds bool) (coordinator.Producer, error)
+	BeginVerification(partition int32, p coordruntime.Producer, adds bool) (coordruntime.Producer, error)
 }
 
 // Verifier asks transaction coordinators; *txnroute.Router is one.

@@ -6,14 +6,14 @@ import (
 	"iter"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 
 // storedQueues yields the queues under a prefix of the view, less those of topics that are gone for good.
-func storedQueues(r coordinator.Reader, img *image.Image, prefix []byte) iter.Seq2[group.StoredQueue, error] {
+func storedQueues(r coordruntime.Reader, img *image.Image, prefix []byte) iter.Seq2[group.StoredQueue, error] {
 	return func(yield func(group.StoredQueue, error) bool) {
 		for e, err := range r.Scan(prefix) {
 			var q group.StoredQueue
@@ -37,7 +37,7 @@ func (g *Groups) Queues(_ context.Context, groupID string) (queues []group.Store
 	if err != nil {
 		return nil, err
 	}
-	err = g.runtime.Read(p, func(r coordinator.Reader) error {
+	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
 		for q, err := range storedQueues(r, g.cfg.Watch.Image(), group.ViewPrefix(group.QueueKind, groupID)) {
 			if err != nil {
 				return err
@@ -51,7 +51,7 @@ func (g *Groups) Queues(_ context.Context, groupID string) (queues []group.Store
 
 // AllQueues calls fn with every committed queue in a partition of Topic, in a stable order.
 func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
-	return g.runtime.Read(partition, func(r coordinator.Reader) error {
+	return g.runtime.Read(partition, func(r coordruntime.Reader) error {
 		for q, err := range storedQueues(r, g.cfg.Watch.Image(), []byte{byte(group.QueueKind)}) {
 			switch {
 			case err == nil:
@@ -77,7 +77,7 @@ func (g *Groups) inSteps(ctx context.Context, groupID string, create bool, step 
 	}
 	for {
 		more := false
-		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 			e, c, err := s.findShare(now, groupID, create)
 			fx := group.Effects{Replies: []group.Reply{{Token: token}}}
 			if err == nil {

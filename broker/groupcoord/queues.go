@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -26,7 +26,7 @@ func queueRecord(k group.QueueKey, q group.Queue) group.Record {
 	return group.Record{Key: k.RecordKey().Append(nil), Value: q.Append(nil)}
 }
 
-func readQueue(r coordinator.Reader, k group.QueueKey) (group.Queue, error) {
+func readQueue(r coordruntime.Reader, k group.QueueKey) (group.Queue, error) {
 	e, ok, err := r.Get(k.RecordKey().ViewKey())
 	if err != nil || !ok {
 		return group.Queue{}, cmp.Or(err, group.ErrQueueNotFound)
@@ -95,7 +95,7 @@ func awaitsQueues(img *image.Image, t *image.Topic) bool {
 // returns the queue once it is committed.
 func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error)) (group.Queue, error) {
 	var q group.Queue
-	_, err := g.ask(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordinator.Tx, token group.Token) {
+	_, err := g.ask(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.Token) {
 		var changed bool
 		var err error
 		if q, err = readQueue(s.reader, k); err == nil {
@@ -155,7 +155,7 @@ func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) erro
 }
 
 // queueKeys yields the keys of the queues among entries.
-func queueKeys(entries iter.Seq2[coordinator.Entry, error]) iter.Seq2[group.QueueKey, error] {
+func queueKeys(entries iter.Seq2[coordruntime.Entry, error]) iter.Seq2[group.QueueKey, error] {
 	return func(yield func(group.QueueKey, error) bool) {
 		for e, err := range entries {
 			var k group.QueueKey
@@ -190,7 +190,7 @@ func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *gro
 
 // sweepQueues looks at some queues, and drops those of topics that are gone for good. An undeleted
 // topic finds its queues again, and their leaders cut them where its old epochs end.
-func (s *shard) sweepQueues(tx *coordinator.Tx) (done bool, err error) {
+func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 	w, img := &s.sweep, s.g.cfg.Watch.Image()
 	var fx group.Effects
 	n, bytes := 0, 0

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -14,7 +14,7 @@ import (
 
 // Restore commits those of the offsets that the group lacks, even if it has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 		e, err := s.find(now, groupID)
 		req := group.CommitRequest{Token: token, Generation: -1, Retention: -1}
 		for _, o := range offsets {
@@ -49,7 +49,7 @@ func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 // Committed calls fn with every committed offset in a partition of Topic, in a stable order.
 // Offsets of open transactions and of deleted topics are left out. Each has its topic's id.
 func (g *Groups) Committed(partition int32, fn func(groupID string, o group.StoredOffset)) error {
-	return g.runtime.Read(partition, func(r coordinator.Reader) error {
+	return g.runtime.Read(partition, func(r coordruntime.Reader) error {
 		img := g.cfg.Watch.Image()
 		for e, err := range r.Scan([]byte{byte(group.OffsetKind)}) {
 			if err != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 )
@@ -20,7 +20,7 @@ const (
 type shard struct {
 	g         *Groups
 	partition int32
-	reader    coordinator.Reader
+	reader    coordruntime.Reader
 	groups    map[string]*entry
 	stored    stored
 	timers    timers
@@ -60,8 +60,8 @@ func (s *shard) begin(now time.Time) {
 	s.noticeDrops(now)
 }
 
-// Load implements coordinator.Machine: groups with members come into memory (G4).
-func (s *shard) Load(now time.Time, r coordinator.Reader) error {
+// Load implements coordruntime.Machine: groups with members come into memory (G4).
+func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.reader, s.now = r, now
 	for _, k := range kinds {
 		if err := s.loadKind(now, k); err != nil {
@@ -113,7 +113,7 @@ func (s *shard) damaged(id string, err error) {
 	s.g.cfg.Logger.Error("a group cannot be read", "group", id, "partition", s.partition, "error", err)
 }
 
-// Deadline implements coordinator.Machine.
+// Deadline implements coordruntime.Machine.
 func (s *shard) Deadline() time.Time {
 	due := s.timers.first()
 	if at := s.sweep.next; !at.IsZero() && (due.IsZero() || at.Before(due)) {
@@ -122,8 +122,8 @@ func (s *shard) Deadline() time.Time {
 	return due
 }
 
-// Tick implements coordinator.Machine.
-func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
+// Tick implements coordruntime.Machine.
+func (s *shard) Tick(now time.Time, tx *coordruntime.Tx) {
 	s.begin(now)
 	bytes, n := 0, 0
 	for ; n < tickGroupsMax && bytes < tickBytesMax; n++ {
@@ -154,7 +154,7 @@ func size(records []group.Record) int {
 }
 
 // apply carries out the effects of a group event (G2, G3).
-func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
+func (s *shard) apply(tx *coordruntime.Tx, e *entry, fx group.Effects) {
 	e.group = downgraded(e.group)
 	s.append(tx, fx, func(err error) { s.failed(e, err) })
 	s.keepOrEvict(e)
@@ -162,17 +162,17 @@ func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 
 // applyOffsets is apply for effects that change only offsets. A failure needs no
 // reload of the group.
-func (s *shard) applyOffsets(tx *coordinator.Tx, e *entry, fx group.Effects) {
+func (s *shard) applyOffsets(tx *coordruntime.Tx, e *entry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
 	s.keepOrEvict(e)
 }
 
-func (s *shard) append(tx *coordinator.Tx, fx group.Effects, failed func(error)) {
+func (s *shard) append(tx *coordruntime.Tx, fx group.Effects, failed func(error)) {
 	if len(fx.Records) == 0 && len(fx.Replies) == 0 {
 		return
 	}
 	for _, r := range fx.Records {
-		tx.Append(coordinator.Record{Key: r.Key, Value: r.Value})
+		tx.Append(coordruntime.Record{Key: r.Key, Value: r.Value})
 	}
 	s.store(fx.Records)
 	records, replies, newQueues := len(fx.Records) > 0, fx.Replies, s.newQueues
@@ -204,7 +204,7 @@ func refusal(r group.Reply, err error) group.Reply {
 	if r.Join != nil {
 		out.Join = &group.JoinResponse{MemberID: r.Join.MemberID}
 	}
-	if r.Commit != nil && errors.Is(err, coordinator.ErrTooLarge) {
+	if r.Commit != nil && errors.Is(err, coordruntime.ErrTooLarge) {
 		out.Err = fmt.Errorf("%w: %w", group.ErrInvalidCommitOffsetSize, err)
 	}
 	return out
@@ -220,7 +220,7 @@ func (s *shard) failed(e *entry, err error) {
 	for _, token := range parked {
 		s.answer(group.Reply{Token: token, Err: translate(err)})
 	}
-	if errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, coordinator.ErrClosed) {
+	if errors.Is(err, coordruntime.ErrNotCoordinator) || errors.Is(err, coordruntime.ErrClosed) {
 		return // everything goes
 	}
 	again, lerr := s.load(s.now, e.id)
@@ -232,7 +232,7 @@ func (s *shard) failed(e *entry, err error) {
 	}
 }
 
-// Unload implements coordinator.Machine.
+// Unload implements coordruntime.Machine.
 func (s *shard) Unload(err error) {
 	for token := range s.waiting {
 		s.answer(group.Reply{Token: token, Err: translate(err)})
@@ -255,4 +255,4 @@ func notOfKind(id string, want group.Type) error {
 	return fmt.Errorf("%w: Group %s is not a %s group.", group.ErrGroupIDNotFound, id, want)
 }
 
-var _ coordinator.Machine = (*shard)(nil)
+var _ coordruntime.Machine = (*shard)(nil)

@@ -7,17 +7,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 )
 
 // countedReader counts what is read of a view.
 type countedReader struct {
-	coordinator.Reader
+	coordruntime.Reader
 	gets int
 }
 
-func (r *countedReader) Get(viewKey []byte) (coordinator.Entry, bool, error) {
+func (r *countedReader) Get(viewKey []byte) (coordruntime.Entry, bool, error) {
 	r.gets++
 	return r.Reader.Get(viewKey)
 }
@@ -27,7 +27,7 @@ func (r *countedReader) Get(viewKey []byte) (coordinator.Entry, bool, error) {
 func (k *kit) reads(groupID string) (n int) {
 	p := k.of(groupID).TopicPartition().Partition
 	done := make(chan struct{})
-	require.NoError(k.t, k.runtime.Do(p, func(_ time.Time, m coordinator.Machine, _ *coordinator.Tx) {
+	require.NoError(k.t, k.runtime.Do(p, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
 		s := m.(*shard)
 		if counted, ok := s.reader.(*countedReader); ok {
 			n, counted.gets = counted.gets, 0
@@ -95,7 +95,7 @@ func TestAGroupThatComesDuringAPassIsKnownAfterIt(t *testing.T) {
 		p := k.of("g").TopicPartition().Partition
 		shardOf := func(fn func(*shard)) {
 			done := make(chan struct{})
-			require.NoError(t, k.runtime.Do(p, func(_ time.Time, m coordinator.Machine, _ *coordinator.Tx) { fn(m.(*shard)); close(done) }))
+			require.NoError(t, k.runtime.Do(p, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) { fn(m.(*shard)); close(done) }))
 			<-done
 		}
 		shardOf(func(s *shard) {

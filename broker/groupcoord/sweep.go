@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/metadata/image"
 )
@@ -89,7 +89,7 @@ func (g *Groups) drop(names []string) {
 	for _, p := range loaded {
 		// Where that fails, the shard has events enough to notice it by, or a
 		// pass before it, as it begins.
-		_ = g.runtime.Do(p, func(now time.Time, m coordinator.Machine, _ *coordinator.Tx) {
+		_ = g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
 			if s, ok := m.(*shard); ok {
 				s.begin(now)
 			}
@@ -108,7 +108,7 @@ func (g *Groups) droppedNames() map[string]time.Time {
 }
 
 // sweepSome does a step of the pass that is due.
-func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
+func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	w := &s.sweep
 	if w.next.IsZero() || w.next.After(now) {
 		return
@@ -154,7 +154,7 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 
 // sweepOffsets looks at some offsets, and drops those that have expired or whose
 // topic is gone. done: it has reached the end.
-func (s *shard) sweepOffsets(now time.Time, tx *coordinator.Tx) (done bool, err error) {
+func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err error) {
 	w := &s.sweep
 	img := s.g.cfg.Watch.Image()
 	w.entered = false
@@ -231,7 +231,7 @@ func (w *sweep) isGone(img *image.Image, o group.StoredOffset) bool {
 	return ok && o.TopicID.IsZero() && o.CommitTime.Before(at)
 }
 
-func (s *shard) dropOffsets(tx *coordinator.Tx, records []group.Record) {
+func (s *shard) dropOffsets(tx *coordruntime.Tx, records []group.Record) {
 	if len(records) == 0 {
 		return
 	}
@@ -243,7 +243,7 @@ func (s *shard) dropOffsets(tx *coordinator.Tx, records []group.Record) {
 
 // sweepGroups looks at some groups of one kind, and expires those that have
 // neither members nor offsets.
-func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, l layout) (done bool, err error) {
+func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l layout) (done bool, err error) {
 	w := &s.sweep
 	n, bytesOut := 0, 0
 	for r, err := range s.reader.ScanFrom([]byte{byte(l.view)}, w.cursor) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/txn"
@@ -32,11 +32,11 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 		if err != nil {
 			return group.CommitResponse{}, err
 		}
-		r, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		r, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
 			req.Token = token
 			e, fx := s.commit(now, groupID, req)
 			for _, r := range fx.Records {
-				tx.AppendTransactional(producer, coordinator.Record{Key: r.Key, Value: r.Value})
+				tx.AppendTransactional(producer, coordruntime.Record{Key: r.Key, Value: r.Value})
 			}
 			s.applyOffsets(tx, e, group.Effects{Replies: fx.Replies})
 		})
@@ -51,8 +51,8 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 }
 
 // verify makes sure that a marker will follow the offsets in partition p (G5).
-func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coordinator.Producer, error) {
-	producer := coordinator.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
+func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coordruntime.Producer, error) {
+	producer := coordruntime.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if _, started := g.cfg.Watch.Image().Transactions(); !started {
 		return producer, fmt.Errorf("%w: no transactional id exists yet", group.ErrCoordinatorNotAvailable)
 	}
@@ -74,7 +74,7 @@ func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coor
 
 // pendingOffsets has a key for each partition with an offset in an open transaction.
 // The value is false if all those offsets belong to a deleted topic.
-func (g *Groups) pendingOffsets(r coordinator.Reader, id string) (map[group.PartitionName]bool, error) {
+func (g *Groups) pendingOffsets(r coordruntime.Reader, id string) (map[group.PartitionName]bool, error) {
 	pending := map[group.PartitionName]bool{}
 	for p, err := range r.Pending(group.ViewPrefix(group.OffsetKind, id)) {
 		if err != nil {

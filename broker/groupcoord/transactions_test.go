@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/txn"
@@ -199,7 +199,7 @@ func TestFencedProducerFailsNoOtherRequest(t *testing.T) {
 	transacting(t, func(t *testing.T, k *kit) {
 		member := k.stable("g", "t")
 		gate := make(chan struct{})
-		require.NoError(t, k.runtime.Do(k.of("g").TopicPartition().Partition, func(time.Time, coordinator.Machine, *coordinator.Tx) { <-gate }))
+		require.NoError(t, k.runtime.Do(k.of("g").TopicPartition().Partition, func(time.Time, coordruntime.Machine, *coordruntime.Tx) { <-gate }))
 		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		fenced := k.startOffer(1, 5)
 		beating := start(func() (bool, error) { return true, k.heartbeat("g", member) })

@@ -1,16 +1,18 @@
 // Package lifecycle keeps a broker registered with the controller: it registers
 // an incarnation, sends heartbeats, learns when it is unfenced, and asks to be
-// shut down.
+// shut down. At a stop, it hands its partitions over without failing their clients.
 //
 // Owns: machine, the pure rules that choose the next request and interpret
-// responses, the lease, and Lifecycle, which sends the requests.
+// responses, the lease, and Lifecycle, which sends the requests. HandOver runs the steps
+// of an orderly stop, and WriteGate holds writes back during them. A step that fails or
+// runs out of time does not prevent the stop. Leadership says what this broker is sure to lead.
 //
-// May not touch: replicas (told through Config.Activate), sockets, files.
+// May not touch: sockets, files, the choice of a leader.
 //
 // # Goroutines
 //
 // One sends. In a cluster, another asks for witnesses, and one pings the other brokers.
-// Close ends them.
+// Close ends them. One watches for the loss of the quorum while HandOver asks the controller.
 //
 // # Invariants
 //

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )

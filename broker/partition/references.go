@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )

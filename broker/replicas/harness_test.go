@@ -16,9 +16,9 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/broker/partition"
+	"strandline/broker/replicaquota"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/recordbatch"
-	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"
@@ -140,7 +140,7 @@ type node struct {
 	compacts []bool // arguments of OnCompaction
 	catchUp  func(context.Context) error
 
-	throttles *throttles.Set
+	throttles *replicaquota.Set
 }
 
 // logText collects the node's log output.
@@ -196,7 +196,7 @@ func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string,
 		return nil, closing(err, n.dirs)
 	}
 	logger := slog.New(slog.NewTextHandler(&n.log, nil))
-	n.throttles = throttles.New(throttles.Config{Self: self, Image: ctl.Image, Logger: logger, Registry: prometheus.NewRegistry()})
+	n.throttles = replicaquota.New(replicaquota.Config{Self: self, Image: ctl.Image, Logger: logger, Registry: prometheus.NewRegistry()})
 	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Hook: hook, Logger: logger, Throttles: n.throttles})
 	return n, n.m.Start(context.Background())
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/broker/replicaquota"
 	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
-	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/descriptors"
 	"strandline/internal/disk"
@@ -66,7 +66,7 @@ type Config struct {
 	Replication Replication
 	ISR         partition.ISRChanger
 	// Throttles limits the copying between log directories. Nil: no limit.
-	Throttles *throttles.Set
+	Throttles *replicaquota.Set
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
 	// Index is the key index of compaction. Nil: nothing is compacted.

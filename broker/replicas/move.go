@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/broker/replicaquota"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
-	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
@@ -48,7 +48,7 @@ type Moves struct {
 	dirs      []*dir
 	hosted    *registry
 	settings  liveSettings
-	throttles *throttles.Set
+	throttles *replicaquota.Set
 	fs        disk.FS
 	now       func() time.Time
 	logger    *slog.Logger

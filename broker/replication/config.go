@@ -7,10 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
-	"strandline/broker/throttles"
-	"strandline/broker/traffic"
+	"strandline/broker/replicaquota"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/watch"
@@ -55,7 +55,7 @@ type Config struct {
 	Source     func(cluster.BrokerID) Source
 	Controller watch.Submitter
 	LogDirs    []string
-	Throttles  *throttles.Set
+	Throttles  *replicaquota.Set
 	Bundles    bundle.Store
 	Traffic    *traffic.Meter
 	// CheckFiles answers CheckLeader for a replica that has had a role.

@@ -16,7 +16,7 @@
 // A tagged field of the response says where the leader's segments begin, and how old they are.
 //
 // The follower of a bucket topic permits references with a tagged field. A leader may then
-// answer with the headers of batches and their places in bundles (B7 in broker/forward).
+// answer with the headers of batches and their places in bundles (B7 in broker/bucket/forward).
 //
 // # Goroutines
 //

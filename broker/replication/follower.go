@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/broker/partition"
-	"strandline/broker/throttles"
+	"strandline/broker/replicaquota"
 	"strandline/internal/cluster"
 )
 
@@ -53,7 +53,7 @@ type follower struct {
 	// wantsBytes says that the last references could not be read.
 	wantsBytes bool
 
-	copy       throttles.Copy
+	copy       replicaquota.Copy
 	maxBytes   int            // to ask for at position
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }

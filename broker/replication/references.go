@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/broker/partition"
 	"strandline/internal/varint"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/bundle"
-	"strandline/broker/bundle/bundletest"
+	"strandline/broker/bucket/bundle"
+	"strandline/broker/bucket/bundle/bundletest"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"

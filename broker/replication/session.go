@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
-	"strandline/broker/throttles"
-	"strandline/broker/traffic"
+	"strandline/broker/replicaquota"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )
@@ -66,8 +66,8 @@ type served struct {
 	replica             Partition // nil: not hosted
 	appends, watermarks *partition.Waiter
 
-	copy    throttles.Copy
-	wait    throttles.Wait     // what a goroutine watches for
+	copy    replicaquota.Copy
+	wait    replicaquota.Wait  // what a goroutine watches for
 	unwatch context.CancelFunc // ends that goroutine
 
 	result partition.ReadResult
@@ -187,7 +187,7 @@ func (s *session) attach(p *served, replica Partition) {
 	}
 	if p.replica != nil {
 		p.copy.Release()
-		s.watch(p, throttles.Wait{})
+		s.watch(p, replicaquota.Wait{})
 		p.replica.RemoveWaiter(p.appends)
 		p.replica.RemoveWaiter(p.watermarks)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/partition"
-	"strandline/broker/throttles"
+	"strandline/broker/replicaquota"
 	"strandline/internal/cluster"
 )
 
@@ -14,7 +14,7 @@ import (
 // admitted returns how many bytes of a partition may be sent now, up to most (R5).
 // With 0, the partition is read again when its turn has come.
 func (s *session) admitted(p *served, most int) int {
-	bytes, wait := max(most, 1), throttles.Wait{}
+	bytes, wait := max(most, 1), replicaquota.Wait{}
 	if p.read.Offset < p.replica.HighWatermark() {
 		bytes, wait = p.copy.Admit(most)
 	} else {
@@ -25,14 +25,14 @@ func (s *session) admitted(p *served, most int) int {
 }
 
 // watch has a partition read again after a wait, in place of its previous wait.
-func (s *session) watch(p *served, wait throttles.Wait) {
+func (s *session) watch(p *served, wait replicaquota.Wait) {
 	if wait == p.wait {
 		return
 	}
 	if p.unwatch != nil {
 		p.unwatch()
 	}
-	if p.wait, p.unwatch = wait, nil; wait == (throttles.Wait{}) {
+	if p.wait, p.unwatch = wait, nil; wait == (replicaquota.Wait{}) {
 		return
 	}
 	ctx, cancel := context.WithCancel(s.link.ctx)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/throttles"
+	"strandline/broker/replicaquota"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -21,7 +21,7 @@ import (
 type paced struct {
 	*world
 	img  atomic.Pointer[image.Image]
-	sets []*throttles.Set
+	sets []*replicaquota.Set
 	seq  uint64
 }
 
@@ -31,7 +31,7 @@ func simulatePaced(t *testing.T, test func(*paced)) {
 	p := new(paced)
 	p.img.Store(image.Empty())
 	simulate(t, func(c *Config) {
-		c.Throttles = throttles.New(throttles.Config{Self: c.Self, Image: p.img.Load, Logger: c.Logger, Registry: c.Registry})
+		c.Throttles = replicaquota.New(replicaquota.Config{Self: c.Self, Image: p.img.Load, Logger: c.Logger, Registry: c.Registry})
 		p.sets = append(p.sets, c.Throttles)
 	}, func(w *world) {
 		const partitions = 100

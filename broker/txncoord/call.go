@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/partition"
 	"strandline/broker/quota"
 	"strandline/broker/txn"
@@ -67,7 +67,7 @@ func (c *Coordinator) submit(ctx context.Context, call *call) txn.Step {
 	tp, err := c.partitionOf(call.id)
 	if err == nil {
 		err = c.whenLoaded(ctx, tp, func() error {
-			return c.runtime.Do(tp.Partition, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+			return c.runtime.Do(tp.Partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 				defer quota.Of(ctx).Work().End()
 				m.(*shard).run(now, tx, call)
 			})
@@ -120,7 +120,7 @@ func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
 func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()
-		if pause > loadWait || !errors.Is(err, coordinator.ErrLoading) && !errors.Is(err, coordinator.ErrNotCoordinator) {
+		if pause > loadWait || !errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator) {
 			return translate(err)
 		}
 		select {
@@ -137,11 +137,11 @@ func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition,
 func translate(err error) error {
 	kind := txn.ErrCoordinatorNotAvailable
 	switch {
-	case err == nil, errors.Is(err, coordinator.ErrTooLarge), errors.Is(err, txn.ErrMalformedRecord):
+	case err == nil, errors.Is(err, coordruntime.ErrTooLarge), errors.Is(err, txn.ErrMalformedRecord):
 		return err // a retry would not help
-	case errors.Is(err, coordinator.ErrLoading):
+	case errors.Is(err, coordruntime.ErrLoading):
 		kind = txn.ErrCoordinatorLoading
-	case errors.Is(err, coordinator.ErrNotCoordinator), errors.Is(err, coordinator.ErrClosed),
+	case errors.Is(err, coordruntime.ErrNotCoordinator), errors.Is(err, coordruntime.ErrClosed),
 		errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrStorage):
 		kind = txn.ErrNotCoordinator
 	}

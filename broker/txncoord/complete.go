@@ -3,7 +3,7 @@ package txncoord
 import (
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/backoff"
@@ -60,14 +60,14 @@ func (s *shard) retry(id string, try func() error) bool {
 // run right behind it, so the next transaction shares its batch and its sync.
 func (s *shard) storeComplete(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
-	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 		if m != s { // the new shard writes its own markers
 			c.done <- txn.Step{Err: txn.ErrNotCoordinator}
 			return
 		}
 		s.run(now, tx, c)
 		for _, waiting := range s.unpark(id) {
-			tx.Next(func(now time.Time, _ coordinator.Machine, tx *coordinator.Tx) { s.run(now, tx, waiting) })
+			tx.Next(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.run(now, tx, waiting) })
 		}
 	})
 	if err != nil {

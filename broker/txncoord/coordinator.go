@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"
@@ -32,7 +32,7 @@ const (
 type Config struct {
 	Node         cluster.BrokerID
 	Transactions config.Transactions
-	Views        *coordinator.Views
+	Views        *coordruntime.Views
 	Markers      Markers
 	Image        func() *image.Image
 	// Leads reports whether this broker can be sure that it leads a partition.
@@ -48,7 +48,7 @@ type Config struct {
 // leads. Its methods may be called from several goroutines at once.
 type Coordinator struct {
 	cfg        Config
-	runtime    *coordinator.Runtime
+	runtime    *coordruntime.Runtime
 	completers sync.WaitGroup
 
 	open                                  [txn.PrepareAbort + 1]atomic.Int64 // by state
@@ -68,7 +68,7 @@ func New(cfg Config) *Coordinator {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Coordinator{cfg: cfg}
-	c.runtime = coordinator.New(coordinator.Config{
+	c.runtime = coordruntime.New(coordruntime.Config{
 		Topic: txn.Topic, Views: cfg.Views, Schema: schema{}, NewMachine: c.newShard,
 		Timestamp: cfg.Now, LimitHit: cfg.LimitHit, Logger: cfg.Logger, LazyFollowers: true,
 	})
@@ -76,7 +76,7 @@ func New(cfg Config) *Coordinator {
 }
 
 // Runtime returns the runtime that hosts the replicas of txn.Topic.
-func (c *Coordinator) Runtime() *coordinator.Runtime { return c.runtime }
+func (c *Coordinator) Runtime() *coordruntime.Runtime { return c.runtime }
 
 // Close answers the waiting requests and stops. The next coordinator completes
 // the decided transactions. It may be called more than once.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/disk"
@@ -188,7 +188,7 @@ func TestTheLargestTransactionCanEnd(t *testing.T) {
 		for i := int32(0); err == nil; i++ {
 			err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "t", Partition: i}})
 		}
-		require.ErrorIs(t, err, coordinator.ErrTooLarge)
+		require.ErrorIs(t, err, coordruntime.ErrTooLarge)
 		k.commit("x", p)
 	})
 }

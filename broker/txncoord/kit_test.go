@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/txn"
@@ -78,7 +78,7 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 			}, image.RaiseLevel(image.TransactionsLevel, 2)...),
 		})
 		require.NoError(t, err)
-		views, err := coordinator.OpenViews(coordinator.ViewsConfig{FS: fs, Dir: dir + "/views"})
+		views, err := coordruntime.OpenViews(coordruntime.ViewsConfig{FS: fs, Dir: dir + "/views"})
 		require.NoError(t, err)
 		defer views.Close()
 

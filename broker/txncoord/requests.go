@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"
@@ -68,7 +68,7 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (m txn.Metadata, 
 	if err != nil {
 		return m, err
 	}
-	err = c.view(ctx, tp, func(r coordinator.Reader) (err error) {
+	err = c.view(ctx, tp, func(r coordruntime.Reader) (err error) {
 		m, err = read(r, txn.Key(id))
 		return err
 	})
@@ -91,7 +91,7 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listed
 		if p.Leader != c.cfg.Node {
 			continue
 		}
-		err := c.view(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordinator.Reader) error {
+		err := c.view(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordruntime.Reader) error {
 			return scan(r, nil, func(id string, m txn.Metadata) bool {
 				if filter.Matches(id, m, now) {
 					list = append(list, txn.Listed{ID: id, ProducerID: m.Producer.ID, State: m.State})
@@ -107,12 +107,12 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listed
 }
 
 // view calls fn with the committed records of a led partition.
-func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn func(coordinator.Reader) error) error {
+func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error) error {
 	return c.whenLoaded(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
 }
 
 // read returns the state under a key.
-func read(r coordinator.Reader, key []byte) (txn.Metadata, error) {
+func read(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	e, ok, err := r.Get(key)
 	if err != nil || !ok {
 		return txn.Unknown(), err
@@ -122,7 +122,7 @@ func read(r coordinator.Reader, key []byte) (txn.Metadata, error) {
 
 // scan visits the ids from a key on, until visit returns false. It skips records
 // that this build cannot read; a request for such an id reports the error.
-func scan(r coordinator.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
+func scan(r coordruntime.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
 	for e, err := range r.ScanFrom(nil, from) {
 		if err != nil {
 			return err

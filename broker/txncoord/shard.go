@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 	"strandline/internal/cluster"
 )
@@ -15,7 +15,7 @@ import (
 const parkedMax = 256
 
 // shard coordinates the ids of one partition during one leader epoch. It
-// implements coordinator.Machine. Its times are monotonic.
+// implements coordruntime.Machine. Its times are monotonic.
 type shard struct {
 	c         *Coordinator
 	partition int32
@@ -38,12 +38,12 @@ type openTxn struct {
 	deadline time.Time
 }
 
-func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coordinator.Machine {
+func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
 	return &shard{c: c, partition: partition, epoch: epoch, open: map[string]openTxn{}, parked: map[string][]*call{}}
 }
 
 // Load finds the open transactions, and resumes the decided ones.
-func (s *shard) Load(now time.Time, r coordinator.Reader) error {
+func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	wall := s.c.cfg.Now()
 	s.sweepAt = now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
@@ -75,7 +75,7 @@ func (s *shard) Unload(err error) {
 }
 
 // run applies a call to the id's latest record, which may not be committed yet.
-func (s *shard) run(now time.Time, tx *coordinator.Tx, c *call) txn.Step {
+func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Step {
 	if c.phase.Load() == abandoned {
 		return txn.Step{}
 	}
@@ -88,7 +88,7 @@ func (s *shard) run(now time.Time, tx *coordinator.Tx, c *call) txn.Step {
 	version, _ := s.c.cfg.Image().Transactions()
 	step := c.apply(m, txn.Env{Now: s.c.cfg.Now(), Version: int16(version), FreshID: c.freshID})
 	if step.Changed {
-		tx.Append(coordinator.Record{Key: key, Value: step.Next.Value()})
+		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {
 			tx.Reserve(txn.GrowthMax) // or the transaction could never end
 		}

@@ -3,7 +3,7 @@ package txncoord
 import (
 	"time"
 
-	"strandline/broker/coordinator"
+	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
 )
 
@@ -18,7 +18,7 @@ const (
 	sweepBytesMax = 16 << 10
 )
 
-// Deadline implements coordinator.Machine.
+// Deadline implements coordruntime.Machine.
 func (s *shard) Deadline() time.Time {
 	if !s.checkAt.IsZero() && s.checkAt.Before(s.sweepAt) {
 		return s.checkAt
@@ -26,8 +26,8 @@ func (s *shard) Deadline() time.Time {
 	return s.sweepAt
 }
 
-// Tick implements coordinator.Machine.
-func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
+// Tick implements coordruntime.Machine.
+func (s *shard) Tick(now time.Time, tx *coordruntime.Tx) {
 	if !s.checkAt.IsZero() && !now.Before(s.checkAt) {
 		s.checkTimeouts(now, tx)
 	}
@@ -38,7 +38,7 @@ func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
 
 // checkTimeouts aborts the transactions that have passed their deadline. The next
 // check repeats an abort that could not be stored.
-func (s *shard) checkTimeouts(now time.Time, tx *coordinator.Tx) {
+func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 	s.checkAt = time.Time{}
 	aborts := 0
 	for id, o := range s.open {
@@ -49,7 +49,7 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordinator.Tx) {
 		if now.Before(o.deadline) {
 			continue
 		}
-		tx.Next(func(now time.Time, _ coordinator.Machine, tx *coordinator.Tx) { s.timeOut(now, tx, id, o) })
+		tx.Next(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.timeOut(now, tx, id, o) })
 		if aborts++; aborts == abortsMax {
 			if s.completing < completingMax {
 				s.checkAt = now.Add(abortPause)
@@ -59,7 +59,7 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordinator.Tx) {
 	}
 }
 
-func (s *shard) timeOut(now time.Time, tx *coordinator.Tx, id string, o openTxn) {
+func (s *shard) timeOut(now time.Time, tx *coordruntime.Tx, id string, o openTxn) {
 	if s.open[id] != o {
 		return // it has ended since the check
 	}
@@ -79,10 +79,10 @@ func (s *shard) timeOut(now time.Time, tx *coordinator.Tx, id string, o openTxn)
 }
 
 // sweep deletes the expired ids in the next part of the view.
-func (s *shard) sweep(now time.Time, tx *coordinator.Tx) {
+func (s *shard) sweep(now time.Time, tx *coordruntime.Tx) {
 	wall, from := s.c.cfg.Now(), s.sweepFrom
 	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
-	var tombstones []coordinator.Record
+	var tombstones []coordruntime.Record
 	seen, bytes := 0, 0
 	err := scan(tx.Reader(), from, func(id string, m txn.Metadata) bool {
 		if seen++; seen > sweepIDsMax || bytes >= sweepBytesMax {
@@ -90,7 +90,7 @@ func (s *shard) sweep(now time.Time, tx *coordinator.Tx) {
 			return false
 		}
 		if m.Expired(wall, s.c.cfg.Transactions.IDExpiration) {
-			tombstones = append(tombstones, coordinator.Record{Key: txn.Key(id)})
+			tombstones = append(tombstones, coordruntime.Record{Key: txn.Key(id)})
 			bytes += len(id)
 		}
 		return true

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/cmd/strandline/consume"
 	"strandline/cmd/strandline/produce"
 	"strandline/cmd/strandline/topic"

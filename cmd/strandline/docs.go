@@ -5,11 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/broker/api"
-	"strandline/cmd/status/metrics"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
 	"strandline/metadata/config"
+	"strandline/server/status/metrics"
 )
 
 // docsPage is a reference page that is generated from the code.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/broker/admin"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 )
 
 func TestHealth(t *testing.T) {

@@ -3,7 +3,7 @@
 //
 // This package builds the tree of commands and holds the small ones. Each family of
 // commands is a package below it, and so is what they share: client, output, progress
-// and usage. Package cmd/serve assembles the server.
+// and usage. Package server/serve assembles the server.
 package main
 
 import (
@@ -17,15 +17,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/console"
-	"strandline/cmd/crash"
-	"strandline/cmd/serve"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/cmd/strandline/acl"
-	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/cluster"
 	"strandline/cmd/strandline/consume"
 	"strandline/cmd/strandline/group"
-	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/produce"
 	"strandline/cmd/strandline/quota"
 	"strandline/cmd/strandline/schema"
@@ -34,8 +32,10 @@ import (
 	"strandline/cmd/strandline/tier"
 	"strandline/cmd/strandline/topic"
 	"strandline/cmd/strandline/txn"
-	"strandline/cmd/strandline/usage"
 	"strandline/cmd/strandline/user"
+	"strandline/server/console"
+	"strandline/server/crash"
+	"strandline/server/serve"
 )
 
 // init keeps the main goroutine on the first thread. Tools such as top show that

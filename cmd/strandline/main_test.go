@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
+	"strandline/admin/usage"
 	"strandline/cmd/strandline/consume"
 	"strandline/cmd/strandline/produce"
-	"strandline/cmd/strandline/usage"
 )
 
 func TestMistypedWords(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/usage"
 )
 
 func newMan() *cobra.Command {

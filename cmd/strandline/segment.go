@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/broker/storage/segment"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
 	"strandline/internal/disk"
 	"strandline/tiering/manifest"
 	"strandline/tiering/segmentobject"

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/serve"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/server/serve"
 )
 
 // devVersion is the version of a build that has no release tag.

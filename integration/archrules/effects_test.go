@@ -30,9 +30,9 @@ var pure = []string{
 	"internal/backoff", "internal/cluster", "internal/finding", "internal/jaas", "internal/planted", "internal/varint",
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
-	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/zone",
+	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
-	"schema/registry", "cmd/authority", "cmd/report", "cmd/units", "table/rules", "table/columns",
+	"schema/registry", "admin/authority", "admin/report", "admin/units", "table/rules", "table/columns",
 }
 
 // effects holds the claims of docs/architecture.md and the doc.go files that the import
@@ -40,7 +40,7 @@ var pure = []string{
 var effects = []struct {
 	does, uses  string
 	only, never []string
-	exempt      string // a layer that the row does not cover
+	exempt      string // matches the layers that the row does not cover
 }{
 	{
 		does: "has an effect, though it is pure", never: pure,
@@ -54,11 +54,11 @@ var effects = []struct {
 		only: []string{
 			"internal/disk",
 			// These read what an operator supplies: settings, keys and certificates.
-			"internal/textfile", "internal/keystore", "broker/security/sasl", "tiering/objstore/minio", "cmd/configfile",
+			"internal/textfile", "internal/keystore", "broker/security/sasl", "tiering/objstore/minio", "admin/configfile",
 			// These signal to a supervisor or a test.
-			"cmd/ready", "cmd/serve",
+			"server/ready", "server/serve",
 			// These run in the command line or in tests.
-			"cmd/strandline", "cmd/strandline/acl", "cmd/strandline/client", "cmd/strandline/group",
+			"cmd/strandline", "cmd/strandline/acl", "admin/client", "cmd/strandline/group",
 			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/tier", "cmd/strandline/user",
 			"tiering/move", "tiering/objstore/objstoretest", "table",
 		},
@@ -72,11 +72,11 @@ var effects = []struct {
 		only: []string{
 			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/s3proto",
-			"cmd/strandline/client", "table", "table/warehouse",
+			"admin/client", "table", "table/warehouse",
 		},
 	},
 	{
-		does: "names Kafka's error codes", uses: `.*/kerr\.\w+`, exempt: "cmd/",
+		does: "names Kafka's error codes", uses: `.*/kerr\.\w+`, exempt: `^(cmd|admin|server)/`,
 		only: []string{"broker/api", "broker/replication", "broker/server", "table/copier", "table/source"},
 	},
 	{
@@ -150,7 +150,7 @@ func TestEffectsFollowTheTable(t *testing.T) {
 		}
 		matches := regexp.MustCompile(`^(` + rule.uses + `)$`).MatchString
 		for pkg, uses := range packages {
-			if rule.exempt != "" && strings.HasPrefix(pkg, rule.exempt) || rule.never != nil && !slices.Contains(rule.never, pkg) {
+			if rule.exempt != "" && regexp.MustCompile(rule.exempt).MatchString(pkg) || rule.never != nil && !slices.Contains(rule.never, pkg) {
 				continue
 			}
 			names := slices.Sorted(maps.Keys(uses))

@@ -10,9 +10,9 @@ func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
 	direct := regexp.MustCompile(`fmt\.Print|os\.Std(out|err)`)
 	// These hand the file on, or write only a line end.
 	allowed := regexp.MustCompile(`Escaping\(|progress\.|serve\.Run|cmd\.Stdout|WriteString\("\\n"\)`)
-	commands := regexp.MustCompile(`^(cmd/strandline(/.*)?|table)$`)
+	commands := regexp.MustCompile(`^(cmd/.*|admin/.*|table)$`)
 	for _, f := range sources(t) {
-		if !commands.MatchString(f.pkg) || f.pkg == "cmd/strandline/progress" || strings.HasSuffix(f.name, "_test.go") {
+		if !commands.MatchString(f.pkg) || f.pkg == "admin/progress" || strings.HasSuffix(f.name, "_test.go") {
 			continue
 		}
 		for i, line := range strings.Split(read(t, f), "\n") {

@@ -143,7 +143,7 @@ var (
 // namedInTemplates returns the fields and methods that the console's pages name.
 func namedInTemplates(t *testing.T) map[string]bool {
 	names := map[string]bool{}
-	require.NoError(t, filepath.WalkDir("../../cmd", func(name string, _ fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir("../../server", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".html" {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 	"strandline/tiering/objstore/mem"
 )
 

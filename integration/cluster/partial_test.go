@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
+	"strandline/server/serve"
 )
 
 const (

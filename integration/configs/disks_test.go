@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/serve"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/server/serve"
 )
 
 // diskHangs stops every call to the disk of a lone broker, which says so and then goes on.

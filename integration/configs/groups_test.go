@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/server/serve"
 )
 
 const ofGroup kmsg.ConfigResourceType = 32

@@ -19,10 +19,10 @@ import (
 
 	"strandline/broker/replicas"
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 )
 
 // nodeRows show the effect of every broker key that gives no topic key its

@@ -18,8 +18,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/configfile"
 	"strandline/broker/security/nodeauth"
-	"strandline/cmd/configfile"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/internal/keystore"

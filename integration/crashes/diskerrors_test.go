@@ -18,9 +18,9 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk/disktest"
+	"strandline/server/serve"
 )
 
 // trouble fails calls of a disk: one of them, some, or all from some time on.

@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 )
 
 // groupPromise holds the acknowledged state of consumer groups. Each group has

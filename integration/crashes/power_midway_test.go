@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk/disktest"
+	"strandline/server/serve"
 )
 
 // midwayDisk is cloned, as after a power loss, before some of its changes.

@@ -15,12 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 )
 
 // powerConfig keeps everything, the object store included, on a disk in memory.

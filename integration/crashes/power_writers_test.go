@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
+	"strandline/server/serve"
 )
 
 // createPlain makes a topic of one partition without a tier, in small segments.

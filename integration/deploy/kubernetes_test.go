@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 

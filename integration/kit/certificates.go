@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/authority"
+	"strandline/admin/authority"
 )
 
 // CA is a certificate authority of one test.

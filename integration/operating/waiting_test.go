@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 

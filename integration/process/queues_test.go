@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/admin/report"
 	"strandline/broker/api"
-	"strandline/cmd/report"
 	"strandline/integration/kit"
 	"strandline/metadata/config"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"strandline/admin/report"
 	"strandline/broker/api"
-	"strandline/cmd/report"
 	"strandline/integration/kit/sim"
 	"strandline/tiering/backup"
 	"strandline/tiering/recovery"

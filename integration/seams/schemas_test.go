@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/admin/report"
 	"strandline/broker/api"
-	"strandline/cmd/report"
 	"strandline/schema/rest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/admin/report"
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/report"
 	"strandline/integration/kit"
 )
 

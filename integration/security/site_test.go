@@ -21,7 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/configfile"
+	"strandline/admin/configfile"
 	"strandline/integration/kit"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 

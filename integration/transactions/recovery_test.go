@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"strandline/broker/txncoord"
-	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 )
 
 // quartet writes numbered transactions, with one record in each of four partitions.

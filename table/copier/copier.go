@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/internal/backoff"
 	"strandline/schema/serde"
 	"strandline/table/rules"

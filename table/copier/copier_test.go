@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 )
 
 func TestAStepThatIgnoresItsContextIsLoggedAndAbandoned(t *testing.T) {

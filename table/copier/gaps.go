@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/table/rules"
 	"strandline/table/source"
 )

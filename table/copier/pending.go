@@ -11,7 +11,7 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/schema/serde"
 	"strandline/table/columns"
 	"strandline/table/rules"

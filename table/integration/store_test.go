@@ -24,7 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/integration/kit"
 	"strandline/table/columns"
 	"strandline/table/copier"

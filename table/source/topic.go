@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 	"strandline/table/rules"
 )
 

@@ -4,7 +4,7 @@
 // drivers, so it sees each retry, each part of an upload and each page of a listing.
 // [NewEstimate] is pure: it sums the brokers' readings and applies a price table.
 //
-// A [ZoneMeter] projects the counts of broker/traffic in the same way. [NewZoneEstimate] is
+// A [ZoneMeter] projects the counts of broker/bucket/traffic in the same way. [NewZoneEstimate] is
 // pure too, and also says what write.path=bucket would save for each ordinary topic.
 //
 // The package starts no goroutine and stores nothing, so a restart begins a new count.

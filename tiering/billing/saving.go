@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/traffic"
+	"strandline/broker/bucket/traffic"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/traffic"
+	"strandline/broker/bucket/traffic"
 )
 
 // clientsSent is how many clients a broker reports. The cluster's ten largest are among

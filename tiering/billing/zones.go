@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"strandline/broker/traffic"
+	"strandline/broker/bucket/traffic"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

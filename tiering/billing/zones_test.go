@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/traffic"
+	"strandline/broker/bucket/traffic"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"

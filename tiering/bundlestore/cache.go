@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"time"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 )
 
 const (

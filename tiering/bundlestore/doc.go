@@ -1,10 +1,10 @@
 // Package bundlestore writes, downloads and deletes the bundles of bucket topics. It
-// implements the port of broker/bundle over an object store.
+// implements the port of broker/bucket/bundle over an object store.
 //
 // Owns: the objects under bundles/ (see FORMAT.md), and the downloaded spans in memory.
 // May not touch: any other object. It does not parse the batches.
 //
-// Invariants, besides those of broker/forward:
+// Invariants, besides those of broker/bucket/forward:
 //
 //   - U1 Put and Read return within the timeout, even if the driver does not.
 //   - U2 After a failure, calls fail at once until a probe succeeds. Only a call starts a

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/tiering/objstore"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/objstore"

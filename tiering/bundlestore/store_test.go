@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"strandline/broker/bundle"
+	"strandline/broker/bucket/bundle"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/objstore"

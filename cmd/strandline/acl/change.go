@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/usage"
 	"strandline/metadata/access"
 )
 

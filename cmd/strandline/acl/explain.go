@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 	"strandline/broker/security/authorizer"
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
 	"strandline/metadata/access"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/internal/textfile"
 	"strandline/metadata/access"
 )

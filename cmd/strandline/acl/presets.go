@@ -3,8 +3,8 @@ package acl
 import (
 	"slices"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/usage"
 	"strandline/metadata/access"
 )
 

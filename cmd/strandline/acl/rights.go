@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/usage"
 	"strandline/metadata/access"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 )
 
 // Whoami returns `strandline whoami`.

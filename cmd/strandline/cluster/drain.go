@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 	"strandline/internal/cluster"
 )
 

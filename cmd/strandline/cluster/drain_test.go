@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
 

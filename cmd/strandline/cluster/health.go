@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
 

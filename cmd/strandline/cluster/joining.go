@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 	"strandline/broker/loglevel"
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/usage"
 )
 
 func newLogLevel(c *client.Flags) *cobra.Command {

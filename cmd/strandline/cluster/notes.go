@@ -3,8 +3,8 @@ package cluster
 import (
 	"slices"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
 

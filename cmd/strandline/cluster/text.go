@@ -7,9 +7,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
 

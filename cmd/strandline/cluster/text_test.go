@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
+	"strandline/admin/report"
 	"strandline/internal/finding"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/progress"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/progress"
+	"strandline/admin/usage"
 )
 
 const consumeHelp = `Print the value of each record of a topic on its own line, then wait for more.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 )
 
 var formatVerb = regexp.MustCompile(`%(h\{|.)`)

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/progress"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/progress"
 )
 
 // groupPollInterval is how often --exit-at-end asks what the other members of

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
 )
 
 func lagging(topic string, lags ...int64) (g Group) {

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/metadata/config"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/usage"
 )
 
 const groupHelp = `Inspect groups, and change their offsets and settings.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
 )
 
 func TestPlansFromFiles(t *testing.T) {

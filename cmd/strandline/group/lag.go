@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
 )
 
 // PageWait is how long a page of the console waits for each step of a Survey.

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 )
 
 // groupStates and groupTypes are those of Apache Kafka 4.4, as its tools write

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode"
 
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
 	"strandline/internal/textfile"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 )
 
 const resetHelp = `Set a group's committed offsets. Without --execute, the command only shows the

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/units"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/units"
 )
 
 // IsShare reports whether the group is a share group. Its start offsets stand in for

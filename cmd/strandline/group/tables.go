@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 )
 
 // Table returns the topic if the group shows the position of a table, and else "". The table

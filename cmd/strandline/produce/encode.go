@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/schema/serde"
 )
 

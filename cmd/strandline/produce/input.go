@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/progress"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/progress"
 	"strandline/internal/textfile"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 )
 
 const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line

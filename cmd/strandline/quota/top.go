@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 )
 
 const topHelp = `Show the clients that did the most in about the last minute, with or without quotas.

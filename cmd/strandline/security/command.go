@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 )
 
 const initHelp = `Write a certificate authority, and the files of each node, of the administrator and of

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"strandline/cmd/authority"
-	"strandline/cmd/configfile"
+	"strandline/admin/authority"
+	"strandline/admin/configfile"
 	"strandline/internal/textfile"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/configfile"
+	"strandline/admin/configfile"
 )
 
 func run(args ...string) error {

@@ -1,3 +1,3 @@
-// Package server is `strandline server`. It passes the flags to cmd/serve and turns that
+// Package server is `strandline server`. It passes the flags to server/serve and turns that
 // package's errors into exit codes.
 package server

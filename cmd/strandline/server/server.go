@@ -11,18 +11,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/configfile"
-	"strandline/cmd/console/door"
-	"strandline/cmd/serve"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/configfile"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/internal/background"
+	"strandline/server/httpauth"
+	"strandline/server/serve"
 )
 
 // Command returns `strandline server`. The console's pages use the other commands, some of
 // which import this package, so the caller supplies them.
-func Command(version, commit string, console func() *door.Pages) *cobra.Command {
+func Command(version, commit string, console func() *httpauth.Pages) *cobra.Command {
 	var files, sets []string
 	var checkConfig bool
 	cmd := &cobra.Command{
@@ -65,7 +65,7 @@ func AsExit(err error) error {
 }
 
 // runServer serves until ctx ends.
-func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *door.Pages) error {
+func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *httpauth.Pages) error {
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
 	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
+	"strandline/admin/report"
 )
 
 // printTierCompaction lists the partitions that are compacted in the tier, if any.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/units"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/units"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"

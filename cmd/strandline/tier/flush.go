@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/progress"
-	"strandline/cmd/units"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/progress"
+	"strandline/admin/report"
+	"strandline/admin/units"
 	"strandline/internal/cluster"
 	"strandline/tiering/backup"
 )

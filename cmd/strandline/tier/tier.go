@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/configfile"
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
-	"strandline/cmd/units"
+	"strandline/admin/client"
+	"strandline/admin/configfile"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/units"
+	"strandline/admin/usage"
 	"strandline/metadata/config"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 )
 
 func TestErrorsComeBelowTheTable(t *testing.T) {

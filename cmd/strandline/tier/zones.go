@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/units"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/units"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"

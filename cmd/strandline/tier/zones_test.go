@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/cmd/report"
+	"strandline/admin/report"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
+	"strandline/admin/report"
 )
 
 func (f *topicFlags) deleteTopic(ctx context.Context, name string) (id kadm.TopicID, err error) {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/progress"
-	"strandline/cmd/strandline/usage"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/progress"
+	"strandline/admin/report"
+	"strandline/admin/usage"
 )
 
 // trafficSpan is how long `topic list --sort traffic` lets the brokers measure.

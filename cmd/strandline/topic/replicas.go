@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/metadata/placement"
 )

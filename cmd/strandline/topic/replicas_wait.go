@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/progress"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/progress"
 )
 
 // await polls until the copies are complete. It gives up once they have made no

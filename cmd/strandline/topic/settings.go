@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"strandline/cmd/report"
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
+	"strandline/admin/report"
 	"strandline/metadata/config"
 )
 

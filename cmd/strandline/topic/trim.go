@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
 	"strandline/cmd/strandline/group"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
 	"strandline/metadata/config"
 )
 

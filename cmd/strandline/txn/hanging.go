@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
-	"strandline/cmd/units"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/units"
+	"strandline/admin/usage"
 	"strandline/internal/cluster"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/cmd/strandline/client"
-	"strandline/cmd/strandline/output"
-	"strandline/cmd/strandline/usage"
-	"strandline/cmd/units"
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/units"
+	"strandline/admin/usage"
 )
 
 // txnIDWidthMax keeps one huge id from widening every row of the table.

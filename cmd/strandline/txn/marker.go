@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/strandline/client"
+	"strandline/admin/client"
 )
 
 // markerSearchMax bounds each part of the search for a marker. An abort works without it.

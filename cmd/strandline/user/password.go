@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"strandline/cmd/strandline/output"
+	"strandline/admin/output"
 	"strandline/internal/textfile"
 )
 

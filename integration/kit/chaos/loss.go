@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/admin/report"
 	"strandline/broker/api"
-	"strandline/cmd/report"
 	"strandline/integration/kit/history"
 	"strandline/tiering/recovery"
 )

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/server/serve"
 )
 
 var _ chaos.Losable = (*Cluster)(nil)

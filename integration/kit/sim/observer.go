@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/image"
+	"strandline/server/serve"
 )
 
 const observeEvery = 25 * time.Millisecond

@@ -14,12 +14,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/cmd/serve"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
+	"strandline/server/serve"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 )

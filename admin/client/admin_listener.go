@@ -1,0 +1,182 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
+)
+
+const AdminRemedy = "give its URL with --admin or " + AdminEnv
+
+var ErrNoAdminListener = errors.New("has no admin listener")
+
+// IsAdminURL reports whether address has the form of an admin listener's.
+func IsAdminURL(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+}
+
+// FindAdmin sets c.admin to the address that the broker reports, unless the user
+// gave one.
+func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
+	meta, err := adm.BrokerMetadata(ctx)
+	if err != nil || c.Admin != "" {
+		return err
+	}
+	if len(meta.Brokers) == 0 {
+		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: c.Bootstrap + " lists no running broker; try again in a moment"}
+	}
+	address := func(b kadm.BrokerDetail) string { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) }
+	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool { return slices.Contains(c.Seeds, address(b)) })
+	broker := meta.Brokers[max(named, 0)]
+	described, err := adm.DescribeBrokerConfigs(ctx, broker.NodeID)
+	if err != nil {
+		return err
+	}
+	listeners := ""
+	for _, r := range described {
+		if r.Err != nil {
+			return fmt.Errorf("asking %s for admin.listeners: %w", address(broker), r.Err)
+		}
+		if i := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "admin.listeners" }); i >= 0 {
+			listeners = r.Configs[i].MaybeValue()
+		}
+	}
+	_, local := c.cluster.local.Load(address(broker))
+	if c.Admin, err = chooseAdmin(listeners, broker.Host, local); err != nil {
+		return &ExplainedError{Err: fmt.Errorf("the broker at %s %w", address(broker), err)}
+	}
+	return nil
+}
+
+// chooseAdmin picks the entry of a broker's admin.listeners that this machine can
+// reach. local says that the broker runs on this machine.
+func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
+	why := fmt.Errorf("%w; this command needs a Strandline broker with admin.listeners set", ErrNoAdminListener)
+	for listener := range strings.SplitSeq(listeners, ",") {
+		u, err := url.Parse(strings.TrimSpace(listener))
+		if err != nil || u.Port() == "" {
+			continue
+		}
+		switch ip := net.ParseIP(u.Hostname()); {
+		case u.Port() == "0":
+			why = errors.New("does not report the port of its admin listener; " + AdminRemedy)
+		case u.Hostname() == "" || ip.IsUnspecified():
+			return u.Scheme + "://" + net.JoinHostPort(brokerHost, u.Port()), nil
+		case !local && (ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")):
+			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, AdminRemedy)
+		default:
+			return u.Scheme + "://" + u.Host, nil
+		}
+	}
+	return "", why
+}
+
+// adminNamesCluster reports whether the admin address outranks the bootstrap address,
+// and so names the cluster itself.
+func (c *Flags) adminNamesCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
+
+// confirmAdmin keeps a command from acting on the default cluster when the user has
+// named another one by its admin listener.
+func (conn *Connection) confirmAdmin(ctx context.Context) error {
+	c := conn.Flags
+	if !c.adminNamesCluster() || c.adminConfirmed.Load() {
+		return nil
+	}
+	if err := conn.Ping(ctx); err != nil { // learns the cluster id
+		return err
+	}
+	// No topic can have this name, so the answer is short. It still carries the cluster id.
+	if err := c.GetFromAdmin(ctx, "/tier/status?topic=.", new(any)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return err
+	}
+	c.adminConfirmed.Store(true)
+	return nil
+}
+
+// prepareAdmin finds the admin listener and the cluster id to expect from it.
+func (c *Flags) prepareAdmin(ctx context.Context) error {
+	if c.Admin != "" && (c.cluster.id() != "" || c.adminNamesCluster()) {
+		return nil
+	}
+	err := c.WithAdmin(ctx, c.FindAdmin)
+	if c.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
+		c.Notef("warning: %s does not answer; showing the cluster at --admin %s", c.Bootstrap, c.Admin)
+		return nil
+	}
+	return err
+}
+
+// checkCluster rejects an answer from the admin listener of another cluster. Older
+// brokers send no id, so they are trusted only at an address that the user chose.
+func (c *Flags) checkCluster(id string) error {
+	switch want := c.cluster.id(); {
+	case want == "", id == want:
+		return nil
+	case id != "":
+		return &ExplainedError{Err: fmt.Errorf("the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
+			c.Admin, output.Shown(id), c.Bootstrap, output.Shown(want), AdminEnv)}
+	case c.adminFrom < c.bootstrapFrom:
+		return &ExplainedError{Err: fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", c.Admin, c.Bootstrap)}
+	}
+	return nil
+}
+
+// GetFromAdmin reads one page of the admin listener.
+func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
+	if c.security.dial != nil {
+		return ErrNoPage
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if err := c.prepareAdmin(ctx); err != nil {
+		return err
+	}
+	defer c.NoteIfSlow("an answer from the admin listener " + c.Admin)()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.Admin, "/")+path, nil)
+	if err != nil {
+		return usage.Errorf("--admin %s: %w", c.Admin, err)
+	}
+	var body []byte
+	resp, err := c.AskAdmin(req)
+	if err == nil {
+		defer resp.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(resp.Body, 256<<20))
+	}
+	switch {
+	case errors.As(err, new(*ExplainedError)):
+		return err
+	case errors.Is(err, context.DeadlineExceeded):
+		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.Admin, AdminRemedy)}
+	case err != nil:
+		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", c.Admin, AdminRemedy, err)}
+	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
+		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
+	}
+	if err := c.checkCluster(resp.Header.Get(report.ClusterIDHeader)); err != nil {
+		return err
+	}
+	c.Stale = resp.Header.Get(report.StaleHeader) != ""
+	if resp.StatusCode == http.StatusNotFound {
+		return TopicError(req.URL.Query().Get("topic"), kerr.UnknownTopicOrPartition)
+	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("%s is not a broker's admin listener: %w", req.URL, err)
+	}
+	return nil
+}

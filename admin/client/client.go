@@ -1,0 +1,176 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/output"
+	"strandline/admin/usage"
+)
+
+const (
+	DefaultBootstrap = "localhost:9092"
+	BootstrapEnv     = "STRANDLINE_BOOTSTRAP"
+	AdminEnv         = "STRANDLINE_ADMIN"
+	CommandConfigEnv = "STRANDLINE_COMMAND_CONFIG"
+)
+
+// Discards reports whether a command can destroy records, offsets, rights or a node's membership.
+func Discards(cmd *cobra.Command) bool {
+	switch cmd.Name() {
+	case "delete", "trim", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget", "remove-voter":
+		return true
+	}
+	return false
+}
+
+// source says where a setting came from. A greater source overrides a lesser one.
+type source int
+
+const (
+	FromDefault source = iota
+	fromEnv
+	fromFile
+	fromFlag
+)
+
+// Flags holds the settings that all client commands share.
+type Flags struct {
+	Version string // of this program
+
+	Bootstrap      string
+	Admin          string // empty until FindAdmin has asked the broker
+	commandConfigs []string
+	registryURL    string
+	Output         string
+	Timeout        time.Duration
+
+	// The fields below are set by resolve.
+	Seeds                    []string
+	bootstrapFrom, adminFrom source
+	fileOptions              []kgo.Opt
+	security                 security
+	fileOf                   map[string]string // the --command-config file that each key came from
+	settings                 map[string]string // of the --command-config files
+	Stderr                   io.Writer
+
+	cluster        clusterIdentity
+	brokers        brokerBook
+	adminConfirmed atomic.Bool // see confirmAdmin
+	Stale          bool        // no controller confirmed the latest status page
+}
+
+// AddTo gives cmd and its subcommands the shared flags, and resolves them before a run.
+func (c *Flags) AddTo(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.StringVarP(&c.Bootstrap, "bootstrap-server", "b", DefaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
+	f.StringVar(&c.Admin, "admin", "", "URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
+	c.AddCommandConfig(cmd)
+	f.StringVarP(&c.Output, "output", "o", "text", "output format: text or json")
+	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
+	usage.OneValue(f, "bootstrap-server", "admin")
+	usage.CompleteWith(cmd, "output", "text", "json")
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return c.resolve(cmd) }
+}
+
+// AddCommandConfig gives cmd the flag --command-config. AddTo includes it.
+func (c *Flags) AddCommandConfig(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringArrayVar(&c.commandConfigs, "command-config", nil,
+		"properties `FILE` with Kafka client settings, such as bootstrap.servers and security.protocol; repeatable, a later file overrides an earlier one (default: "+CommandConfigEnv+")")
+}
+
+// resolve merges the flags, the --command-config files and the environment, in that
+// order of precedence. It rejects invalid values before anything is sent.
+func (c *Flags) resolve(cmd *cobra.Command) error {
+	c.Stderr = cmd.ErrOrStderr()
+	c.bootstrapFrom = FlagOrEnv(cmd, "bootstrap-server", BootstrapEnv, &c.Bootstrap)
+	c.adminFrom = FlagOrEnv(cmd, "admin", AdminEnv, &c.Admin)
+	if err := c.loadCommandConfigs(cmd); err != nil {
+		return err
+	}
+	if c.Output = strings.ToLower(c.Output); c.Output != "text" && c.Output != "json" {
+		return usage.Errorf("-o %s: want text or json", c.Output)
+	}
+	if c.Timeout <= 0 {
+		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", c.Timeout)
+	}
+	if c.adminFrom != FromDefault && !IsAdminURL(c.Admin) {
+		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[source]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
+	}
+	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
+		if c.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
+			return usage.Errorf("%s is set, but the variable is called %s; rename it or give -b", misspelled, BootstrapEnv)
+		}
+	}
+	if c.bootstrapFrom == FromDefault && c.adminFrom == FromDefault && Discards(cmd) {
+		if err := cmp.Or(refuseEmpty(BootstrapEnv), refuseEmpty(AdminEnv), refuseEmpty(CommandConfigEnv)); err != nil {
+			return err
+		}
+	}
+	if c.Seeds = parseSeeds(c.Bootstrap, c.security.protocol()); c.Seeds == nil {
+		file := cmp.Or(c.fileOf["bootstrap.servers"], c.fileOf["metadata.broker.list"])
+		name := map[source]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
+		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellWord(c.Bootstrap), c.security.protocol())
+	}
+	return nil
+}
+
+// FlagOrEnv sets value from an environment variable unless the flag was given.
+func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source {
+	switch env := strings.TrimSpace(os.Getenv(variable)); {
+	case cmd.Flags().Changed(flag):
+		return fromFlag
+	case env != "":
+		*value = env
+		return fromEnv
+	}
+	return FromDefault
+}
+
+// refuseEmpty rejects a variable that is set to nothing. That is usually an unset
+// variable of a script, which did not mean the default address.
+func refuseEmpty(variable string) error {
+	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
+		return usage.Errorf("%s is set but empty; give it a value, give -b, or unset it to use the default", variable)
+	}
+	return nil
+}
+
+// parseSeeds splits a list of broker addresses. It returns nil for an invalid list.
+func parseSeeds(list, protocol string) (seeds []string) {
+	for s := range strings.SplitSeq(strings.TrimSuffix(list, ","), ",") {
+		s = strings.TrimSpace(s)
+		if scheme, address, ok := strings.Cut(s, "://"); ok && strings.EqualFold(scheme, protocol) {
+			s = address
+		}
+		if s == "" || strings.ContainsAny(s, "/ \t;#\"'“”„‘’") {
+			return nil
+		}
+		seeds = append(seeds, s)
+	}
+	return seeds
+}
+
+func (c *Flags) JSON() bool { return c.Output == "json" }
+
+// Notef prints one line on standard error.
+func (c *Flags) Notef(format string, args ...any) {
+	fmt.Fprintln(c.Stderr, "strandline:", output.Line(fmt.Sprintf(format, args...)))
+}
+
+func (c *Flags) Print(v any, line string) error {
+	if c.JSON() {
+		return json.NewEncoder(output.Stdout).Encode(v)
+	}
+	_, err := fmt.Fprintln(output.Stdout, line)
+	return err
+}

@@ -1,0 +1,333 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/configfile"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/metadata/config"
+)
+
+// clientKey applies the value of one key of a --command-config file.
+type clientKey func(c *Flags, cmd *cobra.Command, value string) error
+
+// clientKeys are the Kafka client settings that take effect.
+var clientKeys = map[string]clientKey{
+	"bootstrap.servers":       setBootstrap,
+	"metadata.broker.list":    setBootstrap, // librdkafka's other name for it
+	"client.id":               textKey(kgo.ClientID),
+	"client.rack":             textKey(kgo.Rack),
+	"default.api.timeout.ms":  setTimeout,
+	"request.timeout.ms":      millisKey(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
+	"connections.max.idle.ms": millisKey(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
+	"metadata.max.age.ms":     millisKey(time.Second, time.Hour, kgo.MetadataMaxAge),
+
+	"acks":                flagKey("acks", "all", "-1", "1", "0"),
+	"compression.type":    flagKey("compression", CodecNames...),
+	"compression.codec":   flagKey("compression", CodecNames...),
+	"delivery.timeout.ms": onlyFor("produce", setTimeout),
+	"linger.ms":           millisKey(0, time.Minute, kgo.ProducerLinger),
+	"enable.idempotence": choiceKey([]string{"true", "false"}, func(c *Flags, value string) {
+		if value == "false" {
+			c.fileOptions = append(c.fileOptions, kgo.DisableIdempotentWrite())
+		}
+	}),
+
+	"group.id":                  onlyFor("consume", setGroup),
+	"auto.offset.reset":         flagKey("offset", slices.Concat(earliestWords, latestWords)...),
+	"fetch.max.bytes":           bytesKey(1, kgo.FetchMaxBytes),
+	"fetch.min.bytes":           bytesKey(0, kgo.FetchMinBytes),
+	"max.partition.fetch.bytes": bytesKey(1, kgo.FetchMaxPartitionBytes),
+	"fetch.max.wait.ms":         millisKey(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
+	"session.timeout.ms":        onlyFor("consume", millisKey(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
+	"heartbeat.interval.ms":     onlyFor("consume", millisKey(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
+	"isolation.level":           flagKey("isolation-level", ReadUncommitted, ReadCommitted),
+}
+
+// ineffectiveKeys are the Kafka client settings that no command uses.
+var ineffectiveKeys = strings.Fields(`
+	allow.auto.create.topics auto.commit.interval.ms batch.size buffer.memory check.crcs client.dns.lookup
+	compression.gzip.level compression.lz4.level compression.zstd.level enable.auto.commit enable.metrics.push
+	exclude.internal.topics group.instance.id group.protocol group.remote.assignor interceptor.classes
+	key.deserializer key.serializer max.block.ms max.in.flight.requests.per.connection max.poll.interval.ms
+	max.poll.records max.request.size metadata.max.idle.ms metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy
+	metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms
+	partition.assignment.strategy partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms
+	partitioner.class partitioner.ignore.keys receive.buffer.bytes reconnect.backoff.max.ms reconnect.backoff.ms
+	retries retry.backoff.max.ms retry.backoff.ms send.buffer.bytes socket.connection.setup.timeout.max.ms
+	socket.connection.setup.timeout.ms transaction.timeout.ms transactional.id value.deserializer value.serializer`)
+
+// An unknown key is normally a warning. It is an error if ignoring it could send
+// data in the clear, or to another cluster.
+var (
+	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
+	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
+	// tuningKey matches the security settings that decide nothing about trust or identity.
+	tuningKey = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
+	// addressValue matches host:port.
+	addressValue = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
+)
+
+func badFile(name string, err error) error {
+	return usage.Errorf("--command-config %s: %w", output.ShellWord(name), err)
+}
+
+// mergeCommandConfigs reads the --command-config files and sets c.fileOf. A key of a
+// later file overrides that of an earlier one.
+func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
+	merged := map[string]string{}
+	c.fileOf = map[string]string{}
+	names, variable := c.commandConfigs, strings.TrimSpace(os.Getenv(CommandConfigEnv))
+	if len(names) == 0 && variable != "" {
+		names = []string{variable}
+	}
+	for _, name := range names {
+		values, repeated, err := configfile.ReadClient(name)
+		if err == nil {
+			err = configfile.Expand(values, os.Environ())
+		}
+		if err != nil {
+			return nil, badFile(name, err)
+		}
+		delete(values, "config.providers")
+		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // of two variables, the more specific counts
+			delete(values, "bootstrap.servers")
+			delete(values, "metadata.broker.list")
+		}
+		if repeated["bootstrap.servers"] && c.bootstrapFrom < fromFile {
+			c.Notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			value := values[key]
+			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
+				return nil, badFile(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", output.Shown(key)))
+			}
+			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && c.bootstrapFrom < fromFile {
+				c.Notef("warning: %s: bootstrap.servers overrides that of %s", name, c.fileOf[key])
+			}
+			merged[key], c.fileOf[key] = value, name
+		}
+	}
+	return merged, nil
+}
+
+// LoadSecurity applies only the security settings of the --command-config files. It is
+// for a command that asks nothing but an admin listener. It reports whether they use TLS.
+func (c *Flags) LoadSecurity(cmd *cobra.Command) (tls bool, err error) {
+	c.Stderr = cmd.ErrOrStderr()
+	values, err := c.mergeCommandConfigs()
+	if err == nil {
+		err = c.setSecurity(values)
+	}
+	return c.security.tls, err
+}
+
+func (c *Flags) setSecurity(values map[string]string) (err error) {
+	if c.security, err = readSecurity(values); err != nil {
+		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(c.fileOf))), ", "), err)
+	}
+	return nil
+}
+
+// loadCommandConfigs applies the --command-config files. Flags override them.
+func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
+	values, err := c.mergeCommandConfigs()
+	if err != nil {
+		return err
+	}
+	c.settings = values
+	var unknown []string
+	ineffective := map[string][]string{} // by file
+	// The order lets delivery.timeout.ms override default.api.timeout.ms.
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		switch apply := clientKeys[key]; {
+		case registryKey.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // see Registry
+		case unusedKey(key, values):
+			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.Shown(key))
+		case slices.Contains(securityKeys, key):
+			if values["security.protocol"] == "" && key != "admin.token" {
+				return badFile(c.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(protocols, ", ")))
+			}
+		case apply != nil:
+			if err := apply(c, cmd, values[key]); err != nil {
+				return badFile(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.Shown(values[key]), err))
+			}
+		default:
+			unknown = append(unknown, key)
+		}
+	}
+	for _, key := range unknown {
+		if refused := c.unknownKey(key, values[key]); refused != nil {
+			err = errors.Join(err, badFile(c.fileOf[key], refused))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ineffective)) {
+		c.Notef("warning: %s: no effect on this command: %s", name, strings.Join(ineffective[name], ", "))
+	}
+	if err != nil {
+		return err
+	}
+	return c.setSecurity(values)
+}
+
+// unusedKey reports whether a known key has no effect, given the other values.
+func unusedKey(key string, values map[string]string) bool {
+	switch {
+	case key == "group.id": // consume always commits when it is in a group
+		return strings.EqualFold(values["enable.auto.commit"], "false")
+	case key == "auto.offset.reset":
+		policy, _, _ := strings.Cut(strings.ToLower(values[key]), ":")
+		return policy == "none" || policy == "error" || policy == "by_duration"
+	case strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."):
+		protocol, family := strings.ToLower(values["security.protocol"]), key[:strings.IndexByte(key, '.')]
+		if protocol != "" && strings.Contains(protocol, family) {
+			return tuningKey.MatchString(key) || values[key] == "" && !slices.Contains(securityKeys, key)
+		}
+		return protocol != "" || values[key] == ""
+	}
+	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKey.MatchString(key)
+}
+
+// unknownKey warns about a key or rejects it. It never prints the value, which may
+// be a password.
+func (c *Flags) unknownKey(key, value string) error {
+	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(clientKeys)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
+	hint := ""
+	if near != "" {
+		hint = " (did you mean " + near + "?)"
+	}
+	switch {
+	case securityKey.MatchString(key), near == "security.protocol":
+		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.Shown(key), hint)
+	case c.bootstrapFrom < fromFile && (addressKey.MatchString(key) || addressValue.MatchString(value) || near == "bootstrap.servers"):
+		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.Shown(key), hint)
+	}
+	c.Notef("warning: %s: unknown key %s%s is ignored", c.fileOf[key], output.Shown(key), hint)
+	return nil
+}
+
+func setBootstrap(c *Flags, _ *cobra.Command, value string) error {
+	switch {
+	case c.bootstrapFrom < fromFile:
+		c.Bootstrap, c.bootstrapFrom = value, fromFile
+	case c.bootstrapFrom == fromFile && c.Bootstrap != value:
+		return errors.New("bootstrap.servers names other brokers; remove one of the two keys")
+	}
+	return nil
+}
+
+func setTimeout(c *Flags, cmd *cobra.Command, value string) error {
+	ms, err := strconv.ParseInt(value, 10, 32)
+	if err != nil || ms <= 0 {
+		return errors.New("want a number of milliseconds above zero")
+	}
+	if !cmd.Flags().Changed("timeout") {
+		c.Timeout = time.Duration(ms) * time.Millisecond
+	}
+	return nil
+}
+
+func setGroup(c *Flags, cmd *cobra.Command, value string) error {
+	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") || cmd.Flags().Changed("share") {
+		c.Notef("warning: %s: group.id has no effect with --partition, --last or --share", c.fileOf["group.id"])
+		return nil
+	}
+	if value != "" && !cmd.Flags().Changed("group") {
+		c.Notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.fileOf["group.id"], output.Shown(value))
+	}
+	return setDefault(cmd, "group", value)
+}
+
+// setDefault sets a flag if the command has it and the user did not give it.
+func setDefault(cmd *cobra.Command, flag, value string) error {
+	if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed {
+		return f.Value.Set(value)
+	}
+	return nil
+}
+
+func onlyFor(command string, apply clientKey) clientKey {
+	return func(c *Flags, cmd *cobra.Command, value string) error {
+		if cmd.Name() != command {
+			return nil
+		}
+		return apply(c, cmd, value)
+	}
+}
+
+// flagKey is a key that supplies the default of a flag.
+func flagKey(flag string, choices ...string) clientKey {
+	return func(_ *Flags, cmd *cobra.Command, value string) error {
+		value = strings.ToLower(value)
+		if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed && !slices.Contains(choices, value) {
+			return fmt.Errorf("want one of %s, or give --%s", strings.Join(choices, ", "), flag)
+		}
+		return setDefault(cmd, flag, value)
+	}
+}
+
+func choiceKey(choices []string, set func(*Flags, string)) clientKey {
+	return func(c *Flags, _ *cobra.Command, value string) error {
+		if value = strings.ToLower(value); !slices.Contains(choices, value) {
+			return fmt.Errorf("want %s", strings.Join(choices, " or "))
+		}
+		set(c, value)
+		return nil
+	}
+}
+
+func textKey[O kgo.Opt](option func(string) O) clientKey {
+	return func(c *Flags, _ *cobra.Command, value string) error {
+		if value != "" {
+			c.fileOptions = append(c.fileOptions, option(value))
+		}
+		return nil
+	}
+}
+
+// numberKey clamps a value to the range that the client library accepts. As in
+// Kafka, -1 means no limit.
+func numberKey(least, most int64, option func(int64) kgo.Opt) clientKey {
+	return func(c *Flags, _ *cobra.Command, value string) error {
+		n, err := strconv.ParseInt(value, 10, 64)
+		switch {
+		case err != nil || n < -1:
+			return errors.New("want a whole number of 0 or more")
+		case n == -1:
+			n = most
+		}
+		c.fileOptions = append(c.fileOptions, option(min(max(n, least), most)))
+		return nil
+	}
+}
+
+func millisKey[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) clientKey {
+	return numberKey(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
+}
+
+func bytesKey[O kgo.Opt](least int64, option func(int32) O) clientKey {
+	return numberKey(least, MaxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
+}
+
+// MaxLineBytes limits one line that produce reads. It leaves room for topics with a raised
+// max.message.bytes.
+const MaxLineBytes = 64 << 20
+
+const (
+	ReadUncommitted = "read_uncommitted"
+	ReadCommitted   = "read_committed"
+)
+
+var CodecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}

@@ -1,0 +1,248 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/usage"
+	"strandline/broker/api"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+)
+
+const (
+	defaultClientID = api.CommandClientID
+	// dialMax is how long one of several brokers may take before the next is tried.
+	dialMax = 5 * time.Second
+	// closeGrace is how long an orderly close may take before it is cut short.
+	closeGrace = 500 * time.Millisecond
+)
+
+// clusterIdentity records which cluster a command talks to. The first broker that
+// answers sets the id, and it is always a bootstrap server.
+type clusterIdentity struct {
+	first atomic.Pointer[string]
+	local sync.Map // the broker addresses that lead to this machine
+}
+
+// id returns the cluster id, or "" if no broker has answered yet.
+func (c *clusterIdentity) id() string { return *cmp.Or(c.first.Load(), new(string)) }
+
+// Connection is a Kafka client that talks to one cluster only and can be aborted.
+type Connection struct {
+	*kgo.Client
+	Flags *Flags
+	// Abort fails all requests at once and cancels life with the given cause.
+	Abort context.CancelCauseFunc
+	Life  context.Context
+	// dialErr is the result of the latest attempt to reach a broker.
+	dialErr atomic.Pointer[error]
+	// hungUp is the latest address that closed the connection without an answer.
+	hungUp atomic.Pointer[string]
+}
+
+// Steerable lets brokers send a connection to the replicas in its zone, as they do with any
+// client. Without it, the connection sees the true leaders of bucket topics.
+func Steerable() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CommandClientID, "unknown") }
+
+// Connect creates a client. The returned context ends with ctx or with an abort.
+// The client outlives ctx, so a consumer can still commit after a signal.
+func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *Connection, error) {
+	life, endLife := context.WithCancelCause(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancelCause(ctx)
+	conn := &Connection{Flags: c, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
+	base := []kgo.Opt{
+		kgo.SeedBrokers(c.brokers.seeds(c.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.SoftwareNameAndVersion(api.CommandSoftware, "unknown"),
+		kgo.RetryTimeout(c.Timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(c.Timeout/3, 10*time.Second), 15*time.Minute)),
+		// Short pauses let a command notice a restarted broker well within --timeout.
+		kgo.MetadataMinAge(time.Second),
+		kgo.RetryBackoffFn(func(fails int) time.Duration { return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond }),
+	}
+	if c.security.mechanism != nil {
+		base = append(base, kgo.SASL(c.security.mechanism))
+	}
+	var err error
+	if conn.Client, err = kgo.NewClient(slices.Concat(base, opts, c.fileOptions)...); err != nil {
+		conn.Abort(nil)
+		return nil, nil, usage.Errorf("%w", err)
+	}
+	return ctx, conn, nil
+}
+
+// Failure returns the cause of an abort, or nil. Call it before close.
+func (conn *Connection) Failure() error { return context.Cause(conn.Life) }
+
+// Unreachable returns the error of the latest attempt to reach a broker, or nil.
+func (conn *Connection) Unreachable() error { return *cmp.Or(conn.dialErr.Load(), new(error)) }
+
+func (conn *Connection) Shutdown() {
+	defer time.AfterFunc(closeGrace, func() { conn.Abort(nil) }).Stop()
+	conn.Close()
+	conn.Abort(nil)
+}
+
+// dial connects to a broker and checks its cluster id. Without the check, a broker
+// behind a tunnel that advertises localhost:9092 would direct the command to the
+// cluster on this machine.
+func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn, err error) {
+	c := conn.Flags
+	defer func(request context.Context) {
+		if request.Err() == nil {
+			conn.dialErr.Store(new(err))
+		}
+		if err != nil {
+			c.brokers.missed(address)
+		}
+		if err == nil || request.Err() == nil {
+			c.brokers.dialed(address, err)
+		}
+	}(ctx)
+	limit := c.Timeout + closeGrace
+	if n := len(c.Seeds); n > 1 || c.brokers.several() {
+		limit = min(c.Timeout/time.Duration(n+1), c.brokers.dialLimit(address))
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer context.AfterFunc(conn.Life, cancel)()
+	socket, meta, err := c.security.greet(ctx, address)
+	if err != nil {
+		return nil, conn.notGreeted(ctx, address, err)
+	}
+	id := *cmp.Or(meta.ClusterID, new(string))
+	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
+		_ = socket.Close()
+		err = &ExplainedError{Err: fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
+			address, output.Shown(id), c.Bootstrap, output.Shown(c.cluster.id()))}
+		conn.Abort(err)
+		return nil, err
+	}
+	c.brokers.learn(meta.Brokers)
+	if onThisMachine(socket) {
+		c.cluster.local.Store(address, true)
+	}
+	return socket, nil
+}
+
+// notGreeted returns the error of a failed dial. It ends the command at once if no broker
+// will accept it.
+func (conn *Connection) notGreeted(ctx context.Context, address string, err error) error {
+	c := conn.Flags
+	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { //nolint:errorlint // only the bare error of the socket
+		return err
+	}
+	if refused := c.security.diagnose(ctx, address, err); refused != nil {
+		if all := c.brokers.refusedBy(address, refused, c.Seeds); all || refused.everywhere {
+			conn.Abort(&ExplainedError{Err: refused})
+		}
+		err = refused
+	} else {
+		if errors.Is(err, errHungUp) {
+			conn.hungUp.Store(&address)
+			err = fmt.Errorf("%w; the broker may be starting or stopping", err)
+		}
+		err = fmt.Errorf("%w (is that a %s Kafka listener?)", err, c.security.protocol())
+	}
+	// The client library moves on to the next broker after a net.OpError.
+	return &net.OpError{Op: "dial", Net: "tcp", Addr: hostPort(address), Err: err}
+}
+
+// hostPort is an address as the user or a broker gave it.
+type hostPort string
+
+func (hostPort) Network() string  { return "tcp" }
+func (a hostPort) String() string { return string(a) }
+
+func onThisMachine(socket net.Conn) bool {
+	near, _ := socket.LocalAddr().(*net.TCPAddr)
+	far, _ := socket.RemoteAddr().(*net.TCPAddr)
+	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
+}
+
+// TimeoutMillis is the time that a request gives the broker. It is a little less than
+// --timeout, so that the broker's own explanation arrives.
+func (c *Flags) TimeoutMillis() int32 {
+	return int32(min((c.Timeout - min(c.Timeout/10, time.Second)).Milliseconds(), math.MaxInt32))
+}
+
+func (conn *Connection) Admin() *kadm.Client {
+	adm := kadm.NewClient(conn.Client)
+	adm.SetTimeoutMillis(conn.Flags.TimeoutMillis())
+	return adm
+}
+
+// WithAdmin is WithConn with a Kafka admin client.
+func (c *Flags) WithAdmin(ctx context.Context, do func(context.Context, *kadm.Client) error) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error { return do(ctx, conn.Admin()) })
+}
+
+// attempt runs do once, with a new client.
+func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
+	ctx, conn, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Shutdown()
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	late := &ExplainedError{TimedOut: true, Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
+		kerr.RequestTimedOut.Message, c.Bootstrap, c.Timeout)}
+	// The client library ignores the request's context during its handshake.
+	defer time.AfterFunc(time.Until(deadline)+lateAnswerMax, func() { conn.Abort(cmp.Or(c.brokers.stillDown(), error(late))) }).Stop()
+	if err = conn.firstContact(ctx); err == nil {
+		err = conn.confirmAdmin(ctx)
+	}
+	if err == nil {
+		err = do(ctx, conn)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case conn.Failure() != nil:
+		return conn.Failure()
+	case c.cluster.id() == "" && c.brokers.anyRefusal() != nil:
+		return &ExplainedError{Err: c.brokers.anyRefusal()}
+	case c.cluster.id() == "" && conn.hungUp.Load() != nil && ctx.Err() == nil:
+		return cmp.Or(c.whyHungUp(ctx, *conn.hungUp.Load()), err)
+	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):
+		return cmp.Or(conn.Unreachable(), c.brokers.stillDown(), error(late))
+	}
+	return err
+}
+
+// whyHungUp asks a node why it has hung up on this client. It returns nil if no
+// node answers at address.
+func (c *Flags) whyHungUp(ctx context.Context, address string) error {
+	if c.security.dial != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})
+	defer mesh.Close()
+	mesh.Secure(peer.Security{Credentials: c.security.forNodes})
+	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
+	if err == nil && !node.Serving {
+		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",
+			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
+	}
+	if err == nil {
+		return &ExplainedError{Err: fmt.Errorf("node %d takes no clients at %s; if that is its controller listener, give -b a broker's client listener", node.Node, address)}
+	}
+	return nil
+}

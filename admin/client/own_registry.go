@@ -1,0 +1,79 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/report"
+	"strandline/schema/rest"
+)
+
+// ErrNoRegistry means that the cluster has no schema registry of its own.
+var ErrNoRegistry = errors.New("the cluster has no schema registry; set schema.registry.listeners on its brokers, or name another registry with --schema-registry")
+
+// ownRegistry carries REST requests to the cluster's own registry. They travel over a Kafka
+// listener, so the caller's login applies and no further port is needed.
+func (c *Flags) ownRegistry() http.RoundTripper { return registryTunnel{c} }
+
+type registryTunnel struct{ flags *Flags }
+
+func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	request := rest.Request{Method: r.Method, Target: r.URL.RequestURI()}
+	if r.Body != nil {
+		defer r.Body.Close()
+		if request.Body, err = io.ReadAll(io.LimitReader(r.Body, rest.BodyMax+1)); err != nil {
+			return nil, err
+		}
+	}
+	text, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	var answer rest.Response
+	err = t.flags.WithConn(r.Context(), func(ctx context.Context, conn *Connection) error {
+		brokers, err := conn.registryCandidates(ctx)
+		for _, broker := range brokers {
+			page, err := askPage(ctx, broker, report.SchemasPath+string(text))
+			switch {
+			case errors.Is(err, ErrNoPage) || err == nil && page.Status == http.StatusNotImplemented:
+			case err == nil:
+				return json.Unmarshal(page.Body, &answer)
+			case r.Method == http.MethodDelete: // a second attempt could delete the next "latest" too
+				return fmt.Errorf("the deletion may or may not have been made: %v", err) //nolint:errorlint // wrapping would make WithConn try again
+			default:
+				return err
+			}
+		}
+		return cmp.Or(err, ErrNoRegistry)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{
+		StatusCode: answer.Status, Header: http.Header{"Content-Type": {rest.ContentType}}, Body: io.NopCloser(bytes.NewReader(answer.Body)), Request: r,
+	}, nil
+}
+
+// registryCandidates returns a broker that answers, and then all: the registry may be switched on at only one.
+func (conn *Connection) registryCandidates(ctx context.Context) (brokers []kmsg.Requestor, _ error) {
+	seed := conn.SeedBrokers()[0]
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := req.RequestWith(ctx, seed)
+	if err != nil {
+		return nil, err
+	}
+	brokers = append(brokers, seed)
+	for _, b := range resp.Brokers {
+		brokers = append(brokers, conn.Broker(int(b.NodeID)))
+	}
+	return brokers, nil
+}

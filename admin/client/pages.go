@@ -1,0 +1,193 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/broker/api"
+	"strandline/metadata/config"
+)
+
+// hedgeDelay is how long one broker may be silent before the next is asked too.
+const hedgeDelay = 300 * time.Millisecond
+
+var ErrNoPage = errors.New("the broker does not offer this page on its Kafka listener")
+
+// GetJSON reads a status page over the Kafka listener. It uses the admin listener if
+// the user names one or the broker offers the page only there.
+func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
+	if c.Admin == "" {
+		if err := c.GetPage(ctx, path, into); !errors.Is(err, ErrNoPage) {
+			return err
+		}
+	}
+	return c.GetFromAdmin(ctx, path, into)
+}
+
+// GetPage reads a status page over the Kafka listener.
+func (c *Flags) GetPage(ctx context.Context, path string, into any) error {
+	return c.getPage(ctx, path, into, (*Connection).FirstPage)
+}
+
+// GetPageOfOne is GetPage for a page that begins work on a broker: it asks only one.
+func (c *Flags) GetPageOfOne(ctx context.Context, path string, into any) error {
+	return c.getPage(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.Page, error) {
+		return askPage(ctx, conn.SeedBrokers()[0], path)
+	})
+}
+
+func (c *Flags) getPage(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.Page, error)) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
+		page, err := ask(conn, ctx, path)
+		if err != nil {
+			return err
+		}
+		c.Stale = page.Stale
+		switch u, _ := url.Parse(path); page.Status {
+		case http.StatusOK:
+			return json.Unmarshal(page.Body, into)
+		case http.StatusNotFound:
+			return TopicError(u.Query().Get("topic"), kerr.UnknownTopicOrPartition)
+		}
+		return errors.New(page.Error)
+	})
+}
+
+// FirstPage asks the seed brokers in turn, without waiting for a silent one. A page
+// from a broker that is cut off from the controller counts only if no better one
+// follows.
+func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Page, error) {
+	var seeds []kmsg.Requestor
+	for _, seed := range conn.SeedBrokers() {
+		seeds = append(seeds, seed)
+	}
+	return firstPage(ctx, seeds, path)
+}
+
+func firstPage(ctx context.Context, seeds []kmsg.Requestor, path string) (*report.Page, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		page *report.Page
+		err  error
+	}
+	results := make(chan result, len(seeds))
+	var stale *report.Page
+	var failed error
+	for asked, answered := 0, 0; answered < len(seeds); {
+		var slow <-chan struct{}
+		if asked < len(seeds) {
+			broker, hedge := seeds[asked], make(chan struct{}, 1)
+			if asked++; asked == len(seeds) {
+				hedge = nil
+			}
+			slow = hedge
+			go func() {
+				page, err := askPageOrHedge(ctx, broker, path, hedge)
+				results <- result{page, err}
+			}()
+		}
+		select {
+		case r := <-results:
+			// During an upgrade only some brokers offer the traffic.
+			lacks := errors.Is(r.err, ErrNoPage)
+			if lacks && path != report.TrafficPath || r.err == nil && !r.page.Stale {
+				return r.page, r.err
+			}
+			if lacks {
+				failed = r.err
+			}
+			answered, stale, failed = answered+1, cmp.Or(stale, r.page), cmp.Or(failed, r.err)
+		case <-slow:
+		case <-ctx.Done():
+			answered, failed = len(seeds), ctx.Err()
+		}
+	}
+	if stale != nil {
+		return stale, nil
+	}
+	return nil, failed
+}
+
+// askPageOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
+// A broker that answers an empty request gets a third of the remaining time. Every broker works
+// for each page, so further requests would only slow a large one down.
+func askPageOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.Page, error) {
+	if hedge == nil {
+		return askPage(ctx, broker, path)
+	}
+	timer := time.AfterFunc(hedgeDelay, func() { hedge <- struct{}{} })
+	defer timer.Stop()
+	if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, broker); err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+		return nil, err
+	}
+	if deadline, ok := ctx.Deadline(); ok && timer.Stop() {
+		timer.Reset(max(hedgeDelay, time.Until(deadline)/3))
+	}
+	return askPage(ctx, broker, path)
+}
+
+// PageOf reads a page that one broker must answer.
+func (conn *Connection) PageOf(ctx context.Context, broker int32, path string, into any) error {
+	page, err := askPage(ctx, conn.Broker(int(broker)), path)
+	if err != nil {
+		return err
+	}
+	if page.Status != http.StatusOK {
+		return errors.New(page.Error)
+	}
+	return json.Unmarshal(page.Body, into)
+}
+
+func askPage(ctx context.Context, broker kmsg.Requestor, path string) (*report.Page, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+		return nil, err
+	}
+	var page report.Page
+	if err != nil || json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page) != nil {
+		return nil, ErrNoPage
+	}
+	if page.Status == http.StatusServiceUnavailable {
+		return nil, &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: page.Error}
+	}
+	if page.Status == http.StatusForbidden {
+		return nil, &KafkaError{Kafka: kerr.ClusterAuthorizationFailed, Sentence: page.Error}
+	}
+	return &page, nil
+}
+
+// WarnOfGaps says what the latest page lacks.
+func (c *Flags) WarnOfGaps(unanswered []report.Unanswered) {
+	if c.Stale {
+		c.Notef("warning: the broker reaches no controller, so this may be out of date; see `strandline cluster status`")
+	}
+	for _, u := range unanswered {
+		c.Notef("warning: broker %d did not answer, so its replicas are not included: %s", u.Broker, u.Error)
+	}
+}
+
+// Command returns a command line that reaches the same cluster as this one.
+func (c *Flags) Command(args string) string {
+	if c.bootstrapFrom >= fromFile {
+		args += " -b " + output.ShellWord(c.Bootstrap)
+	}
+	for _, name := range c.commandConfigs {
+		if c.security.protocol() != config.Plaintext {
+			args += " --command-config " + output.ShellWord(name)
+		}
+	}
+	return "strandline " + args
+}

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/report"
+	"strandline/broker/api"
+)
+
+// pageBroker answers an empty request after greeting, and a page after work.
+type pageBroker struct {
+	greeting, work time.Duration
+	stale          bool
+	pages          atomic.Int32 // asked for
+}
+
+func (b *pageBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, wait := kmsg.NewPtrDescribeClusterResponse(), b.greeting
+	if api.OwnTagOf(&req.(*kmsg.DescribeClusterRequest).UnknownTags) != nil {
+		page, err := json.Marshal(report.Page{Status: http.StatusOK, Stale: b.stale})
+		if err != nil {
+			return nil, err
+		}
+		b.pages.Add(1)
+		resp.UnknownTags.Set(api.OwnTag, page)
+		wait = b.work
+	}
+	if !Pause(ctx, wait) {
+		return nil, ctx.Err()
+	}
+	return resp, nil
+}
+
+func TestSecondBrokerIsAskedOnlyIfTheFirstIsNoUse(t *testing.T) {
+	const timeout = 30 * time.Second
+	for name, c := range map[string]struct {
+		first  *pageBroker
+		took   time.Duration
+		second int32
+	}{
+		"a large page":           {&pageBroker{work: 5 * time.Second}, 5 * time.Second, 0},
+		"a silent broker":        {&pageBroker{greeting: time.Hour}, hedgeDelay, 1},
+		"a page that never ends": {&pageBroker{work: time.Hour}, timeout / 3, 1},
+		"no controller":          {&pageBroker{work: 2 * time.Second, stale: true}, 2 * time.Second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				second, began := &pageBroker{}, time.Now()
+				page, err := firstPage(ctx, []kmsg.Requestor{c.first, second}, report.TierPath)
+				require.NoError(t, err)
+				require.False(t, page.Stale)
+				require.Equal(t, c.took, time.Since(began))
+				require.Equal(t, c.second, second.pages.Load())
+			})
+		})
+	}
+}

@@ -1,0 +1,255 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/admin/configfile"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/broker/security/sasl"
+	"strandline/internal/keystore"
+)
+
+const (
+	registryFlag   = "schema-registry"
+	registryPrefix = "schema.registry."
+	// registryAnswerMax leaves room for the list of a million subjects.
+	registryAnswerMax = 64 << 20
+	registryPause     = 200 * time.Millisecond
+)
+
+// registryKey matches Confluent's client settings that take effect.
+var registryKey = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
+
+// AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
+func (c *Flags) AddRegistryFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringVar(&c.registryURL, registryFlag, "", "`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
+	usage.OneValue(cmd.PersistentFlags(), registryFlag)
+}
+
+// Registry returns a client of the registry that --schema-registry or schema.registry.url
+// names, or else of the cluster's own. It connects at its first request. Timeout bounds each request.
+func (c *Flags) Registry() (*sr.Client, error) {
+	if urls := cmp.Or(c.registryURL, c.settings[registryPrefix+"url"]); urls != "" {
+		return c.otherRegistry(urls, c.settings)
+	}
+	return c.registryClient(c.ownRegistry(), sr.URLs("http://cluster"))
+}
+
+// RegistryAt returns a client of a second registry. It takes the login and TLS settings
+// only from file, if given, so that those of --command-config reach no other server.
+func (c *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
+	if file == "" {
+		return c.otherRegistry(urls, nil)
+	}
+	settings, _, err := configfile.ReadClient(file)
+	if err == nil {
+		err = configfile.Expand(settings, os.Environ())
+	}
+	if err != nil {
+		return nil, usage.Errorf("%s: %w", output.ShellWord(file), err)
+	}
+	return c.otherRegistry(urls, settings)
+}
+
+// RegistryWith returns a client of the registry that the settings name in schema.registry.url.
+func RegistryWith(settings map[string]string, timeout time.Duration) (*sr.Client, error) {
+	return (&Flags{Timeout: timeout}).otherRegistry(settings[registryPrefix+"url"], settings)
+}
+
+func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Client, error) {
+	var list []string
+	var user *url.Userinfo
+	for text := range strings.SplitSeq(urls, ",") {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			// The text may hold a password.
+			return nil, usage.Errorf("the schema registry's URL is not valid; want http://HOST:PORT or https://HOST:PORT, or several separated by commas")
+		}
+		user, u.User = cmp.Or(user, u.User), nil
+		list = append(list, u.String())
+	}
+	options, err := registryLogin(settings, user)
+	if err != nil {
+		return nil, usage.Errorf("the schema registry's login: %w", err)
+	}
+	keys, err := registryKeys(settings)
+	if err != nil {
+		return nil, usage.Errorf("%sssl.*: %w", registryPrefix, err)
+	}
+	transport := &httpRegistry{http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost, IdleConnTimeout: 30 * time.Second, MaxIdleConnsPerHost: 16}}
+	if keys != nil {
+		transport.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return security{tls: true, keys: keys}.open(ctx, address)
+		}
+		first, _ := url.Parse(list[0])
+		transport.TLSClientConfig = keys.Client(first.Hostname()) // only for a tunnel through a proxy
+	}
+	return c.registryClient(transport, append(options, sr.URLs(list...))...)
+}
+
+// registryLogin reads Confluent's settings, with or without their prefix. Its errors hold no secret.
+func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.ClientOpt, error) {
+	get := func(key string) string { return cmp.Or(settings[registryPrefix+key], settings[key]) }
+	switch source := get("bearer.auth.credentials.source"); strings.ToUpper(source) {
+	case "", "STATIC_TOKEN":
+	case "OAUTHBEARER":
+		return registryTokens(get, map[string]string{})
+	case "SASL_OAUTHBEARER_INHERIT":
+		return registryTokens(get, settings)
+	default:
+		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT", output.Shown(source))
+	}
+	if token := get("bearer.auth.token"); token != "" {
+		return []sr.ClientOpt{sr.BearerToken(token)}, nil
+	}
+	switch source, info := strings.ToUpper(get("basic.auth.credentials.source")), get("basic.auth.user.info"); {
+	case source == "SASL_INHERIT":
+		module, err := loginModule(settings)
+		return []sr.ClientOpt{sr.BasicAuth(module.Options["username"], module.Options["password"])}, err
+	case source == "USER_INFO", source == "" && info != "" && inURL == nil:
+		name, password, ok := strings.Cut(info, ":")
+		if !ok {
+			return nil, errors.New("basic.auth.user.info: want USER:PASSWORD")
+		}
+		return []sr.ClientOpt{sr.BasicAuth(name, password)}, nil
+	case source != "" && source != "URL":
+		return nil, fmt.Errorf("basic.auth.credentials.source=%s: want URL, USER_INFO or SASL_INHERIT", output.Shown(source))
+	case inURL != nil:
+		password, _ := inURL.Password()
+		return []sr.ClientOpt{sr.BasicAuth(inURL.Username(), password)}, nil
+	}
+	return nil, nil
+}
+
+// registryTokens logs in with a provider's tokens. The keys bearer.auth.* override the inherited Kafka login.
+func registryTokens(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
+	values, badName := inJavaNames(inherited)
+	module, err := loginModule(values)
+	if err = cmp.Or(badName, err); err != nil {
+		return nil, err
+	}
+	for option, key := range map[string]string{"clientId": "client.id", "clientSecret": "client.secret", "scope": "scope"} {
+		module.Options[option] = cmp.Or(get("bearer.auth."+key), module.Options[option])
+	}
+	endpoint := cmp.Or(get("bearer.auth.issuer.endpoint.url"), values[tokenURLKey])
+	if endpoint == "" || module.Options["clientId"] == "" || module.Options["clientSecret"] == "" {
+		return nil, errors.New("a token needs bearer.auth.issuer.endpoint.url, bearer.auth.client.id and bearer.auth.client.secret")
+	}
+	next, err := sasl.Tokens(module, endpoint)
+	return []sr.ClientOpt{sr.PreReq(func(req *http.Request) error {
+		token, err := next()
+		if err != nil { // as from the transport, so that messages leave out the library's words
+			return &url.Error{Op: req.Method, URL: req.URL.String(), Err: &ExplainedError{Err: fmt.Errorf("no token for the schema registry: %w", err)}}
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+		return nil
+	})}, err
+}
+
+// registryKeys returns nil for the system's authorities and no certificate.
+func registryKeys(settings map[string]string) (*keystore.Store, error) {
+	own := map[string]string{}
+	for key, value := range settings {
+		if strings.HasPrefix(key, registryPrefix+"ssl.") {
+			own[strings.TrimPrefix(key, registryPrefix)] = value
+		}
+	}
+	if len(own) == 0 {
+		return nil, nil
+	}
+	own["security.protocol"] = "SSL"
+	s, err := readSecurity(own)
+	return s.keys, err
+}
+
+// httpRegistry words its errors, which Describe would otherwise take for a broker's.
+type httpRegistry struct{ http.Transport }
+
+func (t *httpRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.Transport.RoundTrip(req)
+	if failure, ok := errors.AsType[*keystore.Failure](keystore.Explain(err)); ok {
+		return nil, &ExplainedError{Err: fmt.Errorf("TLS with the schema registry %s failed: %w; its settings are %sssl.*", req.URL.Host, failure, registryPrefix)}
+	}
+	if err != nil && req.Context().Err() == nil {
+		return nil, &ExplainedError{Err: fmt.Errorf("no schema registry answers at %s: %w", req.URL.Host, err)}
+	}
+	return resp, err
+}
+
+func (c *Flags) registryClient(transport http.RoundTripper, options ...sr.ClientOpt) (*sr.Client, error) {
+	return sr.NewClient(append(options, sr.UserAgent("strandline/"+c.Version), sr.HTTPClient(&http.Client{
+		Transport:     patientRegistry{transport, c.Timeout},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}))...)
+}
+
+// patientRegistry bounds a request, and repeats it after a 503, as during a change of leader.
+// It does not repeat a DELETE, since a second one fails if the first took effect.
+type patientRegistry struct {
+	next    http.RoundTripper
+	timeout time.Duration
+}
+
+func (t patientRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(req.Context(), t.timeout)
+	defer cancel()
+	var last *http.Response
+	for ctx.Err() == nil {
+		resp, err := t.once(req.Clone(ctx))
+		switch {
+		case err != nil && ctx.Err() != nil:
+		case err != nil || resp.StatusCode != http.StatusServiceUnavailable || req.Method == http.MethodDelete:
+			return resp, err
+		default:
+			last = resp
+		}
+		select {
+		case <-time.After(registryPause):
+		case <-ctx.Done():
+		}
+	}
+	if err := req.Context().Err(); err != nil {
+		return nil, err
+	}
+	if last != nil {
+		return last, nil
+	}
+	return nil, &ExplainedError{Err: fmt.Errorf("the schema registry did not answer within %s (--timeout)", t.timeout), TimedOut: true}
+}
+
+// once reads the whole answer, so that the request's deadline covers it.
+func (t patientRegistry) once(req *http.Request) (_ *http.Response, err error) {
+	if req.GetBody != nil {
+		if req.Body, err = req.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := t.next.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	limited := http.MaxBytesReader(nil, resp.Body, registryAnswerMax)
+	defer limited.Close()
+	body, err := io.ReadAll(limited)
+	if err != nil {
+		return nil, fmt.Errorf("reading the schema registry's answer: %w", err)
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
+}

@@ -1,0 +1,44 @@
+package output
+
+import (
+	"fmt"
+	"io"
+	"math"
+
+	"strandline/admin/report"
+	"strandline/admin/units"
+	"strandline/tiering/compaction"
+)
+
+// DescribeTierCompaction continues a partition's lines in topic describe.
+func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
+	fmt.Fprintf(w, "\tin the tier: %s live, %s dead, %s not indexed, %s\n\tcompaction: %s\n",
+		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Counted(c.Tombstones, "tombstone"), NextStepText(c))
+	for _, trouble := range CompactionTroubles(c) {
+		fmt.Fprintf(w, "\t%s\n", trouble)
+	}
+}
+
+func NextStepText(c *report.TierCompaction) string {
+	text := oneLine(c.Detail)
+	if c.Activity == string(compaction.WaitingAfterError) {
+		text = "waits for the next try" // the failure has a line of its own
+	}
+	if c.WaitSeconds != nil && *c.WaitSeconds > 0 {
+		text += " (" + secondsText(*c.WaitSeconds) + " left)"
+	}
+	return text
+}
+
+// CompactionTroubles returns a sentence for a failure, and one for overdue erasure.
+func CompactionTroubles(c *report.TierCompaction) (troubles []string) {
+	if f := c.Failure; f != nil {
+		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Counted(int64(f.Count), "time"), oneLine(f.Error)))
+	}
+	if c.OverdueSeconds > 0 {
+		troubles = append(troubles, "erasure is overdue by "+secondsText(c.OverdueSeconds)+": old values may outlive max.compaction.lag.ms")
+	}
+	return troubles
+}
+
+func secondsText(seconds float64) string { return units.Millis(1000 * int64(math.Ceil(seconds))) }

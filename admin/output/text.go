@@ -1,0 +1,118 @@
+package output
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"strandline/admin/report"
+	"strandline/admin/units"
+)
+
+func UnlessNegative(n int64) Known { return Known{n, n >= 0} }
+
+// IDList joins broker ids with commas.
+func IDList[ID ~int32](ids []ID) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return OrDash(strings.Join(words, ","))
+}
+
+// Shown makes a client-chosen name safe to print on one line. It quotes a name that
+// contains control characters or invalid UTF-8.
+func Shown(name string) string {
+	if utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
+		return name
+	}
+	return strconv.Quote(name)
+}
+
+// ShellWord quotes a word so that it can be pasted into a shell.
+func ShellWord(word string) string {
+	plain := func(r rune) bool {
+		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("-_.:@/+,", r)
+	}
+	switch {
+	case Shown(word) != word:
+		quoted := strings.ReplaceAll(strconv.Quote(word), `\"`, `"`)
+		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
+	case word == "" || strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }):
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return word
+}
+
+// SettingText returns a topic setting as it is printed, and its meaning in units.
+func SettingText(key, value string) (printed, meaning string) {
+	n, err := strconv.ParseInt(value, 10, 64)
+	isTime := strings.HasSuffix(key, ".ms")
+	switch {
+	case err != nil || !isTime && !strings.HasSuffix(key, ".bytes"):
+		return value, ""
+	case n == math.MaxInt64:
+		return "unlimited", ""
+	case n == -2 && strings.HasPrefix(key, "local."):
+		return value, "same as " + strings.TrimPrefix(key, "local.")
+	case n < 0:
+		return value, "unlimited"
+	case isTime:
+		return value, units.Millis(n)
+	}
+	return value, units.Bytes(n)
+}
+
+// FullDisk describes the first node that has a full log directory, or returns "".
+func FullDisk(s *report.Cluster) string {
+	for _, n := range s.Nodes {
+		if len(n.Full) > 0 {
+			return fmt.Sprintf("node %d: %s", n.ID, Shown(strings.Join(n.Full, "; ")))
+		}
+	}
+	return ""
+}
+
+// OrDash returns s, or - if s is empty.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// SizeText formats a number of bytes with a binary unit.
+func SizeText(bytes int64) string { return units.Bytes(bytes) }
+
+// Dollars formats a cost. A cost below half a cent does not show as zero.
+func Dollars(v float64) string {
+	if v > 0 && v < 0.005 {
+		return "<$0.01"
+	}
+	return fmt.Sprintf("$%.2f", v)
+}
+
+func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
+
+func Counted(n int64, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// HeldText says what a partition's open transaction holds back, or "" if it has none.
+func HeldText(t *report.OpenTransaction) string {
+	if t == nil {
+		return ""
+	}
+	text := fmt.Sprintf("an open transaction (producer id %d, start offset %d, %s old) holds back %s from read_committed consumers",
+		t.ProducerID, t.StartOffset, units.Millis(int64(1000*t.AgeSeconds)), Counted(t.HeldRecords, "record"))
+	if t.HeldSegments > 0 {
+		text += " and the upload of " + Counted(int64(t.HeldSegments), "segment")
+	}
+	return text + fmt.Sprintf("; see `strandline txn list --producer-id %d` and `strandline txn find-hanging`", t.ProducerID)
+}

@@ -1,0 +1,133 @@
+package progress
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"strandline/admin/output"
+)
+
+const (
+	// progressDelay keeps the bar away from short jobs.
+	progressDelay    = time.Second
+	progressInterval = 200 * time.Millisecond
+	progressCells    = 20
+	eraseLine        = "\r\x1b[K"
+)
+
+// Bar is a one-line progress bar. It draws only on a terminal, and only after
+// progressDelay. Its methods are safe for concurrent use.
+//
+//	bar := Start(os.Stderr, "object", totalBytes)
+//	defer bar.Stop()
+//	bar.Add(1, size)
+type Bar struct {
+	unit                string
+	Items, Bytes, Total atomic.Int64
+	// Stop erases the bar and ends its goroutine. Later calls do nothing.
+	Stop func()
+
+	mu    sync.Mutex
+	out   io.Writer
+	drawn bool
+}
+
+// Start starts a bar on out. unit is the singular name of the items. A
+// totalBytes of 0 means that the total is unknown: the bar then shows only counts.
+func Start(out *os.File, unit string, totalBytes int64) *Bar {
+	columns := TerminalColumns(out)
+	if os.Getenv("TERM") == "dumb" {
+		columns = 0
+	}
+	return New(out, columns, unit, totalBytes)
+}
+
+// TerminalColumns returns the width of a terminal, or 0 if f is not a terminal.
+func TerminalColumns(f *os.File) int {
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	switch {
+	case err != nil:
+		return 0
+	case size.Col == 0:
+		return 80
+	}
+	return int(size.Col)
+}
+
+// DataOut returns standard output for records and schemas. A terminal gets them escaped, and a
+// pipe or a file gets their exact bytes.
+func DataOut() io.Writer {
+	if TerminalColumns(os.Stdout) > 0 {
+		return output.Stdout
+	}
+	return os.Stdout
+}
+
+// New starts a bar of the given width. With 0 columns it never draws.
+func New(out io.Writer, columns int, unit string, totalBytes int64) *Bar {
+	p := &Bar{out: out, unit: unit, Stop: func() {}}
+	p.Total.Store(totalBytes)
+	if columns == 0 {
+		return p
+	}
+	began, done := time.Now(), make(chan struct{})
+	var drawing sync.WaitGroup
+	drawing.Go(func() {
+		for wait := progressDelay; ; wait = progressInterval {
+			select {
+			case <-done:
+				return
+			case <-time.After(wait):
+			}
+			line := p.line(time.Since(began))
+			p.mu.Lock()
+			fmt.Fprint(p.out, eraseLine, line[:min(len(line), columns-1)])
+			p.drawn = true
+			p.mu.Unlock()
+		}
+	})
+	p.Stop = sync.OnceFunc(func() {
+		close(done)
+		drawing.Wait()
+		_, _ = p.Write(nil)
+	})
+	return p
+}
+
+// Add counts finished work.
+func (p *Bar) Add(items, bytes int64) {
+	p.Items.Add(items)
+	p.Bytes.Add(bytes)
+}
+
+// Write erases the bar and prints whole lines. The bar returns below them.
+func (p *Bar) Write(lines []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.drawn {
+		fmt.Fprint(p.out, eraseLine)
+		p.drawn = false
+	}
+	return output.Escaping(p.out).Write(lines)
+}
+
+func (p *Bar) line(elapsed time.Duration) string {
+	bytes, total := p.Bytes.Load(), p.Total.Load()
+	counts := fmt.Sprintf("%s, %s, %s/s", output.Counted(p.Items.Load(), p.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
+	if total <= 0 {
+		return counts
+	}
+	share := min(float64(bytes)/float64(total), 1)
+	line := fmt.Sprintf("[%-*s] %3d%% %s", progressCells, strings.Repeat("=", int(share*progressCells)), int(100*share), counts)
+	if share >= 0.001 {
+		line += fmt.Sprintf(", %s left", time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second))
+	}
+	return line
+}

@@ -1,0 +1,97 @@
+package usage
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"strandline/admin/output"
+)
+
+// single is a flag that may be repeated only with the same value.
+type single struct {
+	pflag.Value
+	given bool
+}
+
+func (s *single) Set(text string) error {
+	if s.given && text != s.String() {
+		return fmt.Errorf("it is already given as %s", output.ShellWord(s.String()))
+	}
+	s.given = true
+	return s.Value.Set(text)
+}
+
+// OneValue applies single to flags. The flag library would let the last value win.
+func OneValue(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		f := flags.Lookup(name)
+		f.Value = &single{Value: f.Value}
+	}
+}
+
+// CheckPartition validates --partition. The default of -1 selects no partition.
+func CheckPartition(p int32) error {
+	if p < -1 {
+		return Errorf("--partition %d: want 0 or more", p)
+	}
+	return nil
+}
+
+// TopicOrAll requires either one topic name or --all.
+func TopicOrAll(all *bool) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if *all {
+			return ExactArgs(0, "no topic name with --all")(cmd, args)
+		}
+		return ExactArgs(1, "one topic name")(cmd, args)
+	}
+}
+
+// OneOf maps each value to its spelling in words, ignoring case.
+func OneOf(flag string, values, words []string) (found []string, err error) {
+	for _, v := range values {
+		i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, strings.TrimSpace(v)) })
+		if i < 0 {
+			return nil, Errorf("%s %s: want one of %s", flag, v, strings.Join(words, ", "))
+		}
+		found = append(found, words[i])
+	}
+	return found, nil
+}
+
+// ExactArgs is cobra.ExactArgs with our exit code and a sentence.
+func ExactArgs(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) != n {
+			return Errorf("want %s, as in `%s`; got %s", what, cmd.UseLine(), output.Counted(int64(len(args)), "argument"))
+		}
+		return nil
+	}
+}
+
+// CompleteWith sets the values that shell completion offers for a flag.
+func CompleteWith(cmd *cobra.Command, flag string, values ...string) {
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)))
+}
+
+var escape = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
+
+// Unescape replaces \t, \n, \r, \\, \0, \001, \x1f and \u001f with their
+// characters. Any other backslash stays.
+func Unescape(s string) string {
+	return escape.ReplaceAllStringFunc(s, func(e string) string {
+		if e == `\0` {
+			return "\x00"
+		}
+		if plain, err := strconv.Unquote(`"` + e + `"`); err == nil {
+			return plain
+		}
+		return e
+	})
+}

@@ -1,0 +1,187 @@
+package forward
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/sync/semaphore"
+
+	"strandline/broker/bucket/bundle"
+	"strandline/broker/bucket/traffic"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/internal/peer/ordered"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+const (
+	streamKind = "writes"
+	// callsMax bounds the unanswered calls to one leader. The buffer is the usual limit.
+	callsMax = 1 << 18
+	// batchOverhead is the memory that a batch is charged besides its records.
+	batchOverhead = 512
+)
+
+// LimitBuffer is the name that LimitHit gets when a producer pauses for memory.
+const LimitBuffer = "bucket.write.buffer.bytes"
+
+// Config configures a Forwarder. Every field but Traffic must be set.
+type Config struct {
+	Self     cluster.BrokerID
+	Settings config.Bucket
+	// RequestBytesMax is the size of the largest Produce request.
+	RequestBytesMax int
+	Image           func() *image.Image
+	Bundles         bundle.Store
+	Mesh            *peer.Mesh
+	// Endpoint returns the inter-broker listener of a broker.
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Traffic  *traffic.Meter
+	Registry prometheus.Registerer
+	LimitHit func(limit string)
+	Logger   *slog.Logger
+}
+
+// Forwarder is one broker's end of forwarded writes, as a receiver and as a leader. Its
+// methods may be called from several goroutines at once.
+type Forwarder struct {
+	cfg      Config
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	hurried  context.Context // ends with Hurry or Close
+	hurry    context.CancelFunc
+	workers  sync.WaitGroup
+	streams  *ordered.Streams
+	memory   *semaphore.Weighted
+	metrics  metrics
+	sessions func() Session
+	own      *inbox // takes the parcels for partitions that this broker leads
+	numbers  atomic.Uint64
+
+	mu sync.Mutex
+	// filling is the open bundle, or nil. It is the last of queue.
+	filling *load
+	queue   []*load // not released yet, oldest first
+	sent    map[uint64][]*item
+}
+
+// New returns a forwarder. It must not be used before Serve.
+func New(cfg Config) *Forwarder {
+	f := &Forwarder{cfg: cfg, metrics: newMetrics(cfg.Registry), sent: map[uint64][]*item{}}
+	f.memory = semaphore.NewWeighted(f.memoryMax())
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.hurried, f.hurry = context.WithCancel(f.ctx)
+	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // only unlike the numbers of the last run
+	f.own = f.newInbox(f.ctx, cfg.Self)
+	f.streams = ordered.New(ordered.Config{
+		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
+		Accept: func(ctx context.Context, from cluster.BrokerID) ordered.Serve { return f.newInbox(ctx, from).serve }, Logger: cfg.Logger,
+	})
+	return f
+}
+
+// memoryMax is the share of the buffer for unanswered writes. Downloads have the rest.
+func (f *Forwarder) memoryMax() int64 { return int64(f.cfg.Settings.BufferBytes / 2) }
+
+// Serve begins to take writes from receivers. sessions returns a new Session.
+func (f *Forwarder) Serve(sessions func() Session) {
+	f.sessions = sessions
+	f.streams.Listen()
+}
+
+// BrokersChanged drops the streams to processes that are gone, so their writes fail at once.
+func (f *Forwarder) BrokersChanged(d *image.Delta) {
+	for _, b := range d.Brokers {
+		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
+			f.streams.Drop(b.Old.ID)
+		}
+	}
+}
+
+// Hurry prepares a stop: from now on no write waits for the store. It returns once the
+// writes that had arrived are answered, or ctx ends.
+func (f *Forwarder) Hurry(ctx context.Context) {
+	f.hurry()
+	f.mu.Lock()
+	f.sealLocked()
+	var earlier []*item
+	for _, l := range f.queue {
+		earlier = append(earlier, l.items...)
+	}
+	for _, items := range f.sent {
+		earlier = append(earlier, items...)
+	}
+	f.mu.Unlock()
+	for _, it := range earlier {
+		select {
+		case <-it.of.done:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Close fails the unanswered writes. It may be called more than once.
+func (f *Forwarder) Close() error {
+	f.mu.Lock()
+	f.cancel()
+	f.sealLocked()
+	f.mu.Unlock()
+	f.streams.Close()
+	f.workers.Wait()
+	return nil
+}
+
+// Why records travel without a bundle.
+const (
+	causeSmall     = "small"
+	causeHeldBack  = "held_back"
+	causePutFailed = "put_failed"
+	causeGetFailed = "get_failed"
+	causeStopping  = "stopping"
+)
+
+type metrics struct {
+	bundled prometheus.Counter
+	direct  *prometheus.CounterVec
+}
+
+var directCauses = []string{causeSmall, causeHeldBack, causePutFailed, causeGetFailed, causeStopping}
+
+// DirectBytes returns the bytes that took no bundle since the start, by cause.
+func (f *Forwarder) DirectBytes() map[string]float64 {
+	bytes := map[string]float64{}
+	for _, cause := range directCauses {
+		var m dto.Metric
+		if f.metrics.direct.WithLabelValues(cause).Write(&m) == nil {
+			bytes[cause] = m.GetCounter().GetValue()
+		}
+	}
+	return bytes
+}
+
+// DescribeMetrics registers unused copies of the metrics, for the generated reference.
+func DescribeMetrics(reg prometheus.Registerer) { newMetrics(reg) }
+
+func newMetrics(reg prometheus.Registerer) metrics {
+	m := metrics{
+		bundled: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "strandline_bucket_bundled_bytes_total", Help: "Bytes of bucket topics that this broker received and wrote into bundles.",
+		}),
+		direct: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "strandline_bucket_direct_bytes_total",
+			Help: "Bytes of bucket topics that reached their leader without a bundle, by cause (small, held_back, put_failed, get_failed or stopping).",
+		}, []string{"cause"}),
+	}
+	for _, cause := range directCauses {
+		m.direct.WithLabelValues(cause)
+	}
+	reg.MustRegister(m.bundled, m.direct)
+	return m
+}

@@ -1,0 +1,162 @@
+package forward
+
+import (
+	"context"
+	"sync"
+
+	"strandline/broker/bucket/bundle"
+	"strandline/internal/cluster"
+	"strandline/internal/peer/ordered"
+	"strandline/internal/varint"
+)
+
+// inbox is a leader's end of one receiver's stream. Downloads run at once, and the parcels
+// of a partition then go on in order. From there on, each waits only for those of its own lane.
+type inbox struct {
+	f        *Forwarder
+	ctx      context.Context // ends with the stream
+	receiver cluster.BrokerID
+
+	mu    sync.Mutex
+	last  map[cluster.TopicPartition]*turn // of each partition with an unanswered parcel
+	lanes map[uint64]*turn                 // the last turn of each lane with an unanswered parcel
+}
+
+// turn is one parcel's place in the order. Each channel is closed after that step.
+type turn struct {
+	session                    Session
+	partitions                 []cluster.TopicPartition
+	loaded, appended, answered chan struct{}
+}
+
+func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *inbox {
+	return &inbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*turn{}, lanes: map[uint64]*turn{}}
+}
+
+func (x *inbox) serve(in *varint.Reader, reply func(ordered.Body)) {
+	switch in.Byte() {
+	case kindAppend:
+		if p := readParcel(in); !in.Failed() {
+			x.start(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
+		}
+	case kindPrefetch:
+		if span := bundle.ReadSpan(in); !in.Failed() {
+			x.f.cfg.Bundles.Prefetch(span)
+		}
+	case kindRecords:
+		batches := x.f.batchesOf(in.Uint(), x.receiver)
+		reply(func(b []byte) []byte { return x.f.appendRecords(b, batches, x.receiver) })
+	default:
+		in.Fail("an unknown kind of call")
+	}
+}
+
+// start serves a parcel without blocking. answer gets nil if nothing was appended.
+func (x *inbox) start(p *parcel, answer func([]Result)) {
+	t := &turn{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	var before []*turn
+	for _, b := range p.Batches {
+		if last := x.last[b.TP]; last != nil && last != t {
+			before = append(before, last)
+		}
+		x.last[b.TP], t.partitions = t, append(t.partitions, b.TP)
+	}
+	inLane := x.lanes[p.lane]
+	x.lanes[p.lane] = t
+	if inLane != nil {
+		t.session = inLane.session
+	} else {
+		t.session = x.f.sessions()
+	}
+	x.f.workers.Go(func() {
+		defer x.end(p.lane, t)
+		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.askReceiver(p)
+		for _, earlier := range before {
+			<-earlier.loaded
+		}
+		close(t.loaded)
+		if inLane != nil {
+			<-inLane.appended
+		}
+		await := func() []Result { return nil }
+		if whole && x.ctx.Err() == nil {
+			await = t.session.Append(x.ctx, x.receiver, p.Write)
+		}
+		p.Batches = nil
+		close(t.appended)
+		if inLane != nil {
+			<-inLane.answered
+		}
+		answer(await())
+	})
+}
+
+func (x *inbox) end(lane uint64, t *turn) {
+	close(t.answered)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.lanes[lane] == t {
+		delete(x.lanes, lane)
+	}
+	for _, tp := range t.partitions {
+		if x.last[tp] == t {
+			delete(x.last, tp)
+		}
+	}
+}
+
+// download reads the records that the parcel came without.
+func (x *inbox) download(p *parcel) bool {
+	for i := range p.Batches {
+		b := &p.Batches[i]
+		if b.Bundled.Spans == nil {
+			continue
+		}
+		ref, ok := b.Bundled.For(x.f.cfg.Self)
+		if !ok {
+			return false
+		}
+		var err error
+		if b.Records, err = x.f.cfg.Bundles.Read(x.ctx, nil, ref); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// askReceiver gets the parcel's records from the receiver, in place of the store.
+func (x *inbox) askReceiver(p *parcel) bool {
+	got := make(chan [][]byte, 1)
+	if x.f.streams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Caller{
+		Fail: func() { got <- nil },
+		Reply: func(in *varint.Reader) bool {
+			records := make([][]byte, in.Count(1))
+			for i := range records {
+				records[i] = readBytes(in)
+			}
+			got <- records
+			return true
+		},
+	}) != nil {
+		return false
+	}
+	var records [][]byte
+	select {
+	case records = <-got:
+	case <-x.ctx.Done():
+	}
+	if len(records) != len(p.Batches) {
+		return false
+	}
+	for i := range p.Batches {
+		if b := &p.Batches[i]; b.Bundled.Spans != nil {
+			if b.Records = records[i]; bundle.Checksum(b.Records) != b.Bundled.CRC {
+				return false
+			}
+			x.f.metrics.direct.WithLabelValues(causeGetFailed).Add(float64(len(b.Records)))
+		}
+	}
+	return true
+}

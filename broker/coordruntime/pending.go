@@ -1,0 +1,174 @@
+package coordruntime
+
+import (
+	"bytes"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
+	"strandline/metadata/store"
+)
+
+// openTxns holds the records of open transactions, by producer and in offset order.
+// The database has them too, but is read only when a view opens: a scan would have to
+// step over the deletions of all earlier transactions. Elements of the slices never
+// change, so a shallow copy is a snapshot.
+type openTxns map[cluster.ProducerID][]Pending
+
+// matching yields the records under a view key prefix, by producer id and offset.
+func (o openTxns) matching(prefix []byte) iter.Seq2[Pending, error] {
+	return func(yield func(Pending, error) bool) {
+		if len(o) == 0 {
+			return
+		}
+		for _, producer := range slices.Sorted(maps.Keys(o)) {
+			for _, p := range o[producer] {
+				if bytes.HasPrefix(p.ViewKey, prefix) && !yield(p, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// pending is the part of a view that waits for markers (C2).
+type pending struct {
+	open    openTxns
+	keys    map[string]int // the number of records under each view key
+	changed bool           // open differs from shown
+
+	// mu makes shown change together with the database, for other goroutines.
+	mu    sync.Mutex
+	shown openTxns
+}
+
+func (p *pending) reset() { p.open, p.keys, p.changed = openTxns{}, map[string]int{}, true }
+
+// add takes in an entry of the database.
+func (p *pending) add(e store.Entry) error {
+	record, err := parsePending(e)
+	if err != nil {
+		return err
+	}
+	p.open[record.ProducerID] = append(p.open[record.ProducerID], record)
+	p.keys[string(record.ViewKey)]++
+	p.changed = true
+	return nil
+}
+
+// committed returns the open transactions as of the last step, on any goroutine.
+func (p *pending) committed() openTxns {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shown
+}
+
+func (v *view) loadPending() error {
+	v.pending.reset()
+	for e, err := range v.db.Scan(store.ViewPending(v.tp)) {
+		if err == nil {
+			err = v.pending.add(e)
+		}
+		if err != nil {
+			return v.trouble(err)
+		}
+	}
+	v.pending.shown, v.pending.changed = maps.Clone(v.pending.open), false
+	return nil
+}
+
+// commit writes the changes of a step.
+func (v *view) commit(b changes) error {
+	p := &v.pending
+	if !p.changed {
+		return v.trouble(v.views.commit(b))
+	}
+	p.mu.Lock()
+	err := v.views.commit(b)
+	if err == nil {
+		p.shown, p.changed = maps.Clone(p.open), false
+	}
+	p.mu.Unlock()
+	return v.trouble(err)
+}
+
+// snapshot returns a reader of the view at one moment, on any goroutine.
+func (v *view) snapshot() (snapshotReader, error) {
+	v.pending.mu.Lock()
+	defer v.pending.mu.Unlock()
+	snap, err := v.db.Snapshot()
+	return snapshotReader{snap: snap, tp: v.tp, open: v.pending.shown}, err
+}
+
+// hold keeps a transactional record until its marker.
+func (v *view) hold(b changes, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
+	if planted.On(planted.PendingOffsetVisible) {
+		v.set(b, viewKey, r)
+		return nil
+	}
+	v.value = appendRecord(v.value[:0], viewKey, r)
+	e := store.Entry{Key: store.ViewPendingKey(v.tp, producer, r.Offset), Value: v.value}
+	b.Set(e.Key, e.Value)
+	return v.pending.add(e)
+}
+
+// release removes a producer's pending records for which drop is true.
+func (v *view) release(b changes, producer cluster.ProducerID, drop func(Pending) bool) {
+	p := &v.pending
+	if !slices.ContainsFunc(p.open[producer], drop) {
+		return
+	}
+	var kept []Pending
+	for _, record := range p.open[producer] {
+		if !drop(record) {
+			kept = append(kept, record)
+			continue
+		}
+		b.Delete(store.ViewPendingKey(v.tp, producer, record.Offset))
+		if p.keys[string(record.ViewKey)]--; p.keys[string(record.ViewKey)] == 0 {
+			delete(p.keys, string(record.ViewKey))
+		}
+	}
+	if p.open[producer], p.changed = kept, true; kept == nil {
+		delete(p.open, producer)
+	}
+}
+
+// supersede drops the pending records that are older than a tombstone of their key.
+// The view keeps no tombstones, so decide could not tell that they are outdated.
+func (v *view) supersede(b changes, viewKey []byte, tombstone cluster.Offset) {
+	if v.pending.keys[string(viewKey)] == 0 {
+		return
+	}
+	for producer := range v.pending.open {
+		v.release(b, producer, func(p Pending) bool { return p.Offset < tombstone && bytes.Equal(p.ViewKey, viewKey) })
+	}
+}
+
+// decide commits or aborts a producer's transaction. Of two records with one key, the
+// higher offset wins whatever the order of the markers. Compaction keeps that one too.
+func (v *view) decide(b *store.Batch, batch recordbatch.Batch) error {
+	marker, ok, err := batch.Marker()
+	if err != nil || !ok {
+		return err
+	}
+	records := v.pending.open[batch.ProducerID()]
+	v.release(b, batch.ProducerID(), func(Pending) bool { return true })
+	if marker.Type != recordbatch.ControlCommit {
+		return nil
+	}
+	for _, p := range records {
+		current, ok, err := get(b, v.tp, p.ViewKey)
+		if err != nil {
+			return v.trouble(err)
+		}
+		if !ok || current.Offset < p.Offset {
+			v.set(b, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
+		}
+	}
+	return nil
+}

@@ -1,0 +1,270 @@
+package coordruntime
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// Limits of a Runtime. Zero means the default.
+type Limits struct {
+	// QueueMax bounds the events that wait for one partition; Do answers
+	// ErrBusy above it.
+	QueueMax int
+	// BatchRecords bounds the records of one batch; its bytes are bounded by
+	// max.message.bytes.
+	BatchRecords int
+	// InFlightBytes bounds the records of one partition that are appended and
+	// not committed: above it no event runs until some are.
+	InFlightBytes int
+	// Appliers bounds the partitions that are fed from their log at once,
+	// where they are followers or being loaded.
+	Appliers int
+	// ApplyBytes is how much of the log is applied in one batch.
+	ApplyBytes int
+}
+
+// Limit names passed to LimitHit.
+const (
+	LimitQueue    = "coordinator.queue"
+	LimitInFlight = "coordinator.in.flight"
+)
+
+// Config configures a Runtime.
+type Config struct {
+	Topic  string // the internal topic, for messages
+	Views  *Views
+	Schema Schema
+	// NewMachine makes the state of a partition that this broker begins to
+	// lead. It is called by the shard's goroutine.
+	NewMachine func(partition int32, epoch cluster.LeaderEpoch) Machine
+	Limits     Limits
+	Codec      recordbatch.Codec // compression of appended batches
+	Now        func() time.Time  // nil: time.Now
+	// Timestamp dates the records; nil: Now. With it, Now can be a clock that
+	// never jumps.
+	Timestamp func() time.Time
+	LimitHit  func(limit string) // optional
+	Logger    *slog.Logger       // nil: none
+	// LazyFollowers feeds followers' views about once a second, not after each
+	// batch. A new leader then applies the last second before it serves.
+	LazyFollowers bool
+}
+
+// Status describes a Runtime.
+type Status struct {
+	// Partitions hosted here; of those that this broker leads, Loading ones
+	// take no event yet.
+	Partitions, Leading, Loading int
+	// Lag is the number of offsets between views and high watermarks.
+	Lag int64
+	// Rebuilt counts the views that were dropped and built again.
+	Rebuilt int64
+}
+
+// Runtime runs the partitions of one internal topic that are hosted here. Its
+// methods may be called from several goroutines at once.
+type Runtime struct {
+	cfg     Config
+	slots   chan struct{} // Limits.Appliers
+	closing chan struct{}
+	kick    chan struct{} // cap 1: wakes the watcher
+	woken   *partition.Waiter
+	workers sync.WaitGroup
+	rebuilt atomic.Int64
+	// led are the shards by partition; replaced as a whole, under mu.
+	led atomic.Pointer[map[int32]*shard]
+
+	mu struct {
+		sync.Mutex
+		closed   bool
+		replicas map[cluster.TopicPartition]*replica
+	}
+	closeOnce sync.Once
+	closeErr  error
+}
+
+// New starts a runtime; Close ends it.
+func New(cfg Config) *Runtime {
+	cfg.Limits = cfg.Limits.withDefaults()
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.LimitHit == nil {
+		cfg.LimitHit = func(string) {}
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	r := &Runtime{
+		cfg: cfg, slots: make(chan struct{}, cfg.Limits.Appliers), closing: make(chan struct{}),
+		kick: make(chan struct{}, 1), woken: partition.NewWaiter(),
+	}
+	if cfg.LazyFollowers {
+		r.woken = partition.NewRoleWaiter()
+	}
+	r.led.Store(&map[int32]*shard{})
+	r.mu.replicas = map[cluster.TopicPartition]*replica{}
+	r.workers.Go(r.watch)
+	r.workers.Go(r.keep)
+	return r
+}
+
+func (l Limits) withDefaults() Limits {
+	for _, d := range []struct {
+		value     *int
+		otherwise int
+	}{
+		{&l.QueueMax, 16384}, {&l.BatchRecords, 8192}, {&l.InFlightBytes, 8 << 20}, {&l.Appliers, 4}, {&l.ApplyBytes, 256 << 10},
+	} {
+		if *d.value <= 0 {
+			*d.value = d.otherwise
+		}
+	}
+	return l
+}
+
+// Do queues an event for the partition's shard, which runs fn once, on its
+// goroutine, in the order of the calls. It fails with ErrNotCoordinator,
+// ErrLoading, ErrBusy or ErrClosed, and then fn is never called. It does not wait
+// for fn. Where leadership ends before fn has run, fn runs all the same, before
+// Machine.Unload, and its appends fail.
+func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx)) error {
+	err := errEnded
+	if s := (*r.led.Load())[partition]; s != nil {
+		err = s.do(fn)
+	}
+	return r.explain(partition, err)
+}
+
+// explain turns errEnded into the error that fits the partition's current state.
+// A led partition counts as loading.
+func (r *Runtime) explain(partition int32, err error) error {
+	switch {
+	case !errors.Is(err, errEnded):
+		return err
+	case r.closed():
+		return ErrClosed
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for tp, rep := range r.mu.replicas {
+		if tp.Partition == partition && !rep.gone.Load() && rep.p.LogState().Leading {
+			return ErrLoading
+		}
+	}
+	return ErrNotCoordinator
+}
+
+func (r *Runtime) closed() bool {
+	select {
+	case <-r.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// Read calls fn, on the caller's goroutine, with a reader of the partition's view
+// at one moment. It shows every event that Tx.Then has confirmed, every committed
+// marker, and no uncommitted record. The reader is valid until fn returns, and fn must
+// be quick. It fails with ErrNotCoordinator, ErrLoading, ErrClosed or fn's error.
+func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
+	s := (*r.led.Load())[partition]
+	if s == nil {
+		return r.explain(partition, errEnded)
+	}
+	if err := s.readable(); err != nil {
+		return r.explain(partition, err)
+	}
+	s.awaitMarkers()
+	reader, err := s.view.snapshot()
+	if err != nil {
+		return ErrLoading // it was replaced
+	}
+	defer func() { _ = reader.snap.Close() }()
+	// A serving shard's view is never dropped, so this check proves that the
+	// snapshot is complete.
+	if err := s.readable(); err != nil {
+		return r.explain(partition, err)
+	}
+	// The shard may not have noticed yet that a successor takes commits.
+	if st := s.rep.p.LogState(); !st.Leading || st.LeaderEpoch != s.epoch {
+		return r.explain(partition, errEnded)
+	}
+	err = fn(reader)
+	if err != nil {
+		r.cfg.Views.damaged(s.db, err)
+	}
+	return err
+}
+
+// Led returns the loaded and the loading partitions that this broker leads,
+// unordered. Every led partition is in one list, so callers can tell whether a
+// query covered them all.
+func (r *Runtime) Led() (loaded, loading []int32) {
+	loaded, loading, failed := r.Loaded()
+	return loaded, append(loading, failed...)
+}
+
+// Loaded is Led with, apart from those that are loading, those whose last attempt
+// failed: they are tried again, and may fail for ever.
+func (r *Runtime) Loaded() (loaded, loading, failed []int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for tp, rep := range r.mu.replicas {
+		switch st := rep.p.LogState(); {
+		case rep.gone.Load() || !st.Leading || st.Offline != nil:
+		case rep.shard != nil && rep.shard.epoch == st.LeaderEpoch && rep.shard.readable() == nil:
+			loaded = append(loaded, tp.Partition)
+		case rep.lastErr != "":
+			failed = append(failed, tp.Partition)
+		default:
+			loading = append(loading, tp.Partition)
+		}
+	}
+	return loaded, loading, failed
+}
+
+// Status returns the current figures.
+func (r *Runtime) Status() Status {
+	st := Status{Rebuilt: r.rebuilt.Load()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, rep := range r.mu.replicas {
+		if rep.gone.Load() {
+			continue
+		}
+		st.Partitions++
+		if lag := rep.p.LogState().HighWatermark - cluster.Offset(rep.applied.Load()); lag > 0 {
+			st.Lag += int64(lag)
+		}
+		if s := rep.shard; s != nil {
+			st.Leading++
+			if s.phase.Load() == loadingPhase {
+				st.Loading++
+			}
+		}
+	}
+	return st
+}
+
+// Close ends every shard (Machine.Unload with ErrClosed) and every applier, and
+// makes the views durable. It may be called more than once.
+func (r *Runtime) Close() error {
+	r.closeOnce.Do(func() {
+		r.mu.Lock()
+		r.mu.closed = true
+		r.mu.Unlock()
+		close(r.closing)
+		r.workers.Wait()
+		r.closeErr = r.cfg.Views.Sync()
+	})
+	return r.closeErr
+}

@@ -1,0 +1,61 @@
+package coordruntime
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+)
+
+// Runtimes hands the replicas of internal topics to the runtimes that follow
+// their logs, by topic. It is complete before replicas are opened.
+type Runtimes map[string]*Runtime
+
+// Hosted implements replicas.HostingListener, as does Unhosted.
+func (c Runtimes) Hosted(p *partition.Partition) {
+	if r, ok := c[p.Topic()]; ok {
+		r.Host(p)
+	}
+}
+
+func (c Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
+	if r, ok := c[topic]; ok {
+		r.Unhost(tp)
+	}
+}
+
+// startPatience bounds how long a start waits, before it says that the
+// broker is ready, for coordinators that load: a view that is built again from a
+// long log, or a log with offline followers, may take any time.
+const startPatience = 30 * time.Second
+
+// Settled says whether a start that has served for a time need not wait
+// for coordinators any longer, and logs why.
+func (c Runtimes) Settled(served time.Duration, logger *slog.Logger) bool {
+	for topic, r := range c {
+		if _, loading, _ := r.Loaded(); len(loading) > 0 && served < startPatience {
+			return false
+		} else if len(loading) > 0 {
+			logger.Warn("coordinators are still loading: the broker is ready without them, and their clients are told to wait",
+				"topic", topic, "partitions", len(loading), "waited", served.Round(time.Millisecond))
+		}
+	}
+	for topic, r := range c {
+		if loaded, _, failed := r.Loaded(); len(loaded)+len(failed) > 0 {
+			logger.Info("coordinators loaded", "topic", topic, "partitions", len(loaded), "failed", len(failed), "took", served.Round(time.Millisecond))
+		}
+	}
+	return true
+}
+
+// Loading returns the topics with loading partitions, as reasons for not being ready.
+func (c Runtimes) Loading() (reasons []string) {
+	for topic, r := range c {
+		if _, loading, _ := r.Loaded(); len(loading) > 0 {
+			reasons = append(reasons, fmt.Sprintf("coordinators: %d partitions of %s are loading", len(loading), topic))
+		}
+	}
+	return reasons
+}

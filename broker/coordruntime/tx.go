@@ -1,0 +1,142 @@
+package coordruntime
+
+import (
+	"errors"
+	"time"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// Tx collects the records of one event. It is valid during the event only.
+type Tx struct {
+	s         *shard
+	timestamp int64
+	producer  Producer
+	records   []Record
+	pending   []Pending // the same, if they are transactional
+	bytes     int       // at most, in a batch
+	thens     []func(error)
+	err       error
+}
+
+// Producer is a transactional producer on whose behalf records are appended.
+type Producer struct {
+	ID    cluster.ProducerID
+	Epoch cluster.ProducerEpoch
+	Guard producerstate.Guard // from Runtime.BeginVerification
+}
+
+var noProducer = Producer{ID: cluster.NoProducerID, Epoch: cluster.NoProducerEpoch}
+
+// recordBytesMax bounds a record's overhead beyond its key and value.
+const recordBytesMax = 32
+
+// errMixed refuses an event whose records would be in several batches.
+var errMixed = errors.New("an event appends for one producer, or for none")
+
+// Reader reads the view with everything that earlier events and this one
+// appended, committed or not.
+func (tx *Tx) Reader() Reader { return tx.s.reader }
+
+// Append appends records, in order, when the event ends.
+func (tx *Tx) Append(records ...Record) {
+	tx.add(noProducer, records)
+	for _, r := range records {
+		if err := tx.s.overlay.push(tx.s.view.schema, r, tx.timestamp); err != nil {
+			tx.err = errors.Join(tx.err, err)
+			return
+		}
+	}
+}
+
+// AppendTransactional appends records that count once the producer's
+// transaction is committed by its marker; until then Reader.Pending shows them
+// to later events, and nothing else does. One event appends for one
+// producer only, and then nothing without.
+func (tx *Tx) AppendTransactional(p Producer, records ...Record) {
+	tx.add(p, records)
+	for _, r := range records {
+		viewKey, err := tx.s.view.schema.AppendViewKey(nil, r.Key)
+		if err != nil {
+			tx.err = errors.Join(tx.err, err)
+			return
+		}
+		tx.pending = append(tx.pending, Pending{p.ID, Entry{ViewKey: viewKey, Key: r.Key, Value: r.Value, Timestamp: tx.timestamp}})
+	}
+}
+
+func (tx *Tx) add(p Producer, records []Record) {
+	if len(records) == 0 {
+		return
+	}
+	if len(tx.records) > 0 && tx.producer != p {
+		tx.err = errors.Join(tx.err, errMixed)
+	}
+	tx.producer = p
+	tx.records = append(tx.records, records...)
+	for _, r := range records {
+		tx.bytes += len(r.Key) + len(r.Value) + recordBytesMax
+	}
+}
+
+// Then calls fn on the shard's goroutine once everything that this event and
+// those before it appended is committed and in the view, or at once with the
+// reason why that cannot be: ErrNotCoordinator, ErrClosed, ErrTooLarge or the
+// error of the append. With ErrTooLarge or an error of the append nothing of the
+// event was appended, the reader shows the state before it, and the caller must
+// undo the event's changes to its machine. Calls with nil run in the order in
+// which they were asked for, and so do those with an error.
+func (tx *Tx) Then(fn func(err error)) { tx.thens = append(tx.thens, fn) }
+
+// Next queues another event, ahead of those that Do queues from now on. It
+// succeeds or fails by itself, but normally shares this event's batch.
+func (tx *Tx) Next(fn func(now time.Time, m Machine, tx *Tx)) { tx.s.todo = append(tx.s.todo, fn) }
+
+// Reserve makes the event fail with ErrTooLarge unless its records could grow by
+// so many bytes.
+func (tx *Tx) Reserve(bytes int) { tx.bytes += bytes }
+
+// reset begins another event.
+func (tx *Tx) reset(timestamp int64) {
+	clear(tx.records)
+	clear(tx.thens)
+	*tx = Tx{s: tx.s, timestamp: timestamp, producer: noProducer, records: tx.records[:0], thens: tx.thens[:0]}
+}
+
+// group collects the next batch from the events since the last append.
+type group struct {
+	codec    recordbatch.Codec
+	producer Producer
+	builder  recordbatch.Builder
+	bytes    int // at most, of the batch
+	thens    []func(error)
+}
+
+func (g *group) add(tx *Tx) {
+	if g.builder.Count() == 0 && len(tx.records) > 0 {
+		g.producer, g.bytes = tx.producer, recordbatch.HeaderBytes
+		options := recordbatch.Options{Codec: g.codec}
+		if tx.producer != noProducer {
+			options.Transactional = true
+			options.Producer = &recordbatch.Producer{ID: tx.producer.ID, Epoch: tx.producer.Epoch, BaseSequence: recordbatch.NoSequence}
+		}
+		g.builder.Reset(options)
+	}
+	for _, r := range tx.records {
+		g.builder.Add(tx.timestamp, r.Key, r.Value)
+	}
+	g.bytes += tx.bytes
+	g.thens = append(g.thens, tx.thens...)
+}
+
+// reset starts the next batch. The caller takes over the previous batch's
+// callbacks.
+func (g *group) reset() {
+	if g.builder.UncompressedBytes() > keptBytesMax {
+		g.builder = recordbatch.Builder{}
+	}
+	g.builder.Reset(recordbatch.Options{})
+	g.producer, g.bytes, g.thens = noProducer, recordbatch.HeaderBytes, nil
+}

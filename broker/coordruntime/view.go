@@ -1,0 +1,366 @@
+package coordruntime
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/metadata/store"
+)
+
+// viewFormat is the version of a view's value format. A view of another version
+// is rebuilt.
+const viewFormat = 2
+
+// position is how much of the log is in a view.
+type position struct {
+	next  cluster.Offset      // exclusive
+	epoch cluster.LeaderEpoch // of the record before next; NoLeaderEpoch where nothing was applied
+	// begun is LogState.CompactedTombstonesBelow at the view's creation. The view
+	// never held records that were removed before then.
+	begun cluster.Offset
+}
+
+// history changes whenever a log loses records, which may outdate its view.
+type history struct {
+	cuts              int64
+	start, tombstones cluster.Offset
+}
+
+func historyOf(st partition.LogState) history {
+	return history{st.Cuts, st.LogStartOffset, st.CompactedTombstonesBelow}
+}
+
+// view is the write side of one partition's view. One goroutine uses it at a time
+// (C3).
+type view struct {
+	views  *Views
+	db     *store.DB
+	tp     cluster.TopicPartition
+	schema Schema
+
+	position
+	known bool // there is a position; else the view must be begun
+	// rebuiltFor is set once the view has been rebuilt since it was opened. A second
+	// mismatch with the same history is an error (errContradiction).
+	rebuiltFor *history
+	pending    pending
+
+	decoder     recordbatch.Decoder
+	buf         []byte // of the log
+	viewKey     []byte // scratch, as are the next two
+	key         []byte
+	value       []byte
+	positionKey []byte
+	applied     *atomic.Int64
+
+	// Of the step under way: the set of the last change, its mark, and the sets
+	// that a deletion has left in doubt.
+	noted  []byte
+	note   string
+	doubts map[string]bool
+}
+
+// openView loads a view's in-memory state from the database.
+func openView(views *Views, tp cluster.TopicPartition, schema Schema, applied *atomic.Int64) (*view, error) {
+	db, err := views.live()
+	if err != nil {
+		return nil, err
+	}
+	v := &view{
+		views: views, db: db, tp: tp, schema: schema, doubts: map[string]bool{}, applied: applied, positionKey: store.ViewPositionKey(tp),
+	}
+	value, ok, err := db.Get(v.positionKey)
+	if err != nil {
+		return nil, v.trouble(err)
+	}
+	if ok {
+		v.position, v.known = parsePosition(value)
+	}
+	if err := v.loadPending(); err != nil {
+		return nil, err
+	}
+	v.publish()
+	return v, nil
+}
+
+// trouble names an error of the database, and has it replaced where it is
+// damaged.
+func (v *view) trouble(err error) error {
+	if err == nil {
+		return nil
+	}
+	v.views.damaged(v.db, err)
+	return fmt.Errorf("view of %s: %w", v.tp, err)
+}
+
+// publish makes the view's position visible to other goroutines.
+func (v *view) publish() {
+	if v.known {
+		v.applied.Store(int64(v.next))
+	}
+}
+
+// disagrees says why the view cannot be moved forward along the log (C1), "" where
+// it can.
+func (v *view) disagrees(st partition.LogState, p Partition) string {
+	switch {
+	case !v.known:
+		return "there is none"
+	case v.next > st.LogEndOffset:
+		return fmt.Sprintf("the log ends at %d, before it", st.LogEndOffset)
+	case v.next < st.LogStartOffset:
+		return fmt.Sprintf("the log starts at %d, after it", st.LogStartOffset)
+	case v.missed(st):
+		return fmt.Sprintf("compaction may have removed deletions below %d", st.CompactedTombstonesBelow)
+	}
+	// A view that was just begun, and nothing else, has an epoch that no record has.
+	if epoch, _ := p.EpochAt(v.next - 1); epoch != v.epoch {
+		return fmt.Sprintf("the log has leader epoch %d there", epoch)
+	}
+	return ""
+}
+
+// missed says that compaction may have removed deletions that the view has not
+// seen.
+func (v *view) missed(st partition.LogState) bool {
+	return st.CompactedTombstonesBelow > max(v.next, v.begun)
+}
+
+// restart empties the view: it begins again where the log begins.
+func (v *view) restart(st partition.LogState) error {
+	b := v.db.NewBatch()
+	for _, r := range store.View(v.tp) {
+		b.DeleteRange(r)
+	}
+	begin := position{next: st.LogStartOffset, epoch: cluster.NoLeaderEpoch, begun: st.CompactedTombstonesBelow}
+	b.Set(v.positionKey, begin.append(nil))
+	v.pending.reset()
+	if err := v.commit(b); err != nil {
+		return err
+	}
+	v.position, v.known = begin, true
+	v.publish()
+	return nil
+}
+
+// advance applies the next decided batches, about maxBytes of them. It returns
+// false where there were none.
+func (v *view) advance(p Partition, maxBytes int) (bool, error) {
+	var err error
+	if cap(v.buf) > 2*maxBytes {
+		v.buf = nil
+	}
+	if v.buf, err = p.ReadDecided(v.buf[:0], v.next, maxBytes); err != nil {
+		return false, err
+	}
+	if len(v.buf) == 0 {
+		return false, nil
+	}
+	if err := v.apply(v.buf); err != nil {
+		return false, fmt.Errorf("applying %s from %d: %w", v.tp, v.next, err)
+	}
+	return true, nil
+}
+
+// apply moves the view past whole batches (C1, C2). After an error the view is
+// where its position says, and is to be opened again.
+func (v *view) apply(batches []byte) error {
+	if v.reads(batches) {
+		b := v.db.NewBatch()
+		defer func() { _ = b.Close() }()
+		return v.applyTo(b, b, batches)
+	}
+	b := v.db.NewWriteBatch()
+	defer func() { _ = b.Close() }()
+	return v.applyTo(b, nil, batches)
+}
+
+// changes collects the writes of one step: a store.Batch or a store.WriteBatch.
+type changes interface {
+	Set(key, value []byte)
+	Delete(key []byte)
+	Commit(store.Durability) error
+	Close() error
+}
+
+// reads reports whether applying the batches must read its own uncommitted
+// changes. Markers require that.
+func (v *view) reads(batches []byte) bool {
+	for rest := batches; len(rest) > 0; {
+		batch, more, err := recordbatch.First(rest)
+		if err != nil || batch.IsControl() {
+			return true
+		}
+		rest = more
+	}
+	return false
+}
+
+// applyTo applies batches by writing to b. seen, if not nil, reads those
+// uncommitted writes.
+func (v *view) applyTo(b changes, seen *store.Batch, batches []byte) error {
+	at, changed := v.position, false
+	for rest := batches; len(rest) > 0; {
+		batch, more, err := recordbatch.First(rest)
+		if err == nil {
+			err = batch.Verify()
+		}
+		if err != nil {
+			return fmt.Errorf("batch at offset %d: %w", at.next, err)
+		}
+		rest = more
+		if batch.NextOffset() <= at.next {
+			continue
+		}
+		if batch.IsControl() {
+			if err := v.decide(seen, batch); err != nil {
+				return err
+			}
+		} else if err := v.put(b, batch, at.next); err != nil {
+			return err
+		}
+		at.next, at.epoch, changed = batch.NextOffset(), batch.PartitionLeaderEpoch(), true
+	}
+	if !changed {
+		return nil
+	}
+	return v.writeAt(b, at)
+}
+
+// writeAt commits a batch together with the position that it leads to.
+func (v *view) writeAt(b changes, at position) error {
+	v.value = at.append(v.value[:0])
+	b.Set(v.positionKey, v.value)
+	if err := v.commit(b); err != nil {
+		return err
+	}
+	v.position = at
+	v.publish()
+	return v.tidy()
+}
+
+// put enters the records of a batch from an offset on: those of a transaction as
+// pending ones.
+func (v *view) put(b changes, batch recordbatch.Batch, from cluster.Offset) error {
+	open := batch.IsTransactional()
+	for r, err := range v.decoder.Records(batch) {
+		if err != nil {
+			return err
+		}
+		if r.Offset < from {
+			continue
+		}
+		if v.viewKey, err = v.schema.AppendViewKey(v.viewKey[:0], r.Key); err != nil {
+			return fmt.Errorf("record at %d: %w", r.Offset, err)
+		}
+		if !open {
+			v.set(b, v.viewKey, r)
+		} else if err := v.hold(b, batch.ProducerID(), v.viewKey, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// set makes a record the latest under its view key.
+func (v *view) set(b changes, viewKey []byte, r recordbatch.Record) {
+	if n := v.schema.SetBytes(viewKey); n > 0 {
+		v.noteSet(b, viewKey[:n], r.Value != nil)
+	}
+	v.key = store.AppendViewEntryKey(v.key[:0], v.tp, viewKey)
+	if r.Value == nil {
+		b.Delete(v.key)
+		v.supersede(b, viewKey, r.Offset)
+		return
+	}
+	v.value = appendRecord(v.value[:0], nil, r)
+	b.Set(v.key, v.value)
+}
+
+func (p position) append(dst []byte) []byte {
+	dst = append(dst, viewFormat)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(p.next))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(p.epoch))
+	return binary.BigEndian.AppendUint64(dst, uint64(p.begun))
+}
+
+// parsePosition returns false for a position of another format.
+func parsePosition(value []byte) (position, bool) {
+	if len(value) != 21 || value[0] != viewFormat {
+		return position{}, false
+	}
+	return position{
+		next:  cluster.Offset(binary.BigEndian.Uint64(value[1:])),
+		epoch: cluster.LeaderEpoch(int32(binary.BigEndian.Uint32(value[9:]))),
+		begun: cluster.Offset(binary.BigEndian.Uint64(value[13:])),
+	}, true
+}
+
+// errBadView marks a malformed view entry.
+var errBadView = errors.New("malformed entry")
+
+// appendRecord encodes a record: offset, timestamp, then the view key where it
+// is pending, the key, and the value, each but the last behind its length. A
+// tombstone ends with the key and one bit in its length.
+func appendRecord(dst, viewKey []byte, r recordbatch.Record) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Offset))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Timestamp))
+	if viewKey != nil {
+		dst = binary.AppendUvarint(dst, uint64(len(viewKey)))
+		dst = append(dst, viewKey...)
+	}
+	head := uint64(len(r.Key)) << 1
+	if r.Value == nil {
+		head |= 1
+	}
+	dst = binary.AppendUvarint(dst, head)
+	dst = append(dst, r.Key...)
+	return append(dst, r.Value...)
+}
+
+// parseRecord decodes what appendRecord made. The entry's slices are views of
+// value.
+func parseRecord(value []byte, pending bool) (Entry, error) {
+	var e Entry
+	if len(value) < 17 {
+		return e, errBadView
+	}
+	e.Offset = cluster.Offset(binary.BigEndian.Uint64(value))
+	e.Timestamp = int64(binary.BigEndian.Uint64(value[8:]))
+	rest := value[16:]
+	if pending {
+		n, used := binary.Uvarint(rest)
+		if used <= 0 || n > uint64(len(rest)-used) {
+			return e, errBadView
+		}
+		e.ViewKey, rest = rest[used:used+int(n):used+int(n)], rest[used+int(n):]
+	}
+	head, used := binary.Uvarint(rest)
+	if used <= 0 || head>>1 > uint64(len(rest)-used) {
+		return e, errBadView
+	}
+	end := used + int(head>>1)
+	e.Key = rest[used:end:end]
+	if head&1 == 0 {
+		e.Value = rest[end:]
+	}
+	return e, nil
+}
+
+func parsePending(e store.Entry) (Pending, error) {
+	producer, offset, ok := store.ViewPendingRecord(e.Key)
+	if !ok {
+		return Pending{}, corrupt(e.Key, errBadView)
+	}
+	// The slices outlive the step of the scan.
+	entry, err := parseRecord(append([]byte(nil), e.Value...), true)
+	if err != nil || entry.Offset != offset {
+		return Pending{}, corrupt(e.Key, errBadView)
+	}
+	return Pending{ProducerID: producer, Entry: entry}, nil
+}

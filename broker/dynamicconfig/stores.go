@@ -1,0 +1,147 @@
+package dynamicconfig
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"sync"
+
+	"strandline/internal/disk"
+	"strandline/internal/keystore"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+// storesFile, in metadata.log.dir, holds the overrides in effect as a JSON object.
+const storesFile = "tls-overrides.json"
+
+// Stores applies changes of key and trust stores that clients ask this broker for.
+//
+// It never takes them from the metadata, where any client could store values before the
+// cluster was secured. It keeps the changes that it has checked in a file of its own.
+// A nil Stores has none.
+type Stores struct {
+	broker *config.Broker
+	keys   *keystore.Set
+	fs     disk.FS
+
+	mu     sync.Mutex
+	active map[string]string
+}
+
+// OpenStores applies the overrides that were in effect when the broker stopped.
+func OpenStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*Stores, error) {
+	if keys == nil {
+		return nil, nil
+	}
+	s := &Stores{broker: b, keys: keys, fs: fs, active: map[string]string{}}
+	data, err := disk.ReadFile(fs, s.file())
+	if errors.Is(err, os.ErrNotExist) {
+		return s, nil
+	}
+	if err == nil && json.Unmarshal(data, &s.active) != nil {
+		err = errors.New("it is damaged")
+	}
+	for _, listener := range s.listeners(slices.Collect(maps.Keys(s.active))) {
+		err = errors.Join(err, s.with(listener, s.active, keys.Use))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s holds key or trust stores that were set at run time; delete it to return to the server configuration: %w", s.file(), err)
+	}
+	return s, nil
+}
+
+func (s *Stores) file() string { return path.Join(s.broker.MetadataLogDir, storesFile) }
+
+// Check loads the stores that a change names, without using them.
+func (s *Stores) Check(c request.AlterConfig) error { return s.change(c, false) }
+
+// Apply uses the stores of a change that the metadata has accepted. Setting the same
+// location again reloads the file.
+func (s *Stores) Apply(c request.AlterConfig) error { return s.change(c, true) }
+
+func (s *Stores) change(c request.AlterConfig, apply bool) error {
+	if s == nil || c.Kind != request.BrokerResource {
+		return nil
+	}
+	if id, err := strconv.Atoi(c.Name); err != nil || id != int(s.broker.NodeID) {
+		return nil //nolint:nilerr // the cluster's default has no stores
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next, touched := map[string]string{}, []string(nil)
+	if c.Replace {
+		touched = slices.Collect(maps.Keys(s.active))
+	} else {
+		maps.Copy(next, s.active)
+	}
+	for _, op := range c.Ops {
+		if _, ok := s.broker.StoreListener(op.Key); ok {
+			touched = append(touched, op.Key)
+			delete(next, op.Key)
+			if op.Op == request.ConfigSet {
+				next[op.Key] = op.Value
+			}
+		}
+	}
+	listeners := s.listeners(touched)
+	for _, listener := range listeners {
+		if err := s.with(listener, next, s.keys.Check); err != nil {
+			return err
+		}
+	}
+	if !apply || len(listeners) == 0 {
+		return nil
+	}
+	data, _ := json.Marshal(next) // a map of strings always encodes
+	err := disk.WriteFileAtomic(s.fs, s.file(), data)
+	if err != nil {
+		return err
+	}
+	s.active = next
+	for _, listener := range listeners {
+		err = errors.Join(err, s.with(listener, next, s.keys.Use))
+	}
+	return err
+}
+
+// with calls f with a listener's settings under the overrides.
+func (s *Stores) with(listener string, overrides map[string]string, f func(string, keystore.Settings) error) error {
+	settings, err := s.broker.OverriddenTLS(listener, overrides)
+	if err != nil {
+		return err
+	}
+	return f(listener, settings)
+}
+
+// listeners returns the TLS listeners that the key store settings apply to.
+func (s *Stores) listeners(keys []string) (names []string) {
+	for _, key := range keys {
+		if name, ok := s.broker.StoreListener(key); ok && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// inactive returns the stored overrides without the stores that are in effect. A change
+// is stored just before Apply, so with later it also leaves out keys that Apply takes.
+func (s *Stores) inactive(stored map[string]string, later bool) map[string]string {
+	if s == nil {
+		return stored
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored = maps.Clone(stored)
+	maps.DeleteFunc(stored, func(key, _ string) bool {
+		_, active := s.active[key]
+		_, store := s.broker.StoreListener(key)
+		return store && (active || later)
+	})
+	return stored
+}

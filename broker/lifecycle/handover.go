@@ -1,0 +1,75 @@
+package lifecycle
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/image"
+)
+
+// Limits of the steps of an orderly stop in a cluster. Each normally takes a few
+// milliseconds. Together they leave part of the stop's time for syncing the logs.
+const (
+	drainMax   = 100 * time.Millisecond // for followers to copy the last appends
+	resignMax  = 3 * time.Second        // for the controller to move the leaders
+	spreadMax  = 50 * time.Millisecond  // for the other brokers to learn of it
+	pauseMax   = 500 * time.Millisecond // for which writes wait for these three
+	lingerMax  = 600 * time.Millisecond // for clients to turn to the new leaders
+	lingerIdle = 150 * time.Millisecond // of silence, which ends that wait
+)
+
+// HandOver passes this node's duties to others while it still answers clients. Writes
+// pause while the leaders move. So every append reaches the next leader, and every
+// later write is refused with that leader's name.
+func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease) {
+	resume := t.pause()
+	drainAppends(ctx, cfg, t)
+	err := resign(ctx, cfg, lease)
+	spreading, cancel := context.WithTimeout(ctx, spreadMax)
+	defer cancel()
+	cfg.Metadata.AwaitSpread(spreading)
+	resume()
+	if err != nil {
+		cfg.Logger.Warn("stopping without handing partitions over, because no controller agreed; this is normal for the last nodes of a cluster")
+		return
+	}
+	cfg.Metadata.HandOver(ctx)
+	if slices.ContainsFunc(cfg.Metadata.Image().Brokers(), (*image.Broker).Active) {
+		t.awaitSilence(ctx)
+	}
+}
+
+// drainAppends waits until the followers have all records of the partitions led here.
+func drainAppends(ctx context.Context, cfg HandoverConfig, t *WriteGate) {
+	ctx, cancel := context.WithTimeout(ctx, drainMax)
+	defer cancel()
+	t.awaitWrites(ctx)
+	img, w := cfg.Metadata.Image(), partition.NewWaiter()
+	for replica := range cfg.Replicas {
+		behind := func() bool { return replica.HighWatermark() < replica.LogEndOffset() && ctx.Err() == nil }
+		if _, p, ok := img.Partition(replica.TopicPartition()); !ok || p.Leader != cfg.Self || len(p.ISR) < 2 || !behind() {
+			continue
+		}
+		replica.AddWaiter(w)
+		for behind() {
+			select {
+			case <-w.C:
+			case <-ctx.Done():
+			}
+		}
+		replica.RemoveWaiter(w)
+	}
+}
+
+// resign asks the controller to move the leaders away.
+func resign(ctx context.Context, cfg HandoverConfig, lease Lease) error {
+	ctx, cancel := context.WithTimeout(ctx, resignMax)
+	defer cancel()
+	go func() {
+		defer cancel()
+		cfg.Metadata.AwaitQuorumLoss(ctx)
+	}()
+	return lease.Shutdown(ctx)
+}

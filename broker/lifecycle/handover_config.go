@@ -1,0 +1,65 @@
+package lifecycle
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// HandoverConfig holds the parts of one broker. All fields are required.
+type HandoverConfig struct {
+	Self     cluster.BrokerID
+	Metadata Metadata
+	Replicas iter.Seq[Replica] // the open ones, at the time of each iteration
+	Roles    Roles
+	Disks    Disks
+	Logger   *slog.Logger
+}
+
+// Metadata is the node's metadata plane; see node.Node.
+type Metadata interface {
+	Image() *image.Image
+	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
+	CatchUp(ctx context.Context) error
+	AwaitSpread(ctx context.Context)
+	AwaitQuorumLoss(ctx context.Context)
+	HandOver(ctx context.Context)
+}
+
+// Lease is the broker's registration; see lifecycle.Lifecycle.
+type Lease interface {
+	Leads(tp cluster.TopicPartition) bool
+	Outdated(p *image.Partition) bool
+	Lapsed() time.Duration
+	Epoch() cluster.BrokerEpoch
+	Poke()
+	Shutdown(ctx context.Context) error
+}
+
+// Replica is an open replica; see partition.Partition.
+type Replica interface {
+	Topic() string
+	TopicPartition() cluster.TopicPartition
+	Status() partition.Status
+	HighWatermark() cluster.Offset
+	LogEndOffset() cluster.Offset
+	AddWaiter(w *partition.Waiter)
+	RemoveWaiter(w *partition.Waiter)
+}
+
+// Roles places replicas and gives them their roles; see replicas.Manager.
+type Roles interface {
+	AwaitLeadership(ctx context.Context, tp cluster.TopicPartition) bool
+	DirOf(tp cluster.TopicPartition) (string, bool)
+}
+
+// Disks notices calls that hang; see disk.Watchdog.
+type Disks interface {
+	Condition() cluster.Condition
+	Blocks(dir string) bool
+}

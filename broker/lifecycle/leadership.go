@@ -1,0 +1,111 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// roleMax is how long after a change of the image a request may wait for a replica
+// to take its new role.
+const roleMax = 250 * time.Millisecond
+
+// Leadership follows this broker's place in a cluster. It implements api.Leadership.
+type Leadership struct {
+	Lease
+	cfg     HandoverConfig
+	changed atomic.Pointer[time.Time] // when the image last changed
+	// rejoined says that the broker has been in all its ISRs since it was last inactive.
+	rejoined atomic.Bool
+}
+
+// NewLeadership returns a Leadership. Only Hung may be called before Follow.
+func NewLeadership(cfg HandoverConfig) *Leadership {
+	s := &Leadership{cfg: cfg}
+	s.changed.Store(&time.Time{})
+	return s
+}
+
+// Follow takes the broker's lease, and follows the image until cancel is called.
+func (s *Leadership) Follow(lease Lease) (cancel func()) {
+	s.Lease = lease
+	return s.cfg.Metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
+		s.changed.Store(new(time.Now()))
+		if b, ok := img.Broker(s.cfg.Self); !ok || !b.Active() || b.Epoch != lease.Epoch() {
+			s.rejoined.Store(false)
+			lease.Poke()
+		}
+	})
+}
+
+// Hung reports whether a disk of this broker hangs while other brokers could work.
+func (s *Leadership) Hung() bool {
+	return s.cfg.Disks.Condition() == cluster.Unfit && s.cfg.Metadata.Image().Clustered()
+}
+
+// Blocked reports whether an append to a partition would then wait for that disk.
+func (s *Leadership) Blocked(tp cluster.TopicPartition) bool {
+	if !s.Hung() {
+		return false
+	}
+	dir, ok := s.cfg.Roles.DirOf(tp)
+	return ok && s.cfg.Disks.Blocks(dir)
+}
+
+// Confirm reports whether the image has caught up with the controller within a second.
+func (s *Leadership) Confirm(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return s.cfg.Metadata.CatchUp(ctx) == nil
+}
+
+// AwaitRole waits for a replica that has just been elected, and reports whether it leads.
+func (s *Leadership) AwaitRole(tp cluster.TopicPartition) bool {
+	if !s.Leads(tp) {
+		return false
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), s.changed.Load().Add(roleMax))
+	defer cancel()
+	return s.cfg.Roles.AwaitLeadership(ctx, tp) && s.Leads(tp)
+}
+
+// Ready is the part of readiness that only a cluster has.
+func (s *Leadership) Ready() (bool, []string) {
+	for replica := range s.cfg.Replicas {
+		tp := replica.TopicPartition()
+		sure := s.Leads(tp)
+		if _, p, ok := s.cfg.Metadata.Image().Partition(tp); ok && p.Leader == s.cfg.Self && !sure {
+			return false, []string{"broker: cut off from the controller and the other replicas, which may have taken over its partitions"}
+		}
+	}
+	return s.inSync()
+}
+
+// inSync is the part of readiness that paces a rolling restart. It ignores replicas
+// that waiting would not help: those without a leader, offline, or being added.
+func (s *Leadership) inSync() (bool, []string) {
+	if s.rejoined.Load() {
+		return true, nil
+	}
+	img, self := s.cfg.Metadata.Image(), s.cfg.Self
+	behind, example := 0, ""
+	for replica := range s.cfg.Replicas {
+		tp := replica.TopicPartition()
+		_, p, ok := img.Partition(tp)
+		if ok && p.Leader != cluster.NoBroker && slices.Contains(p.Replicas, self) && !slices.Contains(p.ISR, self) &&
+			!slices.Contains(p.Adding, self) && replica.Status().Offline == nil {
+			behind++
+			example = fmt.Sprintf("%s-%d", replica.Topic(), tp.Partition)
+		}
+	}
+	if behind > 0 {
+		return false, []string{fmt.Sprintf("replication: %d replicas are not in sync yet, such as %s", behind, example)}
+	}
+	s.rejoined.Store(true)
+	return true, nil
+}

@@ -1,0 +1,89 @@
+package lifecycle
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/wire"
+)
+
+// WriteGate counts client requests, and can hold writes back. Its zero value is open.
+type WriteGate struct {
+	requests atomic.Uint64
+	writing  atomic.Int64
+	paused   atomic.Pointer[pause]
+}
+
+type pause struct {
+	resumed chan struct{} // closed when the pause ends
+	left    chan struct{} // cap 1; the last write in progress has ended
+}
+
+// Enter admits a request. If it returns true, Leave must follow.
+func (t *WriteGate) Enter(q *wire.Request) (write bool) {
+	t.requests.Add(1)
+	if q.Key != wire.KeyProduce && q.Key != wire.KeyOffsetCommit {
+		return false
+	}
+	t.writing.Add(1)
+	if p := t.paused.Load(); p != nil {
+		t.Leave()
+		<-p.resumed
+		return false
+	}
+	return true
+}
+
+// Leave ends a write that Enter admitted.
+func (t *WriteGate) Leave() {
+	if t.writing.Add(-1) > 0 {
+		return
+	}
+	if p := t.paused.Load(); p != nil {
+		select {
+		case p.left <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// pause holds new writes back until resume is called, for pauseMax at most.
+func (t *WriteGate) pause() (resume func()) {
+	p := &pause{resumed: make(chan struct{}), left: make(chan struct{}, 1)}
+	t.paused.Store(p)
+	resume = sync.OnceFunc(func() { close(p.resumed) })
+	time.AfterFunc(pauseMax, resume)
+	return resume
+}
+
+// awaitWrites returns once the writes that began before the pause have ended.
+func (t *WriteGate) awaitWrites(ctx context.Context) {
+	for t.writing.Load() > 0 && ctx.Err() == nil {
+		select {
+		case <-t.paused.Load().left:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// awaitSilence returns once clients have stopped sending.
+func (t *WriteGate) awaitSilence(ctx context.Context) {
+	for range lingerMax / lingerIdle {
+		before := t.requests.Load()
+		select {
+		case <-time.After(lingerIdle):
+		case <-ctx.Done():
+		}
+		if t.requests.Load() == before {
+			return
+		}
+	}
+}
+
+// AwaitsFailover reports whether a request asks for leaders. During a failover its answer
+// waits, or it would send the client back to the dead broker.
+func AwaitsFailover(q *wire.Request) bool {
+	return q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator
+}

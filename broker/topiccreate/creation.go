@@ -1,0 +1,147 @@
+package topiccreate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+)
+
+const (
+	// recheckEvery repeats a creation that lacks brokers although no broker has changed.
+	// The controller stops waiting for a silent broker without changing the image.
+	recheckEvery = time.Second
+	// answerMin is the least time that is left for the last attempt and its answer.
+	answerMin = 200 * time.Millisecond
+)
+
+// Metadata is the node's metadata plane; see node.Node.
+type Metadata interface {
+	Image() *image.Image
+	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
+	CatchUp(ctx context.Context) error
+}
+
+// Config configures a Submitter.
+type Config struct {
+	Self       cluster.BrokerID
+	Metadata   Metadata
+	Controller watch.Submitter
+	Mesh       *peer.Mesh
+	Endpoint   func(cluster.BrokerID) (peer.Endpoint, bool)
+	// AwaitLeadership waits until this broker leads a partition, if the image says that
+	// it should. It returns false if ctx ends first.
+	AwaitLeadership func(ctx context.Context, tp cluster.TopicPartition) bool
+	// DiskFull reports whether the metadata directory is using its reserve.
+	DiskFull func() bool
+	// Hung reports whether a disk hangs while other brokers could work. It is nil for
+	// a lone broker.
+	Hung func() bool
+	// Timeout bounds a request that has no deadline. Zero means no bound.
+	Timeout time.Duration
+}
+
+// Submitter passes the requests of clients to the controller.
+type Submitter struct{ cfg Config }
+
+// New returns a Submitter, which answers other brokers on cfg.Mesh from now on.
+func New(cfg Config) *Submitter {
+	s := &Submitter{cfg}
+	peer.Handle(cfg.Mesh, settleMethod, peer.InterBroker, s.answerSettle)
+	return s
+}
+
+// Submit implements watch.Submitter. It answers a creation once the new partitions can
+// be written, so that a client need not repeat its first produce request.
+func (s *Submitter) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	switch req.(type) {
+	case request.CreateTopics, request.CreatePartitions:
+		if s.cfg.DiskFull() {
+			return nil, fmt.Errorf("%w: the disk of metadata.log.dir is full", partition.ErrDiskFull)
+		}
+	}
+	if s.cfg.Hung != nil && s.cfg.Hung() { // its image might never show the outcome
+		return nil, request.Refuse(request.ErrNotController, "a disk of broker %d hangs; ask another broker", s.cfg.Self)
+	}
+	if _, bounded := ctx.Deadline(); !bounded && s.cfg.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.cfg.Timeout)
+		defer cancel()
+	}
+	result, err := s.cfg.Controller.Submit(ctx, req)
+	if errors.Is(err, request.ErrNotController) && ctx.Err() != nil {
+		return nil, request.Refuse(request.ErrOutcomeUnknown, "%v", err) // REQUEST_TIMED_OUT, as in Kafka
+	}
+	if err != nil {
+		return result, err
+	}
+	if create, ok := req.(request.CreateTopics); ok {
+		created, _ := result.(request.CreateTopicsResult)
+		s.awaitBrokers(ctx, create, created.Topics)
+	}
+	s.settle(ctx, grownTopics(req, result))
+	return result, nil
+}
+
+func lacksBrokers(o request.CreatedTopic) bool { return errors.Is(o.Err, request.ErrBrokersPending) }
+
+// awaitBrokers repeats the creation of the topics that lack brokers whenever the brokers
+// change, and updates their outcomes. It gives up just before ctx's deadline, so that
+// the client still reads the reason.
+func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, outcomes []request.CreatedTopic) {
+	deadline, bounded := ctx.Deadline()
+	if !bounded || !slices.ContainsFunc(outcomes, lacksBrokers) {
+		return
+	}
+	patience, cancel := context.WithDeadline(ctx, deadline.Add(-answerMin-min(time.Until(deadline)/10, time.Second)))
+	defer cancel()
+	changed := make(chan struct{}, 1)
+	defer s.cfg.Metadata.Subscribe(func(_ *image.Image, d *image.Delta) {
+		if len(d.Brokers) > 0 { // true of the first call, so a change since the refusal is not missed
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	})()
+	for slices.ContainsFunc(outcomes, lacksBrokers) {
+		select {
+		case <-changed:
+		case <-time.After(recheckEvery):
+		case <-patience.Done():
+		}
+		if patience.Err() != nil {
+			return
+		}
+		s.repeat(ctx, req, outcomes)
+	}
+}
+
+// repeat submits the topics that lack brokers once more.
+func (s *Submitter) repeat(ctx context.Context, req request.CreateTopics, outcomes []request.CreatedTopic) {
+	var pending []int
+	again := req
+	again.Topics = nil
+	for i, o := range outcomes {
+		if lacksBrokers(o) {
+			pending, again.Topics = append(pending, i), append(again.Topics, req.Topics[i])
+		}
+	}
+	result, err := s.cfg.Controller.Submit(ctx, again)
+	created, _ := result.(request.CreateTopicsResult)
+	for j, i := range pending {
+		if err != nil {
+			outcomes[i].Err = err
+		} else {
+			outcomes[i] = created.Topics[j]
+		}
+	}
+}

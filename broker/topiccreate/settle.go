@@ -1,0 +1,86 @@
+package topiccreate
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/request"
+)
+
+// settleMax bounds how long the answer to a creation waits for the brokers. After
+// that, clients get a retriable error until the replicas are open.
+const settleMax = time.Second
+
+const settleMethod = "topics.settle"
+
+type settleRequest struct {
+	Topics []string `json:"topics"`
+}
+
+// grownTopics returns the topics to which a request has added partitions.
+func grownTopics(req request.Request, result request.Result) (names []string) {
+	switch req := req.(type) {
+	case request.CreateTopics:
+		created, _ := result.(request.CreateTopicsResult)
+		for _, topic := range created.Topics {
+			if topic.Err == nil && !req.ValidateOnly {
+				names = append(names, topic.Name)
+			}
+		}
+	case request.CreatePartitions:
+		outcomes, ok := result.(request.Outcomes)
+		for i, topic := range req.Topics {
+			if ok && outcomes.Errs[i] == nil && !req.ValidateOnly {
+				names = append(names, topic.Name)
+			}
+		}
+	}
+	return names
+}
+
+// settle waits until every active broker knows the topics and leads its partitions of them.
+func (s *Submitter) settle(ctx context.Context, topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, settleMax)
+	defer cancel()
+	var asking sync.WaitGroup
+	for _, b := range s.cfg.Metadata.Image().Brokers() {
+		if to, ok := s.cfg.Endpoint(b.ID); ok && b.Active() && b.ID != s.cfg.Self {
+			// The creation is committed, so a failed call only costs a client a retry.
+			asking.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, settleMethod, settleRequest{topics}) })
+		}
+	}
+	s.awaitLeadership(ctx, topics)
+	asking.Wait()
+}
+
+// answerSettle answers the call that settle makes on another broker.
+func (s *Submitter) answerSettle(ctx context.Context, _ peer.Identity, req settleRequest) (struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, settleMax)
+	defer cancel()
+	err := s.cfg.Metadata.CatchUp(ctx)
+	if err == nil {
+		s.awaitLeadership(ctx, req.Topics)
+	}
+	return struct{}{}, err
+}
+
+// awaitLeadership waits until this broker leads its partitions of the topics.
+func (s *Submitter) awaitLeadership(ctx context.Context, topics []string) {
+	for _, name := range topics {
+		topic, ok := s.cfg.Metadata.Image().Topic(name)
+		if !ok {
+			continue // deleted meanwhile
+		}
+		for p := range topic.Partitions {
+			if !s.cfg.AwaitLeadership(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,89 @@
+// Package access is the console's read-only page of users, ACLs and quotas.
+//
+// Goroutines: one for each part of the page, ended before the page is sent.
+package access
+
+import (
+	"embed"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/acl"
+	"strandline/cmd/strandline/quota"
+	"strandline/cmd/strandline/user"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+//go:embed *.html
+var files embed.FS
+
+var views = page.NewViews(files, nil)
+
+// Routes registers the page.
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Access.Path, show) }
+
+var userListing = page.Listing[user.Row]{
+	Noun: "user", Prefix: "user-", PerPage: 20, Text: func(u user.Row) string { return u.User },
+	Columns: []page.Column[user.Row]{{Title: "User"}, {Title: "Mechanisms"}},
+}
+
+var aclListing = page.Listing[acl.Row]{
+	Noun: "ACL", Prefix: "acl-", Sort: "principal",
+	Text: func(a acl.Row) string {
+		return strings.Join([]string{a.Principal, a.Resource, a.Name, a.Pattern, a.Permission, a.Operation, a.Host}, " ")
+	},
+	Columns: []page.Column[acl.Row]{
+		{Key: "principal", Title: "Principal", Compare: page.By(func(a acl.Row) string { return a.Principal })},
+		{Key: "operation", Title: "Operation", Compare: page.By(func(a acl.Row) string { return a.Operation })},
+		{Key: "resource", Title: "Resource", Compare: page.By(func(a acl.Row) string { return a.Resource + " " + a.Name })},
+		{Title: "Host", Wide: true},
+	},
+}
+
+var quotaListing = page.Listing[quota.Line]{
+	Noun: "quota", Prefix: "quota-", PerPage: 20, Text: func(q quota.Line) string { return q.Entity + " " + q.Key },
+	Columns: []page.Column[quota.Line]{{Title: "Applies to"}, {Title: "Quota"}, {Title: "Limit on each broker", Number: true}},
+}
+
+// part is one table, and the commands that change what it shows.
+type part[T any] struct {
+	Table    page.Table[T]
+	Err      error
+	Commands []string
+}
+
+func partOf[T any](r *http.Request, l page.Listing[T], rows []T, err error, commands ...string) part[T] {
+	for i, args := range commands {
+		commands[i] = visit.Of(r).Command(args)
+	}
+	return part[T]{page.List(r, rows, l), err, commands}
+}
+
+func show(w http.ResponseWriter, r *http.Request) {
+	var v struct {
+		Users        part[user.Row]
+		ACLs         part[acl.Row]
+		Quotas       part[quota.Line]
+		NoAuthorizer bool
+	}
+	var parts sync.WaitGroup
+	parts.Go(func() {
+		rows, err := user.List(r.Context(), visit.Client(r))
+		v.Users = partOf(r, userListing, rows, err, "user set NAME", "user delete NAME")
+	})
+	parts.Go(func() {
+		rows, err := acl.List(r.Context(), visit.Client(r))
+		v.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
+		v.ACLs = partOf(r, aclListing, rows, err, "acl grant --principal NAME --producer --topic TOPIC",
+			"acl grant --principal NAME --consumer --topic TOPIC --group GROUP", "acl revoke --principal NAME --all")
+	})
+	rows, err := quota.List(r.Context(), visit.Client(r))
+	v.Quotas = partOf(r, quotaListing, rows, err, "quota set --user NAME producer_byte_rate=10MiB", "quota remove --user NAME")
+	parts.Wait()
+	views.Render(w, r, "access.html", page.View{Title: "Access", Section: page.Access, Data: v})
+}

@@ -1,0 +1,140 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/group"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+var errNoName = usage.Errorf("want a group name that is not empty")
+
+var offsetListing = page.Listing[group.Offset]{
+	Noun: "partition", Sort: "topic",
+	Text: func(o group.Offset) string {
+		if o.ClientID == nil {
+			return o.Topic
+		}
+		return o.Topic + " " + *o.ClientID
+	},
+	Columns: []page.Column[group.Offset]{
+		{Key: "topic", Title: "Topic", Compare: byPartition},
+		{Title: "Partition", Number: true},
+		{Title: "Committed", Number: true, Wide: true},
+		{Title: "Log end", Number: true, Wide: true},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(o group.Offset) int64 { return known(o.Lag) })},
+		{Key: "age", Title: "Behind", Number: true, Compare: page.By(func(o group.Offset) int64 { return known(o.Unread.AgeMs) })},
+		{Title: "Read by", Wide: true},
+	},
+}
+
+// listings returns the tables of a group. A share group has the work of its queues in
+// place of readers, and held records in place of its members' lag.
+func listings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
+	offsets, members := offsetListing, memberListing
+	if g.Table() != "" {
+		offsets.Columns = offsets.Columns[:6]
+	}
+	if g.IsShare() {
+		offsets.Columns, members.Columns = slices.Clone(offsets.Columns[:6]), slices.Clone(members.Columns)
+		offsets.Columns[2].Title, offsets.Columns[5].Title, members.Columns[3].Title = "Start", "Oldest", "Held"
+		for _, title := range []string{"Held", "Retries", "Dead letters"} {
+			offsets.Columns = append(offsets.Columns, page.Column[group.Offset]{Title: title, Number: true, Wide: true})
+		}
+	}
+	return offsets, members
+}
+
+func byPartition(a, b group.Offset) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// member is a member with the lag of its partitions, or with the records that it holds.
+type member struct {
+	group.Member
+	Lag    output.Known
+	Moving bool // it has yet to reach its target assignment
+}
+
+var memberListing = page.Listing[member]{
+	Noun: "member", Sort: "client", Prefix: "m",
+	Text: func(m member) string { return m.ClientID + " " + m.MemberID + " " + m.Host },
+	Columns: []page.Column[member]{
+		{Key: "client", Title: "Client", Compare: page.By(func(m member) string { return m.ClientID })},
+		{Key: "host", Title: "Host", Wide: true, Compare: page.By(func(m member) string { return m.Host })},
+		{Title: "Assignment"},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(m member) int64 { return known(m.Lag) })},
+	},
+}
+
+func membersOf(g *group.Group) (members []member) {
+	lag := map[string]output.Known{}
+	for _, o := range g.Offsets {
+		if o.MemberID != nil && o.Lag.OK {
+			lag[*o.MemberID] = output.KnownTo(lag[*o.MemberID].N + o.Lag.N)
+		}
+	}
+	for _, m := range g.Members {
+		if g.IsShare() {
+			members = append(members, member{Member: m, Lag: g.HeldBy(m.MemberID)})
+			continue
+		}
+		members = append(members, member{m, lag[m.MemberID], m.Epoch != nil && !reflect.DeepEqual(m.Assignment, m.TargetAssignment)})
+	}
+	return members
+}
+
+type groupView struct {
+	Group      *summary
+	Partitions page.Table[group.Offset]
+	Members    page.Table[member]
+	Deleted    int64 // offsets that left the log unread
+	AgesMax    int
+	ReadOnly   bool
+	Command    string
+}
+
+func show(w http.ResponseWriter, r *http.Request) {
+	name := r.FormValue("name")
+	if name == "" {
+		page.Fail(w, r, page.Groups, errNoName)
+		return
+	}
+	var g group.Group
+	var abandoned map[string]bool
+	err := visit.Client(r).WithGroups(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
+		if g, err = group.Describe(ctx, conn, group.PageWait, name); err == nil {
+			if left, err := group.HideTables(ctx, conn, detailWait, []group.Group{g}); len(left) == 0 {
+				return cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
+			}
+			group.AddAges(ctx, conn, detailWait, []group.Group{g})
+			abandoned = group.Abandoned(ctx, conn, detailWait, []group.Group{g}, time.Now().Add(-growthWindow))
+		}
+		return err
+	})
+	if err != nil {
+		page.Fail(w, r, page.Groups, err)
+		return
+	}
+	offsets, members := listings(&g)
+	v := groupView{
+		Group: summarize(&g), Partitions: page.List(r, g.Offsets, offsets), Members: page.List(r, membersOf(&g), members),
+		AgesMax: group.AgesMax, ReadOnly: visit.Of(r).ReadOnly, Command: command(r, "describe", name, "--members", "--offsets"),
+	}
+	v.Group.abandoned = abandoned[name]
+	for _, o := range g.Offsets {
+		v.Deleted += o.Unread.Deleted
+	}
+	views.Render(w, r, "group.html", page.View{Title: output.Shown(name), Section: page.Groups, Data: v})
+}

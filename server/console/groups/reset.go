@@ -1,0 +1,218 @@
+package groups
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/group"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+// resetTimeout leaves room for a search by time in the store, and for a slow commit.
+const resetTimeout = 15 * time.Second
+
+// offsetsFile stands for the pasted offsets in a command.
+const offsetsFile = "OFFSETS.csv"
+
+// target is one way to choose the new offsets. If it has an Input, the form's field of
+// the name Key holds its value.
+type target struct{ Key, Title, Input, Example string }
+
+var targets = []target{
+	{Key: "earliest", Title: "The start of the log"},
+	{Key: "latest", Title: "The end of the log"},
+	{Key: "time", Title: "A time, in UTC", Input: "datetime-local"},
+	{Key: "age", Title: "Some time ago", Input: "text", Example: "90m, 36h or 7d"},
+	{Key: "offset", Title: "An offset", Input: "number", Example: "4711"},
+	{Key: "shift", Title: "Forward or back by a number of offsets", Input: "number", Example: "-100"},
+	{Key: "current", Title: "The committed offset, or else the end of the log"},
+	{Key: "file", Title: "Offsets from a file", Input: "textarea", Example: "TOPIC,PARTITION,OFFSET"},
+}
+
+// resetOf reads the form into the settings of group reset-offsets, and into its flags.
+func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
+	to := form.Get("to")
+	value := strings.TrimSpace(form.Get(to))
+	if to == "file" {
+		reset.FromFile, reset.File = offsetsFile, strings.NewReader(value)
+		return reset, []string{"--from-file", offsetsFile}, nil
+	}
+	reset.Topics = strings.Fields(form.Get("topics"))
+	for _, t := range reset.Topics {
+		flags = append(flags, "--topic", t)
+	}
+	if reset.AllTopics = len(reset.Topics) == 0; reset.AllTopics {
+		flags = append(flags, "--all-topics")
+	}
+	switch to {
+	case "earliest", "latest":
+		reset.To = to
+	case "offset":
+		if reset.To = value; value == "" {
+			err = usage.Errorf("give the offset")
+		}
+	case "time":
+		var at time.Time
+		at, err = page.ParseTime(value)
+		reset.To = "@" + strconv.FormatInt(at.UnixMilli(), 10)
+	case "age":
+		if reset.ByDuration = value; value == "" {
+			err = usage.Errorf("give the time to go back, as in 90m, 36h or 7d")
+		}
+		return reset, append(flags, "--by-duration", value), err
+	case "shift":
+		reset.Shift = true
+		if reset.ShiftBy, err = strconv.ParseInt(value, 10, 64); err != nil {
+			err = usage.Errorf("give a whole number of offsets, negative to go back")
+		}
+		return reset, append(flags, "--shift-by", value), err
+	case "current":
+		reset.ToCurrent = true
+		return reset, append(flags, "--to-current"), nil
+	default:
+		err = usage.Errorf("choose where the group is to go on")
+	}
+	return reset, append(flags, "--to", reset.To), err
+}
+
+type resetView struct {
+	Name     string
+	Form     url.Values
+	Targets  []target
+	ReadOnly bool
+	Err      error
+
+	group.ResetResult
+	Moves         []move // not paged, since each page would be another preview
+	Back, Forward int64  // offsets that the group reads again, and that it skips
+	Plan          string // the previewed offsets, for the form that applies them
+	Action        string
+	Command       string
+}
+
+// move is a row of a preview. By is unknown where nothing was committed.
+type move struct {
+	group.ResetOffset
+	By output.Known
+}
+
+// newResetView reads the query. The form sends the name as id, escaped once more, because
+// browsers rewrite line breaks in fields.
+func newResetView(r *http.Request) *resetView {
+	form := r.URL.Query()
+	id, _ := url.QueryUnescape(form.Get("id"))
+	return &resetView{Name: cmp.Or(id, form.Get("name")), Form: form, Targets: targets, ReadOnly: visit.Of(r).ReadOnly, Action: r.URL.RequestURI()}
+}
+
+func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) {
+	for _, o := range v.Offsets {
+		m := move{o, output.Known{N: o.New - o.Old.N, OK: o.Old.OK}}
+		if v.Moves = append(v.Moves, m); m.By.OK {
+			v.Back, v.Forward = v.Back+max(-m.By.N, 0), v.Forward+max(m.By.N, 0)
+		}
+	}
+	views.Render(w, r, name, page.View{Title: "Reset " + output.Shown(v.Name), Section: page.Groups, Status: page.StatusOf(v.Err), Data: v})
+}
+
+// preview shows the form and, once a target is chosen, the new offsets.
+func preview(w http.ResponseWriter, r *http.Request) {
+	v := newResetView(r)
+	if v.Name == "" {
+		page.Fail(w, r, page.Groups, errNoName)
+		return
+	}
+	if v.Form.Has("to") {
+		v.Err = v.preview(r)
+	}
+	v.render(w, r, "reset.html")
+}
+
+func (v *resetView) preview(r *http.Request) error {
+	reset, flags, err := resetOf(v.Form)
+	if err != nil {
+		return err
+	}
+	if reset.Flags = visit.Client(r); reset.ByDuration != "" || strings.HasPrefix(reset.To, "@") {
+		reset.Timeout = resetTimeout
+	}
+	if v.ResetResult, err = reset.Preview(r.Context(), v.Name); err != nil {
+		return err
+	}
+	v.Command = command(r, "reset-offsets", v.Name, append(flags, "--execute")...)
+	v.Plan, err = encodePlan(v.Offsets)
+	return err
+}
+
+// planned is an offset of a preview as the form carries it. Old is -1 if there was none.
+type planned struct {
+	Topic     string `json:"t"`
+	Partition int32  `json:"p"`
+	Old       int64  `json:"o"`
+	New       int64  `json:"n"`
+}
+
+func encodePlan(offsets []group.ResetOffset) (string, error) {
+	var plan []planned
+	for _, o := range offsets {
+		plan = append(plan, planned{o.Topic, o.Partition, max(known(o.Old), -1), o.New})
+	}
+	text, err := json.Marshal(plan)
+	return string(text), err
+}
+
+func decodePlan(text string) (offsets []group.ResetOffset, err error) {
+	var plan []planned
+	if err := json.Unmarshal([]byte(text), &plan); err != nil {
+		return nil, usage.Errorf("the form holds no preview; preview again")
+	}
+	for _, p := range plan {
+		o := group.ResetOffset{Topic: p.Topic, Partition: p.Partition, New: p.New}
+		if p.Old >= 0 {
+			o.Old = output.KnownTo(p.Old)
+		}
+		offsets = append(offsets, o)
+	}
+	return offsets, nil
+}
+
+// apply commits the offsets that the form carries. The query only gives the command.
+func apply(w http.ResponseWriter, r *http.Request) {
+	v := newResetView(r)
+	if v.Err = v.apply(r); len(v.Offsets) == 0 {
+		v.render(w, r, "reset.html")
+		return
+	}
+	v.render(w, r, "done.html")
+}
+
+func (v *resetView) apply(r *http.Request) error {
+	if v.Name == "" || r.PostFormValue("confirm") != output.Shown(v.Name) {
+		return usage.Errorf("the name that you typed is not the group's; nothing was reset")
+	}
+	previewed, err := decodePlan(r.PostFormValue("plan"))
+	if err != nil {
+		return err
+	}
+	c := visit.Client(r)
+	c.Timeout = resetTimeout
+	result, err := group.Apply(r.Context(), c, v.Name, previewed)
+	if err != nil {
+		return err
+	}
+	if reset, flags, err := resetOf(v.Form); err == nil {
+		if len(reset.Topics) > 0 {
+			result.Skipped = nil // the form has chosen the partitions
+		}
+		v.Command = command(r, "reset-offsets", v.Name, append(flags, "--execute")...)
+	}
+	v.ResetResult = result
+	return result.Failed
+}

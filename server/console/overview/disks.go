@@ -1,0 +1,74 @@
+package overview
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/server/console/visit"
+)
+
+// disksWait bounds the wait for a broker that has just answered the status page.
+const disksWait = 2 * time.Second
+
+// disks are one broker's log directories.
+type disks struct {
+	Dirs []dir
+	Err  error
+}
+
+// dir is a log directory, with the size of its file system.
+type dir struct {
+	Path        string
+	Free, Total int64
+	Offline     bool
+}
+
+func (d dir) Used() float64 { return 1 - float64(d.Free)/float64(max(d.Total, 1)) }
+
+// disksOf asks all brokers that answer, at once.
+func disksOf(r *http.Request, nodes []report.Node) map[cluster.BrokerID]disks {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	all := map[cluster.BrokerID]disks{}
+	for _, n := range nodes {
+		if !n.Answers || n.State == report.Fenced || n.State == report.Starting || !slices.Contains(n.Roles, "broker") {
+			continue
+		}
+		asking.Go(func() {
+			var d disks
+			c := visit.Client(r)
+			c.Timeout = disksWait
+			d.Err = c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) (err error) {
+				d.Dirs, err = dirsOf(ctx, conn.Broker(int(n.ID)))
+				return err
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			all[n.ID] = d
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+func dirsOf(ctx context.Context, broker kmsg.Requestor) (dirs []dir, _ error) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every replica
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range resp.Dirs {
+		dirs = append(dirs, dir{Path: d.Dir, Free: d.UsableBytes, Total: d.TotalBytes, Offline: d.ErrorCode != 0})
+	}
+	return dirs, kerr.ErrorForCode(resp.ErrorCode)
+}

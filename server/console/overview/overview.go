@@ -1,0 +1,137 @@
+package overview
+
+import (
+	"context"
+	"embed"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/cmd/strandline/cluster"
+	metadata "strandline/internal/cluster"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+//go:embed *.html *.js
+var files embed.FS
+
+var views = page.NewViews(files, template.FuncMap{"votersText": cluster.VotersText, "partitionState": cluster.PartitionState})
+
+// Routes adds the page and its parts to mux.
+func Routes(mux *http.ServeMux) {
+	views.Mount(mux)
+	mux.HandleFunc("GET /{$}", show)
+	mux.HandleFunc("GET /console/traffic", traffic)
+}
+
+type view struct {
+	report.Cluster
+	Err    error // of the status; Nodes then holds what every client may know
+	Denied bool
+
+	Trouble       *cluster.Trouble
+	Disks         map[metadata.BrokerID]disks
+	Active, Racks int
+	Leaders       int
+	NoStore       *report.Node // the first broker that cannot use the object store
+	Attention     page.Table[report.Partition]
+}
+
+var attention = page.Listing[report.Partition]{
+	Noun: "partition", Sort: "state", PerPage: 20,
+	Text: func(p report.Partition) string { return p.Topic },
+	Columns: []page.Column[report.Partition]{
+		{Key: "topic", Title: "Topic", Compare: page.By(func(p report.Partition) string { return p.Topic })},
+		{Title: "Partition", Number: true},
+		{Key: "state", Title: "State", Compare: page.By(cluster.Urgency)},
+		{Title: "Leader", Wide: true},
+		{Title: "Replicas", Wide: true},
+		{Title: "In sync", Wide: true},
+	},
+}
+
+func show(w http.ResponseWriter, r *http.Request) {
+	var v view
+	c := visit.Client(r)
+	if v.Err = c.GetPage(r.Context(), report.ClusterPath, &v.Cluster); v.Err == nil {
+		v.Trouble, v.Disks = cluster.TroubleOf(&v.Cluster, visit.Of(r).Command), disksOf(r, v.Nodes)
+		v.Attention = page.List(r, v.Partitions, attention)
+		v.count()
+		v.shareNotes()
+	} else if v.Denied = client.Denied(v.Err); v.Denied {
+		_ = c.WithAdmin(r.Context(), v.listBrokers) // the page already shows an error
+	}
+	views.Render(w, r, "overview.html", page.View{Title: "Cluster", Section: page.Cluster, Data: &v})
+}
+
+func (v *view) count() {
+	var racks []string
+	for _, n := range v.Nodes {
+		if v.Leaders += n.Leaders; n.State == report.Active {
+			v.Active++
+		}
+		if n.StoreError != "" && v.NoStore == nil {
+			v.NoStore = &n
+		}
+		if n.Rack != "" && !slices.Contains(racks, n.Rack) {
+			racks = append(racks, n.Rack)
+		}
+	}
+	v.Racks = len(racks)
+}
+
+// shareNotes leaves each cause in the row of the first node that reports it.
+func (v *view) shareNotes() {
+	notes := cluster.NotesOf(v.Nodes)
+	for i := range v.Nodes {
+		var own []string
+		for _, note := range notes {
+			if at := slices.Index(note.Nodes, v.Nodes[i].ID); at == 0 {
+				own = append(own, note.Text)
+			} else if at > 0 {
+				own = append(own, fmt.Sprint("see the note of node ", note.Nodes[0]))
+			}
+		}
+		v.Nodes[i].Note = strings.Join(slices.Compact(own), "; ")
+	}
+}
+
+func (v *view) Status() *report.Cluster { return &v.Cluster }
+
+// PartitionCount counts the partitions of all topics.
+func (v *view) PartitionCount() int { return v.Leaders + v.Offline }
+
+func (v *view) listBrokers(ctx context.Context, adm *kadm.Client) error {
+	meta, err := adm.BrokerMetadata(ctx)
+	v.ClusterID, v.Nodes = meta.Cluster, nil
+	for _, b := range meta.Brokers {
+		node := report.Node{ID: metadata.BrokerID(b.NodeID), Host: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
+		if b.Rack != nil {
+			node.Rack = *b.Rack
+		}
+		v.Nodes = append(v.Nodes, node)
+	}
+	return err
+}
+
+// traffic answers with one point of the graphs.
+func traffic(w http.ResponseWriter, r *http.Request) {
+	var now report.Traffic
+	if err := visit.Client(r).GetPage(r.Context(), report.TrafficPath, &now); err != nil {
+		http.Error(w, client.Explain(err), page.StatusOf(err))
+		return
+	}
+	now.Topics = nil
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(now)
+}

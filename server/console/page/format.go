@@ -1,0 +1,191 @@
+package page
+
+import (
+	"fmt"
+	"html/template"
+	"math"
+	"net/url"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dustin/go-humanize"
+
+	"strandline/admin/output"
+	"strandline/admin/units"
+	"strandline/admin/usage"
+)
+
+var funcs = template.FuncMap{
+	"shown":       func(v any) string { return output.Shown(fmt.Sprint(v)) },
+	"code":        func(line string) string { return Visible([]byte(line), "\t") },
+	"prose":       prose,
+	"heldUploads": HeldUploads,
+	"command":     command,
+	"tone":        GroupTone,
+	"problem":     problemOf,
+	"count":       count,
+	"counted":     counted,
+	"bytes":       numeric(func(n float64) string { return units.Bytes(int64(n)) }),
+	"rate":        numeric(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
+	"millis":      numeric(func(n float64) string { return units.Millis(int64(n)) }),
+	"seconds":     numeric(func(n float64) string { return duration(time.Duration(n * float64(time.Second))) }),
+	"percent":     numeric(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
+	"money":       numeric(output.Dollars),
+	"width":       func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
+	"duration":    duration,
+	"time":        timeElement,
+	"ids": func(ids any) string {
+		return output.OrDash(strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ", "))
+	},
+	"url":      URL,
+	"topicURL": func(name string) string { return URL("/console/topic", "name", name) },
+	"groupURL": func(name string) string { return URL("/console/group", "name", name) },
+	"recordURL": func(topic string, partition, offset any) string {
+		return URL("/console/records", "topic", topic, "partition", partition, "offset", offset)
+	},
+}
+
+// URL adds pairs of key and value to a path as its query.
+func URL(path string, pairs ...any) string {
+	separator := "?"
+	for i := 0; i+1 < len(pairs); i += 2 {
+		path += separator + url.QueryEscape(fmt.Sprint(pairs[i])) + "=" + url.QueryEscape(fmt.Sprint(pairs[i+1]))
+		separator = "&"
+	}
+	return path
+}
+
+// numberIn unwraps a pointer or an output.Known. The result is not valid if the number is missing.
+func numberIn(v any) reflect.Value {
+	n := reflect.Indirect(reflect.ValueOf(v))
+	if !n.IsValid() {
+		return n
+	}
+	if known, ok := n.Interface().(output.Known); ok {
+		if !known.OK {
+			return reflect.Value{}
+		}
+		return reflect.ValueOf(known.N)
+	}
+	return n
+}
+
+// numeric lets a format take any type of number, and prints a missing one as a dash.
+func numeric(format func(float64) string) func(any) string {
+	return func(v any) string {
+		n := numberIn(v)
+		if !n.IsValid() {
+			return "-"
+		}
+		return format(n.Convert(reflect.TypeFor[float64]()).Float())
+	}
+}
+
+func count(v any) string {
+	if n := numberIn(v); n.CanInt() {
+		return humanize.Comma(n.Int()) // a float would round large offsets
+	}
+	return numeric(func(n float64) string {
+		if math.Abs(n) < 10 {
+			return humanize.CommafWithDigits(math.Round(10*n)/10, 1)
+		}
+		return humanize.Commaf(math.Round(n))
+	})(v)
+}
+
+func counted(v any, noun string) string {
+	n := count(v)
+	if n != "1" {
+		noun += "s"
+	}
+	return n + " " + noun
+}
+
+// duration drops the milliseconds from a second on.
+func duration(d time.Duration) string {
+	if d >= time.Second {
+		d = d.Truncate(time.Second)
+	}
+	return units.Millis(d.Milliseconds())
+}
+
+// timeElement shows a time.Time or Unix milliseconds in UTC, as the commands do.
+func timeElement(v any) template.HTML {
+	var t time.Time
+	if n := numberIn(v); n.CanInt() && n.Int() >= 0 {
+		t = time.UnixMilli(n.Int())
+	} else if n.IsValid() {
+		t, _ = n.Interface().(time.Time)
+	}
+	if t.IsZero() {
+		return "-"
+	}
+	return template.HTML(t.UTC().Format(`<time datetime="2006-01-02T15:04:05.000Z">2006-01-02 15:04:05 UTC</time>`))
+}
+
+// Visible replaces control, bidirectional and other invisible characters by their
+// escapes, apart from those in kept.
+func Visible(text []byte, kept string) string {
+	var out strings.Builder
+	for _, r := range string(text) {
+		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
+}
+
+// ParseTime reads what a browser's field for a date and a time sends, as UTC.
+func ParseTime(text string) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.RFC3339} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, usage.Errorf("give a date and a time, as in 2026-01-31T08:00")
+}
+
+// prose shows a message of the commands. What stands between backquotes becomes code.
+func prose(message string) template.HTML {
+	var lines []string
+	for line := range strings.Lines(strings.TrimSpace(message)) {
+		parts := strings.Split(output.Shown(strings.TrimSpace(line)), "`")
+		html := ""
+		for i, part := range parts {
+			switch part = template.HTMLEscapeString(part); {
+			case i%2 == 0:
+				html += part
+			case i == len(parts)-1:
+				html += "`" + part
+			default:
+				html += "<code>" + part + "</code>"
+			}
+		}
+		lines = append(lines, html)
+	}
+	return template.HTML(strings.Join(lines, "<br>"))
+}
+
+var flagWord = regexp.MustCompile(` (--?[a-z][a-z-]{0,23})`)
+
+// command shows a command line. A browser would otherwise break a line after a flag's hyphen.
+func command(line string) template.HTML {
+	return template.HTML(flagWord.ReplaceAllString(template.HTMLEscapeString(line), ` <span class="nowrap">$1</span>`))
+}
+
+// GroupTone returns the colour class of a group's state.
+func GroupTone(state string) string {
+	switch state {
+	case "Stable":
+		return "ok"
+	case "Empty", "Table", "Dead":
+		return ""
+	}
+	return "warn"
+}

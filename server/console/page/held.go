@@ -1,0 +1,26 @@
+package page
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/admin/report"
+)
+
+// Held is a partition on which an open transaction keeps sealed segments from the store.
+type Held struct {
+	Topic     string
+	Partition int32
+	*report.OpenTransaction
+}
+
+// HeldUploads returns such partitions for the template held-uploads, the longest held first.
+func HeldUploads(partitions []report.TierPartition) (held []Held) {
+	for _, p := range partitions {
+		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
+			held = append(held, Held{p.Topic, p.Partition, t})
+		}
+	}
+	slices.SortStableFunc(held, func(a, b Held) int { return cmp.Compare(b.AgeSeconds, a.AgeSeconds) })
+	return held
+}

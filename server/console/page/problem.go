@@ -1,0 +1,88 @@
+package page
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/usage"
+)
+
+// StatusError is an error with a status that no Kafka error stands for.
+type StatusError struct {
+	Status int
+	Err    error
+}
+
+func (e *StatusError) Error() string { return e.Err.Error() }
+
+func (e *StatusError) Unwrap() error { return e.Err }
+
+// StatusOf returns the HTTP status of a page that an error has stopped.
+func StatusOf(err error) int {
+	kafka, _ := errors.AsType[*kerr.Error](err)
+	exit, _ := errors.AsType[*usage.ExitError](err)
+	own, _ := errors.AsType[*StatusError](err)
+	switch {
+	case err == nil:
+		return http.StatusOK
+	case own != nil:
+		return own.Status
+	case client.Denied(err):
+		return http.StatusForbidden
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):
+		return http.StatusNotFound
+	case exit != nil && exit.Code == usage.ExitUsage, errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.InvalidConfig):
+		return http.StatusBadRequest
+	case kafka != nil && kafka.Retriable, timedOut(err), errors.As(err, new(*net.OpError)):
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadGateway
+}
+
+func timedOut(err error) bool {
+	if explained, ok := errors.AsType[*client.ExplainedError](err); ok {
+		return explained.TimedOut
+	}
+	return errors.Is(err, context.DeadlineExceeded)
+}
+
+// problem is an error as a page shows it.
+type problem struct {
+	Title, Text string
+	Denied      bool
+}
+
+func problemOf(err error) problem {
+	p := problem{Title: "Failed", Text: client.Explain(err)}
+	switch StatusOf(err) {
+	case http.StatusForbidden:
+		p.Title, p.Text, p.Denied = "Denied", client.Describe(err), true
+	case http.StatusNotFound:
+		p.Title = "Not found"
+	case http.StatusBadRequest:
+		p.Title = "Not valid"
+	case http.StatusServiceUnavailable:
+		p.Title = "Not available"
+	}
+	if timedOut(err) { // the commands would suggest a flag
+		p.Text = "A broker did not answer in time. The Cluster page shows which brokers are down."
+	}
+	return p
+}
+
+// Fail answers with a page that holds only an error. While a broker is missing, the browser
+// tries a GET again by itself.
+func Fail(w http.ResponseWriter, r *http.Request, section Section, err error) {
+	if r.Method == http.MethodGet && StatusOf(err) == http.StatusServiceUnavailable {
+		w.Header().Set("Refresh", "5")
+	}
+	frame.Render(w, r, "failure", View{Title: problemOf(err).Title, Section: section, Status: StatusOf(err), Data: struct {
+		Section Section
+		Err     error
+	}{section, err}})
+}

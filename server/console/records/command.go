@@ -1,0 +1,110 @@
+package records
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/server/console/records/scan"
+	"strandline/server/console/visit"
+)
+
+const (
+	inKey    = `(.key // "" | tostring | contains($text))`
+	inValue  = `(.value // "" | tostring | contains($text))`
+	inHeader = `any(.headers[]; .key + "=" + .value | contains($text))`
+)
+
+// conditions are the places of scan.Search in the language of jq.
+var conditions = map[string]string{
+	"key": inKey, "value": inValue, "header": inHeader, "exact": ".key != null and (.key | tostring) == $text",
+	"": inKey + " or " + inValue + " or " + inHeader,
+}
+
+// consumeCommand returns the command that prints a list's records.
+func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decoded bool) string {
+	args, command := "consume "+output.ShellWord(q.Topic), v.Command
+	if decoded {
+		args, command = args+" --decode", v.RegistryCommand
+	}
+	if q.Partition >= 0 {
+		args += fmt.Sprint(" --partition ", q.Partition)
+	}
+	args += " " + rangeFlags(q, t, p)
+	if q.Committed {
+		args += " --isolation-level " + client.ReadCommitted
+	}
+	if q.Text == "" {
+		return command(args)
+	}
+	text, condition := q.Text, conditions[q.Place]
+	if q.Place == "field" || q.Place == "keyfield" {
+		c, _ := scan.ParseCondition(q.Text) // parseRequest has checked it
+		text, condition = c.Operand, fieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
+	}
+	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellWord(text), output.ShellWord("select("+condition+")"))
+}
+
+// pathStep is a name or an index of a field's path.
+var pathStep = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
+
+// fieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
+func fieldCondition(part string, c scan.Condition) string {
+	values := part + " | fromjson? // ."
+	for _, step := range pathStep.FindAllString(c.Path, -1) {
+		if i, _ := scan.CutIndex(step); i >= 0 {
+			values += fmt.Sprintf(` | (arrays[%d:%d][], (objects | select(has("%[1]d"))["%[1]d"]))`, i, i+1)
+			continue
+		}
+		quoted, _ := json.Marshal(step) // a string cannot fail
+		values += fmt.Sprintf(" | [.] | flatten[] | objects | select(has(%s))[%[1]s]", quoted)
+	}
+	operator, test := strings.Replace(" "+c.Operator, " =", " ==", 1), ""
+	switch equality := c.Operator == "=" || c.Operator == "!="; {
+	case c.Operator == "":
+		return "any(" + values + "; . != null)"
+	case c.Operator == "~":
+		test = "scalars | tostring | contains($text)"
+	case equality && c.Numeric():
+		test = "(. == $text or . == ($text | tonumber))" + operator + " true"
+	case c.Numeric():
+		test = "tonumber?" + operator + " ($text | tonumber)"
+	case equality && c.Quoted:
+		test = "." + operator + " $text"
+	case equality:
+		test = "tostring" + operator + " $text"
+	default:
+		test = "strings" + operator + " $text"
+	}
+	return "any(" + values + " | [.] | flatten[]; " + test + ")"
+}
+
+// rangeFlags selects the page's records exactly in one partition. The command has no flag
+// for a place in each of several partitions, so there it reads on to the end.
+func rangeFlags(q request, t *scan.Topic, p scan.Page) string {
+	browsing, first := q.Text == "", q.before == nil && q.after == nil
+	switch {
+	case q.Follow && browsing:
+		return fmt.Sprintf("--last %d --follow", pageRecords)
+	case q.Follow:
+		return "--offset end"
+	case browsing && first && q.NewestFirst():
+		return fmt.Sprint("--last ", pageRecords)
+	case browsing && len(p.Records) > 0 && len(t.Logs) == 1:
+		return fmt.Sprintf("--offset %d --count %d", min(p.Records[0].Offset, p.Records[len(p.Records)-1].Offset), len(p.Records))
+	case browsing && len(p.Records) > 0 && !first:
+		oldest := p.Records[0].Timestamp
+		for _, r := range p.Records {
+			oldest = min(oldest, r.Timestamp)
+		}
+		return fmt.Sprintf("--offset @%d --exit-at-end", max(oldest, 0))
+	case q.position.Kind == client.AtOffset:
+		return fmt.Sprintf("--offset %d --exit-at-end", q.position.N)
+	case q.position.Kind == client.AtTime:
+		return fmt.Sprintf("--offset @%d --exit-at-end", q.position.N)
+	}
+	return "--exit-at-end"
+}

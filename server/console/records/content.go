@@ -1,0 +1,93 @@
+package records
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"strandline/admin/output"
+	"strandline/server/console/page"
+	"strandline/server/console/records/scan"
+)
+
+// lineBytes is how much of a field a table's cell gets.
+const lineBytes = 240
+
+// content is a key, a value or a part of a header as a page shows it.
+type content struct {
+	scan.Field
+	Kind string // null, empty, JSON, text or hex
+}
+
+func contentOf(f scan.Field) content {
+	text := f.Bytes
+	if f.Cut() {
+		text = wholeRunes(text)
+	}
+	switch {
+	case f.Bytes == nil:
+		return content{f, "null"}
+	case f.Size == 0:
+		return content{f, "empty"}
+	case !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
+		return content{f, "hex"}
+	case !f.Cut() && output.IsDocument(text):
+		return content{f, "JSON"}
+	}
+	return content{scan.Field{Bytes: text, Size: f.Size}, "text"}
+}
+
+// wholeRunes removes a character that a cut has split.
+func wholeRunes(b []byte) []byte {
+	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
+		if utf8.RuneStart(b[i]) && !utf8.FullRune(b[i:]) {
+			return b[:i]
+		}
+	}
+	return b
+}
+
+// Line returns the beginning, on one line.
+func (c content) Line() string {
+	b, line := c.Bytes[:min(len(c.Bytes), lineBytes)], ""
+	switch c.Kind {
+	case "hex":
+		b = b[:min(len(b), lineBytes/3)]
+		line = fmt.Sprintf("% x", b)
+	case "JSON":
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, c.Bytes) // it is valid
+		return content{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
+	default:
+		line = page.Visible(wholeRunes(b), "")
+	}
+	if len(b) < c.Size {
+		line += "…"
+	}
+	return line
+}
+
+// Block returns all that was kept, formatted. Indenting JSON changes only its white space.
+func (c content) Block() string {
+	switch c.Kind {
+	case "hex":
+		return hex.Dump(c.Bytes)
+	case "JSON":
+		var indented bytes.Buffer
+		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // it is valid
+		return page.Visible(indented.Bytes(), "\n")
+	}
+	return page.Visible(c.Bytes, "\n\t")
+}
+
+// instant formats a record's timestamp.
+func instant(millis int64) string {
+	if millis < 0 {
+		return "none"
+	}
+	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04:05.000")
+}

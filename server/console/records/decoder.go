@@ -1,0 +1,99 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"strandline/admin/client"
+	"strandline/schema/serde"
+	"strandline/server/console/page"
+	"strandline/server/console/records/scan"
+	"strandline/server/console/schemas"
+	"strandline/server/console/visit"
+)
+
+// One page waits this long for the registry in all, and spends this long on decoding. A few
+// bytes can decode to megabytes.
+const lookUpTime, decodeTime = 3 * time.Second, 15 * time.Second
+
+var errSlow = errors.New("the records take too long to decode; use `strandline consume --decode`")
+
+// decoder decodes the keys and values of one request. Its cache ends with the request, so it
+// never holds a schema that another user has fetched.
+type decoder struct {
+	r     *http.Request
+	codec *serde.Codec // nil until a record has a schema id
+
+	lookUps, decoding time.Duration // the time that is left
+	decoded           bool          // some key or value was decoded
+	missed            error
+}
+
+func newDecoder(r *http.Request) *decoder {
+	d := &decoder{r: r}
+	d.renew()
+	return d
+}
+
+// renew grants the time of another page.
+func (d *decoder) renew() { d.lookUps, d.decoding = lookUpTime, decodeTime }
+
+// Missed says why some records were not decoded although they may be good. It is nil if
+// there is no registry at all.
+func (d *decoder) Missed() error {
+	if d.missed == nil {
+		return nil
+	}
+	return fmt.Errorf("some records were not decoded, so a search sees only their bytes: %w", d.missed)
+}
+
+// decode is a scan.Decoder.
+func (d *decoder) decode(b []byte) *scan.Decoded {
+	id, _, framed := serde.Split(b)
+	if !framed {
+		return nil
+	}
+	text, err := d.text(b)
+	if errors.As(err, new(*serde.UnavailableError)) || errors.Is(err, errSlow) {
+		none := errors.Is(err, client.ErrNoRegistry)
+		if err = schemas.Explain(err); !none && d.missed == nil {
+			d.missed = err
+		}
+	}
+	if id == 0 && err != nil {
+		return nil // much binary data begins with zeros
+	}
+	if err != nil {
+		return &scan.Decoded{SchemaID: id, Err: err}
+	}
+	d.decoded = true
+	return &scan.Decoded{SchemaID: id, Message: d.codec.Message(d.r.Context(), b), JSON: scan.Field{Bytes: text, Size: len(text)}}
+}
+
+func (d *decoder) text(b []byte) ([]byte, error) {
+	if d.decoding <= 0 || d.r.Context().Err() != nil {
+		return nil, &page.StatusError{Status: http.StatusServiceUnavailable, Err: errSlow}
+	}
+	if d.codec == nil {
+		registry, err := visit.Registry(d.r)
+		if err != nil {
+			return nil, &serde.UnavailableError{Err: err}
+		}
+		d.codec = serde.New(registry)
+	}
+	// A cached schema needs no time, so it is found also after the deadline.
+	ctx, cancel := context.WithTimeout(d.r.Context(), d.lookUps)
+	defer cancel()
+	began := time.Now()
+	_, err := d.codec.SchemaOf(ctx, b)
+	found := time.Now()
+	if d.lookUps -= found.Sub(began); err != nil {
+		return nil, err
+	}
+	_, text, err := d.codec.Decode(ctx, b)
+	d.decoding -= time.Since(found)
+	return text, err
+}

@@ -1,0 +1,134 @@
+package records
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/client"
+	"strandline/cmd/strandline/consume"
+	"strandline/server/console/page"
+	"strandline/server/console/records/scan"
+	"strandline/server/console/visit"
+)
+
+const exportPath = listPath + "/export"
+
+// An export reads this much, and sends it before it reads on. So a slow download holds
+// little memory, and none of the scans' turns.
+const exportBytes, exportRecords = 4 << 20, 5000
+
+// attach makes the answer a download.
+func attach(w http.ResponseWriter, contentType, filename string) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": filename}))
+}
+
+// serveExport sends every record that a list would show, as lines of JSON. An export that
+// fails midway ends with a line that says why, and with a broken download.
+func serveExport(w http.ResponseWriter, r *http.Request) {
+	q, err := parseRequest(r.URL.Query())
+	begun := false
+	if err == nil {
+		err = export(r, q, func(lines []byte) error {
+			if !begun {
+				attach(w, "application/x-ndjson", q.Topic+".jsonl")
+			}
+			begun = true
+			_, err := w.Write(lines)
+			return cmp.Or(err, http.NewResponseController(w).Flush())
+		})
+	}
+	switch {
+	case err != nil && !begun:
+		page.Fail(w, r, page.Topics, err)
+	case err != nil:
+		_ = json.NewEncoder(w).Encode(map[string]string{"error": "the export is incomplete: " + client.Explain(err)})
+		_ = http.NewResponseController(w).Flush()
+		panic(http.ErrAbortHandler) // net/http's way to break an answer off
+	}
+}
+
+// export reads one partition after the other, up to the ends that they have at the start.
+func export(r *http.Request, q request, send func(lines []byte) error) error {
+	ctx, conn, err := visit.Client(r).Connect(r.Context())
+	if err != nil {
+		return err
+	}
+	defer conn.Shutdown()
+	defer context.AfterFunc(ctx, func() { conn.Abort(nil) })()
+	t, err := scan.Open(ctx, conn, q.Topic, q.Partition, q.isolation())
+	if err != nil {
+		return err
+	}
+	if q.NewestFirst() {
+		q.position.Kind = client.AtEarliest
+	}
+	starts, logs, d := t.Seek(ctx, q.position), t.Logs, newDecoder(r)
+	for _, log := range logs {
+		if log.Err != nil {
+			return problemsOf([]scan.Log{log})[0]
+		}
+	}
+	query := scan.Query{Count: exportRecords, Bytes: exportBytes, Keep: whole, Filter: q.filter(d.decode)}
+	for i := range logs {
+		t.Logs, query.From = logs[i:i+1], starts[i:i+1]
+		for more := true; more; {
+			d.renew()
+			p, err := t.Scan(ctx, query)
+			if err = cmp.Or(err, cmp.Or(problemsOf(p.Failed)...)); err == nil && query.Filter != nil {
+				err = d.Missed()
+			}
+			if err == nil {
+				err = sendRecords(p.Records, d, send)
+			}
+			if err != nil {
+				return err
+			}
+			query.From, more = p.To, p.Ahead > 0
+		}
+	}
+	return nil
+}
+
+func sendRecords(records []scan.Record, d *decoder, send func(lines []byte) error) error {
+	var lines bytes.Buffer
+	for _, record := range records {
+		if err := checkWhole(record); err != nil {
+			return err
+		}
+		key, value := decodedForExport(d, record.Key), decodedForExport(d, record.Value)
+		if err := consume.WriteJSON(&lines, kgo.Record{
+			Partition: record.Partition, Offset: record.Offset, Timestamp: time.UnixMilli(record.Timestamp),
+			Key: record.Key.Bytes, Value: record.Value.Bytes, Headers: headersOf(record),
+		}, key, value); err != nil {
+			return err
+		}
+		if lines.Len() > exportBytes { // decoding may have multiplied the size
+			if err := send(lines.Bytes()); err != nil {
+				return err
+			}
+			lines.Reset()
+			d.renew()
+		}
+	}
+	return send(lines.Bytes())
+}
+
+func decodedForExport(d *decoder, f scan.Field) *consume.Decoded {
+	switch decoded := d.decode(f.Bytes); {
+	case decoded == nil:
+		return nil
+	case decoded.Err != nil:
+		return &consume.Decoded{SchemaID: decoded.SchemaID, Reason: client.Describe(decoded.Err)}
+	default:
+		return &consume.Decoded{SchemaID: decoded.SchemaID, JSON: decoded.JSON.Bytes, Message: decoded.Message}
+	}
+}

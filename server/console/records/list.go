@@ -1,0 +1,192 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/server/console/page"
+	"strandline/server/console/records/scan"
+	"strandline/server/console/visit"
+)
+
+// list is the data of list.html.
+type list struct {
+	request
+	Partitions int64
+	Only       *scan.Log // if one partition is read
+	Records    []scan.Record
+	Problems   []error
+	Command    string
+	ReadOnly   bool
+
+	Previous, Next string // links to the pages above and below
+	FollowLink     string
+	Continuation   string // the link that the script loads next
+	Upward         bool   // the scan moves towards the top of the list
+
+	Empty                         bool // the logs hold no offsets
+	Recreated                     bool // a live list has reached a new topic of the same name
+	Ended, OutOfBytes             bool
+	Bytes, Passed, Offsets, Found int64
+	Skipped                       int64 // offsets that a live list has passed over
+}
+
+// read opens the topic and scans one page.
+func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.Page, err error) {
+	ctx, conn, err := visit.Client(r).Connect(r.Context())
+	if err != nil {
+		return nil, p, err
+	}
+	defer conn.Shutdown()
+	defer context.AfterFunc(ctx, func() { conn.Abort(nil) })()
+	if t, err = scan.Open(ctx, conn, q.Topic, q.Partition, q.isolation()); err != nil {
+		return nil, p, err
+	}
+	if query.From == nil {
+		query.From = t.Seek(ctx, q.position)
+	}
+	if q.Follow && q.recreated(t) {
+		query.Floor = nil // all of its records are new
+	}
+	if q.Follow && q.since == nil && q.Text != "" {
+		query.Floor = query.From // only new records are searched
+	}
+	p, err = t.Scan(ctx, query)
+	return t, p, err
+}
+
+func serveList(w http.ResponseWriter, r *http.Request) {
+	q, err := parseRequest(r.URL.Query())
+	if err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	query, d := q.scan(), newDecoder(r)
+	query.Filter, query.Keep.Decode = q.filter(d.decode), d.decode
+	t, p, err := read(r, q, query)
+	if q.Follow && q.id != "" && errors.Is(err, kerr.UnknownTopicOrPartition) { // the script asks again
+		what := "topic " + output.Shown(q.Topic)
+		if q.Partition >= 0 {
+			what = fmt.Sprintf("partition %d of %s", q.Partition, what)
+		}
+		err = &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("%s has been deleted; this page waits until it is created again", what)}
+	}
+	if err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	l := newList(q, t, p)
+	l.ReadOnly, l.Command = visit.Of(r).ReadOnly, consumeCommand(visit.Of(r), q, t, p, d.decoded)
+	missed := d.Missed()
+	if missed == nil && q.missed {
+		missed = errors.New("some earlier records were not decoded, so the search may have missed them; search again")
+	}
+	if missed != nil {
+		if l.Problems = append(l.Problems, missed); l.Continuation != "" && q.Text != "" {
+			l.Continuation += "&missed"
+		}
+	}
+	view := page.View{Title: "Records of " + output.Shown(q.Topic), Section: page.Topics, Data: l}
+	if len(p.Failed) > 0 && client.Denied(p.Failed[0].Err) {
+		view.Status = http.StatusForbidden
+	}
+	views.Render(w, r, "list.html", view)
+}
+
+func newList(q request, t *scan.Topic, p scan.Page) list {
+	backward := q.scan().Backward
+	l := list{
+		request: q, Partitions: int64(t.Partitions), Records: slices.Clone(p.Records), Problems: problemsOf(p.Failed),
+		FollowLink: q.link("follow", "1"), Upward: backward != q.NewestFirst(),
+		Empty: !slices.ContainsFunc(t.Logs, func(log scan.Log) bool { return log.End > log.Start || log.Err != nil }),
+		Ended: p.Ending == scan.AtEnd, OutOfBytes: p.Ending == scan.OutOfBytes,
+		Bytes: q.bytes + p.Bytes, Passed: q.passed + p.Passed, Offsets: q.passed + p.Passed + p.Ahead, Found: q.found + int64(len(p.Records)),
+	}
+	if len(t.Logs) == 1 && t.Logs[0].Err == nil {
+		l.Only = &t.Logs[0]
+	}
+	if q.Follow {
+		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followedTo(q, t, p).String(), "id", t.ID)
+		l.Recreated = q.recreated(t)
+		if q.since == nil {
+			l.Skipped = 0
+		}
+		return l
+	}
+	onward, back := "after", "before"
+	if backward {
+		onward, back = back, onward
+	}
+	if p.Behind > 0 {
+		l.Previous = q.link(back, p.From.String())
+	}
+	if p.Ahead > 0 || q.Text != "" && len(p.Failed) > 0 {
+		l.Next = q.link(onward, p.To.String())
+	}
+	if p.Ending == scan.OutOfTime {
+		text := func(n int64) string { return strconv.FormatInt(n, 10) }
+		l.Continuation = q.link(onward, p.To.String(), "bytes", text(l.Bytes), "passed", text(l.Passed), "found", text(l.Found))
+	}
+	if l.Upward {
+		l.Previous, l.Next = l.Next, l.Previous
+		slices.Reverse(l.Records)
+	}
+	return l
+}
+
+// followedTo returns the end of what a live list has shown or skipped. A partition that
+// could not be read stays where it was.
+func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
+	to := slices.Clone(p.From)
+	for _, failed := range p.Failed {
+		switch i := int(failed.Partition - t.Logs[0].Partition); {
+		case q.since == nil || p.To[i] != p.From[i]:
+		case i < len(q.since) && !q.recreated(t):
+			to[i] = q.since[i]
+		default: // the partition is new
+			to[i] = 0
+		}
+	}
+	return to
+}
+
+// problemsOf joins the partitions that have failed in the same way.
+func problemsOf(failed []scan.Log) (problems []error) {
+	var causes []error
+	partitions := map[string][]int32{}
+	for _, log := range failed {
+		text := log.Err.Error()
+		if partitions[text] = append(partitions[text], log.Partition); len(partitions[text]) == 1 {
+			causes = append(causes, log.Err)
+		}
+	}
+	for _, cause := range causes {
+		ids := partitions[cause.Error()]
+		which := "Partitions " + output.IDList(ids)
+		if len(ids) == 1 {
+			which = "Partition " + output.IDList(ids)
+		} else if len(ids) > 10 {
+			which = output.Counted(int64(len(ids)), "partition")
+		}
+		problems = append(problems, fmt.Errorf("%s cannot be read: %w", which, cause))
+	}
+	return problems
+}
+
+// Limits returns the choices of the limit, in MiB.
+func (l list) Limits() []int64 {
+	limits := []int64{10, defaultLimit, 1 << 10, limitMax, l.Limit}
+	slices.Sort(limits)
+	return slices.Compact(limits)
+}
+
+// Stay returns the link to the newest records, without following.
+func (l list) Stay() string { return l.link() }

@@ -1,0 +1,155 @@
+package records
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"strconv"
+	"time"
+
+	"strandline/admin/client"
+	"strandline/admin/usage"
+	"strandline/server/console/page"
+	"strandline/server/console/records/scan"
+)
+
+const (
+	pageRecords = 50
+	// A search may read this many MiB before it asks whether to go on.
+	defaultLimit, limitMax = 100, 10 << 10
+)
+
+// request is the query of a list of records.
+type request struct {
+	Topic              string
+	Partition          int32  // -1: all
+	From, Offset, Time string // From is end, start, offset or time
+	Text, Place        string // see scan.Search
+	Limit              int64  // MiB
+	Committed, Follow  bool
+
+	position client.Position
+	// A link to another page has one of these. since is the link of a live list.
+	before, after, since scan.Cursor
+	// id is that of the topic for which the link was made, or empty.
+	id string
+	// A search that continues has come this far.
+	bytes, passed, found int64
+	missed               bool // an earlier part of it could not decode some records
+
+	form url.Values // the keys that every link keeps
+}
+
+func parseRequest(query url.Values) (q request, err error) {
+	number := func(key string, otherwise, most int64) int64 {
+		if query.Get(key) == "" {
+			return otherwise
+		}
+		n, bad := strconv.ParseInt(query.Get(key), 10, 64)
+		if bad != nil || n < 0 || n > most {
+			err = usage.Errorf("%s %s: want a number from 0 to %d", key, query.Get(key), most)
+		}
+		return n
+	}
+	cursor := func(key string) scan.Cursor {
+		c, bad := scan.ParseCursor(query.Get(key))
+		if bad != nil {
+			err = usage.Errorf("%w", bad)
+		}
+		return c
+	}
+	q = request{
+		Topic: query.Get("topic"), Partition: int32(number("partition", -1, 1<<31-1)),
+		From: query.Get("from"), Offset: query.Get("offset"), Time: query.Get("time"),
+		Text: query.Get("q"), Place: query.Get("in"), Limit: max(number("limit", defaultLimit, limitMax), 1),
+		Committed: query.Get("committed") != "", Follow: query.Get("follow") != "",
+		before: cursor("before"), after: cursor("after"), since: cursor("since"), id: query.Get("id"),
+		bytes: number("bytes", 0, 1<<60), passed: number("passed", 0, 1<<62), found: number("found", 0, pageRecords-1),
+		missed: query.Has("missed"), form: url.Values{},
+	}
+	for _, key := range []string{"topic", "partition", "from", "offset", "time", "q", "in", "limit", "committed"} {
+		if query.Get(key) != "" {
+			q.form.Set(key, query.Get(key))
+		}
+	}
+	switch {
+	case q.Follow:
+		q.From, q.before, q.after = "end", nil, nil
+		q.form.Del("offset")
+		q.form.Del("from")
+	case q.Offset != "":
+		q.From = cmp.Or(q.From, "offset")
+	}
+	switch q.From = cmp.Or(q.From, "end"); q.From {
+	case "end":
+		q.position.Kind = client.AtLatest
+	case "start":
+		q.position.Kind = client.AtEarliest
+	case "offset":
+		q.position = client.Position{Kind: client.AtOffset, N: number("offset", 0, 1<<63-2)}
+	case "time":
+		at, bad := page.ParseTime(q.Time)
+		q.position, err = client.Position{Kind: client.AtTime, N: max(at.UnixMilli(), 0)}, cmp.Or(err, bad)
+	default:
+		err = usage.Errorf("from %s: want end, start, offset or time", q.From)
+	}
+	if _, bad := scan.Search(q.Place, cmp.Or(q.Text, "any"), nil); bad != nil {
+		err = usage.Errorf("%w", bad)
+	}
+	if q.Topic == "" {
+		err = usage.Errorf("the link names no topic")
+	}
+	return q, err
+}
+
+// filter returns nil unless the request is a search.
+func (q request) filter(decode scan.Decoder) scan.Filter {
+	if q.Text == "" {
+		return nil
+	}
+	filter, _ := scan.Search(q.Place, q.Text, decode) // parseRequest has checked it
+	return filter
+}
+
+// Export returns the link that downloads all that the list would show.
+func (q request) Export() string { return exportPath + "?" + q.form.Encode() }
+
+// recreated reports whether the link was made for an earlier topic of this name.
+func (q request) recreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
+
+func (q request) isolation() string {
+	if q.Committed {
+		return client.ReadCommitted
+	}
+	return client.ReadUncommitted
+}
+
+// NewestFirst reports the order of the rows. It is the same on all pages of a list.
+func (q request) NewestFirst() bool { return q.From == "end" }
+
+// scan returns the query for the page, apart from its filter and a first page's cursor.
+func (q request) scan() scan.Query {
+	s := scan.Query{
+		From: q.before, Backward: q.before != nil || q.after == nil && q.NewestFirst(), Floor: q.since,
+		Count: pageRecords - int(q.found), Keep: scan.Keep{Bytes: 4 << 10, Headers: 20}, Bytes: q.Limit<<20 - q.bytes,
+	}
+	if !s.Backward {
+		s.From = q.after
+	}
+	switch {
+	case q.Follow, q.Text != "" && q.bytes > 0:
+		s.Time = time.Second
+	case q.Text != "":
+		s.Time = time.Second / 4 // the page with the stop button comes at once
+	}
+	return s
+}
+
+// link returns the list's URL with further pairs of key and value.
+func (q request) link(pairs ...string) string {
+	query := maps.Clone(q.form)
+	for i := 0; i < len(pairs); i += 2 {
+		query.Set(pairs[i], pairs[i+1])
+	}
+	return listPath + "?" + query.Encode()
+}

@@ -1,0 +1,278 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/broker/storage/recordbatch"
+	"strandline/cmd/strandline/consume"
+)
+
+const (
+	// BatchBytesMax bounds what one batch may decompress to.
+	BatchBytesMax = 32 << 20
+	// A Fetch asks for this much in all, and for this much of one partition. A broker
+	// exceeds both to send one whole batch.
+	fetchBytesMax, partBytesMax = 4 << 20, 1 << 20
+)
+
+// turns bounds the responses and decompressed batches that all scans hold together.
+var turns = make(chan struct{}, 8)
+
+// Query describes a page.
+type Query struct {
+	From     Cursor
+	Backward bool
+	Floor    Cursor // if set, offsets below it are not read
+	Ceiling  int64  // unless 0, offsets from it on are not read
+	Filter   Filter // nil: every record
+	Count    int    // of records, at least 1
+	Keep     Keep
+
+	// A scan that has moved ends after this many bytes, or after this time unless it is 0.
+	// Bytes count as they are fetched or as they decompress, whichever is more.
+	Bytes int64
+	Time  time.Duration
+}
+
+// Ending says why a scan has ended.
+type Ending int
+
+const (
+	AtEnd Ending = iota // of all logs that could be read
+	Full
+	OutOfBytes
+	OutOfTime
+)
+
+// Page is the result of a scan.
+type Page struct {
+	Records  []Record // in the direction of the scan
+	From, To Cursor
+	Ending   Ending
+	Bytes    int64
+	// These count the offsets before From, between the cursors, and after To.
+	Behind, Passed, Ahead int64
+	Failed                []Log // partitions that were not read as far as needed
+}
+
+// reader is the state of one partition in a scan.
+type reader struct {
+	Log
+	from, at int64
+	// rank never decreases, and no unread record ranks below it.
+	rank    int64
+	dropped bool // a record did not fit into the page, so no later one will
+
+	bytes   int32     // to ask for
+	window  int64     // how many offsets a backward Fetch starts before at
+	waiting time.Time // since when the leader has sent nothing
+}
+
+// ranked is a record with its place in the page.
+type ranked struct {
+	Record
+	rank   int64
+	reader *reader
+}
+
+// scanner collects the records of the lowest ranks. A rank is a timestamp, negated in a
+// backward scan, and raised where that would change the order within a partition.
+type scanner struct {
+	Query
+	readers []*reader
+	found   []ranked // sorted; at most Count
+	decoder *recordbatch.Decoder
+	began   time.Time
+	bytes   int64
+	moved   bool
+}
+
+// Scan reads a page. It fails only if ctx ends.
+func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
+	s := &scanner{Query: q, began: time.Now()}
+	if q.Filter == nil {
+		s.Count++ // one more tells whether a record follows, or only gaps and markers
+	}
+	for i, log := range t.Logs {
+		r := &reader{Log: log, from: q.From.at(i), rank: math.MinInt64, window: int64(s.Count)}
+		r.bytes = int32(min(max(fetchBytesMax/len(t.Logs), 4<<10), partBytesMax/4))
+		if r.from == unknown && r.Err == nil {
+			r.Err = errors.New("the leader did not answer when the time was looked up; start from the time again")
+		}
+		if r.Err == nil {
+			r.End = min(r.End, cmp.Or(q.Ceiling, r.End))
+			r.Start = min(max(r.Start, q.Floor.at(i)), r.End)
+			r.from = min(max(r.from, r.Start), r.End)
+		}
+		r.at = r.from
+		s.readers = append(s.readers, r)
+	}
+	for leader := int32(-1); !s.spent() && ctx.Err() == nil; {
+		readers := s.nextReaders(leader)
+		if len(readers) == 0 {
+			break
+		}
+		leader = readers[0].Leader
+		select {
+		case turns <- struct{}{}:
+			s.read(ctx, t, readers)
+			<-turns
+		case <-ctx.Done():
+		}
+	}
+	return s.page(q.Count), ctx.Err()
+}
+
+func (s *scanner) spent() bool {
+	return s.moved && (s.bytes >= s.Bytes || s.Time > 0 && time.Since(s.began) >= s.Time)
+}
+
+// ahead counts the offsets that r has not passed.
+func (s *scanner) ahead(r *reader) int64 {
+	if s.Backward {
+		return r.at - r.Start
+	}
+	return r.End - r.at
+}
+
+// signed makes a timestamp or a partition's number sort in the direction of the scan.
+func (s *scanner) signed(n int64) int64 {
+	if s.Backward {
+		return -n
+	}
+	return n
+}
+
+// precedes reports whether the next record of r may come before one that was found.
+func (s *scanner) precedes(r *reader, other *ranked) bool {
+	return r.rank < other.rank || r.rank == other.rank && s.signed(int64(r.Partition-other.Partition)) < 0
+}
+
+func (s *scanner) hasRoom(r *reader) bool {
+	return !r.dropped && (len(s.found) < s.Count || s.precedes(r, &s.found[len(s.found)-1]))
+}
+
+func (s *scanner) needs(r *reader) bool { return r.Err == nil && s.ahead(r) > 0 && s.hasRoom(r) }
+
+// nextReaders chooses the partitions of a Fetch. Leaders take turns, and the partitions
+// that are furthest behind go first.
+func (s *scanner) nextReaders(previousLeader int32) []*reader {
+	readers := slices.DeleteFunc(slices.Clone(s.readers), func(r *reader) bool { return !s.needs(r) })
+	slices.SortStableFunc(readers, func(a, b *reader) int {
+		return cmp.Or(cmp.Compare(uint32(a.Leader-previousLeader-1), uint32(b.Leader-previousLeader-1)), cmp.Compare(a.rank, b.rank))
+	})
+	room := min(fetchBytesMax, s.Bytes-s.bytes)
+	for i, r := range readers {
+		if room -= int64(r.bytes); i > 0 && (room < 0 || r.Leader != readers[0].Leader) {
+			return readers[:i]
+		}
+	}
+	return readers
+}
+
+// read sends one Fetch and takes its records.
+func (s *scanner) read(ctx context.Context, t *Topic, readers []*reader) {
+	parts, asked := make([]consume.Part, len(readers)), map[int32]*reader{}
+	for i, r := range readers {
+		parts[i], asked[r.Partition] = consume.Part{Partition: r.Partition, Offset: s.fetchOffset(r), BytesMax: r.bytes}, r
+	}
+	fetching, cancel := context.WithTimeout(ctx, storeMax)
+	defer cancel()
+	answers, err := t.fetch(fetching, parts)
+	if err != nil {
+		for _, r := range s.readers {
+			if r.Leader == readers[0].Leader && s.needs(r) {
+				r.Err = ofLeader(err)
+			}
+		}
+		return
+	}
+	s.decoder = recordbatch.NewDecoder(BatchBytesMax)
+	defer func() { s.decoder = nil }() // its buffer belongs to this turn
+	before := s.bytes
+	for i := range answers {
+		if r := asked[answers[i].Partition]; r != nil && (!s.moved || s.bytes < s.Bytes) {
+			s.take(ctx, r, &answers[i])
+		}
+	}
+	for _, r := range readers {
+		switch {
+		case s.bytes > before:
+			r.waiting = time.Time{}
+		case r.waiting.IsZero():
+			r.waiting = time.Now()
+		case time.Since(r.waiting) > storeMax && r.Err == nil:
+			r.Err = client.KafkaErrorf(kerr.RequestTimedOut, "no records came within %s; try again, or see `strandline tier status`", storeMax)
+		}
+	}
+}
+
+func (s *scanner) fetchOffset(r *reader) int64 {
+	if s.Backward {
+		return max(r.Start, r.at-r.window)
+	}
+	return r.at
+}
+
+// add puts the next record of r into the page. The caller has checked that it has room.
+func (s *scanner) add(r *reader, record Record) {
+	record.Partition = r.Partition
+	i := len(s.found)
+	for i > 0 && s.precedes(r, &s.found[i-1]) {
+		i--
+	}
+	s.found = slices.Insert(s.found, i, ranked{record, r.rank, r})
+	s.trim(s.Count)
+}
+
+// trim leaves the records beyond count to the next page.
+func (s *scanner) trim(count int) {
+	for len(s.found) > count {
+		last := s.found[len(s.found)-1]
+		s.drop(last.reader, last.Offset, last.Last)
+		s.found = s.found[:len(s.found)-1]
+	}
+}
+
+// drop stops r before a range of offsets.
+func (s *scanner) drop(r *reader, first, last int64) {
+	if r.dropped, r.at = true, first; s.Backward {
+		r.at = last + 1
+	}
+}
+
+func (s *scanner) page(count int) Page {
+	p := Page{Bytes: s.bytes}
+	unfinished := slices.ContainsFunc(s.readers, s.needs)
+	s.trim(count)
+	for _, f := range s.found {
+		p.Records = append(p.Records, f.Record)
+	}
+	for _, r := range s.readers {
+		p.From, p.To = append(p.From, r.from), append(p.To, r.at)
+		if r.Err != nil {
+			p.Failed = append(p.Failed, r.Log)
+			continue
+		}
+		passed := s.signed(r.at - r.from)
+		p.Passed, p.Ahead, p.Behind = p.Passed+passed, p.Ahead+s.ahead(r), p.Behind+r.End-r.Start-passed-s.ahead(r)
+	}
+	switch {
+	case p.Ahead == 0:
+	case unfinished && s.bytes >= s.Bytes:
+		p.Ending = OutOfBytes
+	case len(p.Records) == count:
+		p.Ending = Full
+	default:
+		p.Ending = OutOfTime
+	}
+	return p
+}

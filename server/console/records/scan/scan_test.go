@@ -1,0 +1,256 @@
+package scan
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/client"
+	"strandline/broker/storage/recordbatch"
+	"strandline/cmd/strandline/consume"
+	"strandline/internal/cluster"
+)
+
+type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// fakeLog is a partition in memory.
+type fakeLog struct {
+	batches []recordbatch.Batch
+	aborted map[int64]abortedTransaction // by the offset of the marker
+}
+
+// topicOf answers as a broker does: only the first batch may exceed the limit of a partition.
+func topicOf(logs ...fakeLog) *Topic {
+	t := &Topic{}
+	for i, log := range logs {
+		t.Logs = append(t.Logs, Log{Partition: int32(i), Leader: int32(i % 2), End: int64(log.batches[len(log.batches)-1].NextOffset())})
+	}
+	t.fetch = func(_ context.Context, parts []consume.Part) (answers []kmsg.FetchResponseTopicPartition, _ error) {
+		first := true
+		for _, part := range parts {
+			answer := kmsg.FetchResponseTopicPartition{Partition: part.Partition}
+			for _, b := range logs[part.Partition].batches {
+				if int64(b.NextOffset()) <= part.Offset {
+					continue
+				}
+				if room := max(int(part.BytesMax)-len(answer.RecordBatches), 0); len(b) > room && !first {
+					answer.RecordBatches = append(answer.RecordBatches, b[:room]...)
+					break
+				}
+				answer.RecordBatches, first = append(answer.RecordBatches, b...), false
+			}
+			for marker, aborted := range logs[part.Partition].aborted {
+				if marker >= part.Offset {
+					answer.AbortedTransactions = append(answer.AbortedTransactions, aborted)
+				}
+			}
+			answers = append(answers, answer)
+		}
+		return answers, nil
+	}
+	return t
+}
+
+func batchOf(codec recordbatch.Codec, offset int64, values ...[]byte) recordbatch.Batch {
+	b := recordbatch.NewBuilder(recordbatch.Options{Codec: codec, BaseOffset: cluster.Offset(offset)})
+	for _, value := range values {
+		b.Add(offset, nil, value)
+	}
+	return b.Build()
+}
+
+// randomLog has gaps, large batches, transactions and disordered timestamps. It also returns
+// the committed records.
+func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []recordbatch.Record) {
+	log.aborted = map[int64]abortedTransaction{}
+	offset, now := cluster.Offset(0), int64(1000)
+	for range 1 + random.IntN(25) {
+		offset += []cluster.Offset{0, 0, 0, 3, 1 << 33}[random.IntN(5)]
+		o := recordbatch.Options{BaseOffset: offset, Codec: recordbatch.Codec(2 * random.IntN(2)), Transactional: random.IntN(3) == 0, Producer: &recordbatch.Producer{ID: 7}}
+		abort, b := o.Transactional && random.IntN(2) == 0, recordbatch.NewBuilder(o)
+		for range 1 + random.IntN(12) {
+			if now += random.Int64N(9) - 3; random.IntN(2) == 0 {
+				b.Add(now, nil, nil) // compaction makes a gap of it
+				offset++
+			}
+			r := recordbatch.Record{Offset: offset, Timestamp: now, Key: []byte{byte('a' + random.IntN(4))}, Value: make([]byte, []int{0, 10, 10, 60 << 10}[random.IntN(4)])}
+			b.Add(r.Timestamp, r.Key, r.Value)
+			if offset++; !abort {
+				committed = append(committed, r)
+			}
+		}
+		compacted, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b.Build(), recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool { return r.Key != nil }})
+		require.NoError(t, err)
+		log.batches = append(log.batches, compacted)
+		if o.Transactional {
+			marker := recordbatch.Marker{Type: recordbatch.ControlCommit}
+			if abort {
+				marker.Type, log.aborted[int64(offset)] = recordbatch.ControlAbort, abortedTransaction{ProducerID: 7, FirstOffset: int64(o.BaseOffset)}
+			}
+			log.batches = append(log.batches, recordbatch.NewMarkerBatch(recordbatch.Options{BaseOffset: offset, Producer: o.Producer}, 1<<40, marker))
+			offset++
+		}
+	}
+	return log, committed
+}
+
+func TestPagesShowEachRecordOnce(t *testing.T) {
+	for seed := range uint64(30) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		q := Query{Backward: seed%2 == 0, Count: 1 + random.IntN(30), Bytes: []int64{1, 300 << 10, 1 << 40}[seed%3]}
+		if seed%5 < 2 {
+			q.Filter = search(t, "exact", "a")
+		}
+		logs, want, got := make([]fakeLog, 1+random.IntN(4)), map[int32][]int64{}, map[int32][]int64{}
+		for p := range logs {
+			var records []recordbatch.Record
+			logs[p], records = randomLog(t, random)
+			for _, r := range records {
+				if r.Offset >= 2 && (q.Filter == nil || string(r.Key) == "a") {
+					want[int32(p)] = append(want[int32(p)], int64(r.Offset))
+				}
+			}
+		}
+		topic := topicOf(logs...)
+		for i := range topic.Logs {
+			topic.Logs[i].Start = min(2, topic.Logs[i].End) // within a batch, as after DeleteRecords
+		}
+		if q.Backward {
+			q.From = topic.Seek(t.Context(), client.Position{Kind: client.AtLatest})
+		}
+		for {
+			p, err := topic.Scan(t.Context(), q)
+			require.NoError(t, err)
+			require.Empty(t, p.Failed)
+			require.LessOrEqual(t, len(p.Records), q.Count)
+			for _, r := range p.Records {
+				got[r.Partition] = append(got[r.Partition], r.Offset)
+			}
+			if q.Filter == nil && q.Bytes == 1<<40 && len(want) > 0 {
+				require.NotEmpty(t, p.Records, "seed %d: a link led to an empty page", seed)
+			}
+			if q.From, err = ParseCursor(p.To.String()); p.Ending == AtEnd {
+				break
+			}
+			require.NoError(t, err)
+			require.Positive(t, p.Passed, "seed %d", seed)
+			require.NotEqual(t, OutOfTime, p.Ending, "seed %d", seed)
+		}
+		for _, offsets := range got {
+			if q.Backward {
+				slices.Reverse(offsets)
+			}
+		}
+		require.Equal(t, want, got, "seed %d", seed)
+	}
+}
+
+func TestPartitionsMergeByTimeAndThePreviousPageIsTheSame(t *testing.T) {
+	logs := make([]fakeLog, 3)
+	for offset := range int64(20) {
+		for p := range int(1 + offset%3) {
+			logs[p].batches = append(logs[p].batches, batchOf(recordbatch.None, offset, nil))
+		}
+	}
+	topic := topicOf(logs...)
+	first, _ := topic.Scan(t.Context(), Query{Count: 5, Bytes: 1 << 20})
+	var order []string
+	for _, r := range first.Records {
+		order = append(order, fmt.Sprint(r.Partition, ":", r.Offset))
+	}
+	require.Equal(t, []string{"0:0", "0:1", "1:1", "0:2", "1:2"}, order)
+	back, _ := topic.Scan(t.Context(), Query{From: first.To, Backward: true, Count: 5, Bytes: 1 << 20})
+	slices.Reverse(back.Records)
+	require.Equal(t, first.Records, back.Records)
+	require.Equal(t, AtEnd, back.Ending)
+}
+
+func TestDecompressionIsBoundedAndCounted(t *testing.T) {
+	log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.Zstd, 0, make([]byte, BatchBytesMax), nil)}}
+	for offset := range int64(10) {
+		log.batches = append(log.batches, batchOf(recordbatch.Zstd, 2+offset, make([]byte, 1<<20)))
+	}
+	p, _ := topicOf(log).Scan(t.Context(), Query{Count: 50, Bytes: BatchBytesMax + 3<<20, Keep: Keep{Bytes: 8}})
+	require.Equal(t, OutOfBytes, p.Ending)
+	require.Equal(t, Cursor{5}, p.To)
+	require.Equal(t, Record{Last: 1, Err: errTooLarge}, p.Records[0])
+	require.Equal(t, Field{Bytes: make([]byte, 8), Size: 1 << 20}, p.Records[1].Value)
+}
+
+func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log fakeLog
+		for offset := range int64(10) {
+			log.batches = append(log.batches, batchOf(recordbatch.None, offset, make([]byte, 1<<20)))
+		}
+		topic, fetches := topicOf(log), 0
+		fetch := topic.fetch
+		topic.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+			fetches++
+			time.Sleep(400 * time.Millisecond)
+			return fetch(ctx, parts)
+		}
+		q := Query{Count: 50, Filter: search(t, "", "absent"), Bytes: 1 << 30, Time: time.Second}
+		p, _ := topic.Scan(t.Context(), q)
+		require.Equal(t, OutOfTime, p.Ending)
+		require.Equal(t, Cursor{3}, p.To, "the last Fetch is not wasted")
+
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		q.Time, fetches = 0, 0
+		_, err := topic.Scan(ctx, q)
+		require.Error(t, err)
+		require.Equal(t, 2, fetches)
+	})
+}
+
+func TestFailedPartitionKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.None, 0, nil, nil)}}
+		topic := topicOf(log, log)
+		fetch := topic.fetch
+		topic.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+			if parts[0].Partition == 0 { // its store hangs
+				time.Sleep(500 * time.Millisecond)
+				return []kmsg.FetchResponseTopicPartition{{}}, nil
+			}
+			return fetch(ctx, parts)
+		}
+		p, _ := topic.Scan(t.Context(), Query{Count: 50, Bytes: 1 << 20})
+		require.Equal(t, Cursor{0, 2}, p.To)
+		require.Len(t, p.Records, 2)
+		require.ErrorIs(t, p.Failed[0].Err, kerr.RequestTimedOut)
+	})
+}
+
+func TestSearchAndKeep(t *testing.T) {
+	b := recordbatch.NewBuilder(recordbatch.Options{})
+	b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
+	topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
+	for query, want := range map[string]bool{
+		"key user": true, "key paid": false, "exact user": false, "exact user-7": true, "value ai": true, "value abc": false,
+		"header tra": true, "header trace=b": true, "header null=b": false, "header user": false, " abc": true, " PAID": false,
+	} {
+		place, text, _ := bytes.Cut([]byte(query), []byte(" "))
+		p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
+		require.Equal(t, want, len(p.Records) == 1, query)
+	}
+	p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: Keep{Bytes: 10, Headers: 5}})
+	require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
+}
+
+// search returns a filter for records without schemas.
+func search(t *testing.T, place, text string) Filter {
+	filter, err := Search(place, text, func([]byte) *Decoded { return nil })
+	require.NoError(t, err)
+	return filter
+}

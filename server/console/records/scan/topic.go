@@ -1,0 +1,130 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/client"
+	"strandline/cmd/strandline/consume"
+)
+
+// storeMax is how long a leader may take for a request that can need the object store.
+const storeMax = 10 * time.Second
+
+// Log is the readable range of a partition. End is exclusive.
+type Log struct {
+	Partition, Leader int32
+	Start, End        int64
+	Err               error // the range is unknown
+}
+
+// Topic is the partitions that a scan reads.
+type Topic struct {
+	ID         string // differs once the topic is deleted and created again
+	Logs       []Log
+	Partitions int // of the whole topic
+
+	fetch  func(context.Context, []consume.Part) ([]kmsg.FetchResponseTopicPartition, error)
+	lookUp func(ctx context.Context, millis int64) (kadm.ListedOffsets, error)
+	name   string
+}
+
+// Open lists the range of one partition, or of all for -1. If a leader does not answer,
+// only its partitions have an error.
+func Open(ctx context.Context, conn *client.Connection, name string, partition int32, isolation string) (*Topic, error) {
+	ctx, cancel := context.WithTimeout(ctx, conn.Flags.Timeout)
+	defer cancel()
+	adm := conn.Admin()
+	topics, err := adm.ListTopicsWithInternal(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	detail, err := client.OneTopic(topics, name)
+	if err != nil {
+		return nil, err
+	}
+	if int(partition) >= len(detail.Partitions) {
+		return nil, client.UnknownPartition(name, partition, len(detail.Partitions))
+	}
+	t := &Topic{ID: hex.EncodeToString(detail.ID[:]), Partitions: len(detail.Partitions), name: name}
+	t.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+		return consume.Fetch(ctx, conn, detail, isolation, parts)
+	}
+	t.lookUp = func(ctx context.Context, millis int64) (kadm.ListedOffsets, error) {
+		return adm.ListOffsetsAfterMilli(ctx, millis, name)
+	}
+	listEnds := adm.ListEndOffsets
+	if isolation == client.ReadCommitted {
+		listEnds = adm.ListCommittedOffsets
+	}
+	var starts kadm.ListedOffsets
+	var startErr error
+	var listing sync.WaitGroup
+	listing.Go(func() { starts, startErr = adm.ListStartOffsets(ctx, name) })
+	ends, endErr := listEnds(ctx, name)
+	listing.Wait()
+	for _, p := range detail.Partitions.Sorted() {
+		if partition < 0 || p.Partition == partition {
+			start, noStart := t.listed(starts, startErr, p.Partition)
+			end, noEnd := t.listed(ends, endErr, p.Partition)
+			t.Logs = append(t.Logs, Log{p.Partition, p.Leader, min(start, end), end, cmp.Or(noStart, noEnd)})
+		}
+	}
+	return t, nil
+}
+
+// listed returns a partition's offset in an answer that may lack some leaders.
+func (t *Topic) listed(offsets kadm.ListedOffsets, err error, partition int32) (int64, error) {
+	if l, ok := offsets.Lookup(t.name, partition); ok {
+		return l.Offset, ofLeader(l.Err)
+	}
+	return 0, ofLeader(cmp.Or(client.OfOneBroker(err), client.ErrNoAnswer))
+}
+
+var errSilent = client.KafkaErrorf(kerr.BrokerNotAvailable, "no leader answers; try again, or see `strandline cluster status`")
+
+// ofLeader gives one error for the ways in which a leader can be absent.
+func ofLeader(err error) error {
+	if err != nil && (client.ConnectionLost(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.LeaderNotAvailable)) {
+		return errSilent
+	}
+	return err
+}
+
+// Seek returns the cursor at a position. A scan moves an offset outside a log to the
+// nearer end of that log.
+func (t *Topic) Seek(ctx context.Context, to client.Position) Cursor {
+	c := make(Cursor, len(t.Logs))
+	var found kadm.ListedOffsets
+	var lookUpErr error
+	if to.Kind == client.AtTime {
+		ctx, cancel := context.WithTimeout(ctx, storeMax)
+		defer cancel()
+		found, lookUpErr = t.lookUp(ctx, to.N)
+	}
+	for i, log := range t.Logs {
+		switch to.Kind {
+		case client.AtLatest:
+			c[i] = math.MaxInt64
+		case client.AtOffset:
+			c[i] = to.N
+		case client.AtTime:
+			offset, err := t.listed(found, lookUpErr, log.Partition)
+			if c[i] = offset; err != nil {
+				c[i], t.Logs[i].Err = unknown, err
+			} else if offset < 0 { // no record is that new
+				c[i] = math.MaxInt64
+			}
+		}
+	}
+	return c
+}

@@ -1,0 +1,190 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/produce"
+	"strandline/schema/serde"
+	"strandline/server/console/page"
+	"strandline/server/console/schemas"
+	"strandline/server/console/visit"
+)
+
+const writePath = "/console/produce"
+
+// writing is the data of write.html: the form as it was sent, and the outcome.
+type writing struct {
+	Topic, Partition, Key, Value, Headers string
+	Tombstone, ReadOnly                   bool
+	KeySchema, ValueSchema                encoding
+	HasRegistry                           bool
+	Subjects                              []string // to suggest
+	RegistryErr                           error    // why there are none
+
+	Written *kgo.Record
+	Err     error
+	Command string
+}
+
+// encoding is the schema of a key or a value. Without a subject, the text is written as it is.
+type encoding struct{ Subject, Message string }
+
+// suggestionsMax bounds the subjects that the form suggests.
+const suggestionsMax = 500
+
+// serveWrite writes only for a POST to writePath. Any other request shows the form and its command.
+func serveWrite(w http.ResponseWriter, r *http.Request) {
+	if err := r.ParseForm(); err != nil {
+		page.Fail(w, r, page.Topics, usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
+		return
+	}
+	// A browser sends each line end of a text area as \r\n.
+	area := func(key string) string { return strings.ReplaceAll(r.PostFormValue(key), "\r\n", "\n") }
+	f := &writing{
+		Topic: r.FormValue("topic"), Partition: r.FormValue("partition"), Key: r.PostFormValue("key"), Value: area("value"), Headers: area("headers"),
+		Tombstone: r.PostFormValue("tombstone") != "", ReadOnly: visit.Of(r).ReadOnly, HasRegistry: r.PostForm.Has("schema"),
+		KeySchema:   encoding{r.PostFormValue("key-schema"), r.PostFormValue("key-message")},
+		ValueSchema: encoding{r.PostFormValue("schema"), r.PostFormValue("message")},
+	}
+	if r.Method != http.MethodPost {
+		if _, err := visit.Client(r).FindTopic(r.Context(), f.Topic); err != nil {
+			page.Fail(w, r, page.Topics, err)
+			return
+		}
+		f.suggest(r)
+	}
+	record, invalid := f.record()
+	if invalid == nil {
+		f.Command = f.command(visit.Of(r), record)
+	}
+	if r.Method == http.MethodPost {
+		if f.Err = invalid; f.Err == nil && r.URL.Path == writePath {
+			f.Written, f.Err = f.write(r, record)
+		}
+	}
+	views.Render(w, r, "write.html", page.View{Title: "Write to " + output.Shown(f.Topic), Section: page.Topics, Status: page.StatusOf(f.Err), Data: f})
+}
+
+// suggest chooses the subjects that are named after the topic, since its consumers expect them.
+func (f *writing) suggest(r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), lookUpTime)
+	defer cancel()
+	_, subjects, err := schemas.Subjects(ctx, r)
+	if f.HasRegistry = !errors.Is(err, schemas.ErrNoRegistry); f.HasRegistry {
+		f.RegistryErr = err
+	}
+	if slices.Contains(subjects, f.Topic+"-key") {
+		f.KeySchema.Subject = f.Topic + "-key"
+	}
+	if slices.Contains(subjects, f.Topic+"-value") {
+		f.ValueSchema.Subject = f.Topic + "-value"
+	}
+	f.Subjects = subjects[:min(len(subjects), suggestionsMax)]
+}
+
+func (f *writing) command(v visit.Visit, record produce.Single) string {
+	input, args := record.Arguments()
+	flags := f.ValueSchema.flags("--", record.Value) + f.KeySchema.flags("--key-", record.Key)
+	if flags == "" {
+		return "printf %s " + input + " | " + v.Command(args)
+	}
+	if !f.Tombstone && (strings.TrimSpace(f.Key) == "null" || strings.TrimSpace(f.Value) == "null") {
+		flags += " --null-marker NO_NULL" // the command would take null for a tombstone
+	}
+	return "printf %s " + input + " | " + v.RegistryCommand(args+flags)
+}
+
+func (e encoding) flags(prefix string, text []byte) (flags string) {
+	if e.Subject == "" || text == nil {
+		return ""
+	}
+	if flags = " " + prefix + "schema " + output.ShellWord(e.Subject); e.Message != "" {
+		flags += " " + prefix + "message " + output.ShellWord(e.Message)
+	}
+	return flags
+}
+
+func (f *writing) write(r *http.Request, record produce.Single) (_ *kgo.Record, err error) {
+	if record.Key, err = f.KeySchema.encode(r, "key", record.Key); err != nil {
+		return nil, err
+	}
+	if record.Value, err = f.ValueSchema.encode(r, "value", record.Value); err != nil {
+		return nil, err
+	}
+	return record.Write(r.Context(), writer(r))
+}
+
+// encode converts the JSON of a key or a value. A null one stays null.
+func (e encoding) encode(r *http.Request, part string, text []byte) ([]byte, error) {
+	if e.Subject == "" || text == nil {
+		return text, nil
+	}
+	subject, _ := serde.SplitVersion(e.Subject)
+	registry, err := schemas.Open(r, subject)
+	if err != nil {
+		return nil, err
+	}
+	encoder, err := serde.New(registry).Encoder(r.Context(), e.Subject, e.Message)
+	if errors.As(err, new(*serde.UnavailableError)) {
+		return nil, schemas.Explain(err)
+	} else if err != nil {
+		return nil, usage.Errorf("%w", err)
+	}
+	if text, err = encoder.Encode(text); err != nil {
+		return nil, usage.Errorf("the %s does not fit version %d of %s: %w", part, encoder.Version, subject, err)
+	}
+	return text, nil
+}
+
+// writer waits longer than a page does, because a write that times out leaves its outcome unknown.
+func writer(r *http.Request) *client.Flags {
+	c := visit.Client(r)
+	c.Timeout *= 3
+	return c
+}
+
+// partitionOf reads the partition to write to. An empty field gives -1.
+func partitionOf(field string) (int32, error) {
+	if field == "" {
+		return -1, nil
+	}
+	n, err := strconv.ParseUint(field, 10, 31)
+	if err != nil {
+		return 0, usage.Errorf("partition %s: want a partition's number, or nothing to choose by key", field)
+	}
+	return int32(n), nil
+}
+
+func (f *writing) record() (s produce.Single, err error) {
+	s = produce.Single{Topic: f.Topic, Value: []byte(f.Value)}
+	if s.Partition, err = partitionOf(f.Partition); err != nil {
+		return s, err
+	}
+	if f.Key != "" {
+		s.Key = []byte(f.Key)
+	}
+	for line := range strings.SplitSeq(f.Headers, "\n") {
+		if strings.TrimSpace(line) != "" {
+			s.Headers = append(s.Headers, line)
+		}
+	}
+	switch {
+	case strings.ContainsRune(f.Key+f.Value+f.Headers, 0):
+		return s, usage.Errorf("the form takes only text; `strandline produce --whole` writes any bytes")
+	case f.Tombstone && f.Value != "":
+		return s, usage.Errorf("a tombstone has no value; clear the value or the box")
+	case f.Tombstone:
+		s.Value = nil
+	}
+	return s, nil
+}

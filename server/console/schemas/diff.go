@@ -1,0 +1,58 @@
+package schemas
+
+import (
+	"slices"
+	"strings"
+
+	"strandline/admin/output"
+)
+
+// comparisonsMax bounds the work of a diff. Beyond it, all lines between the first and the
+// last difference count as changed.
+const comparisonsMax = 4 << 20
+
+// line is a line of a diff. Sign is "-", "+" or " ".
+type line struct{ Sign, Text string }
+
+// linesOf indents a schema that is JSON, unless deep nesting would blow it up.
+func linesOf(schema string) []string {
+	return strings.Split(strings.TrimSpace(strings.ReplaceAll(output.Indented(schema), "\r\n", "\n")), "\n")
+}
+
+// diff keeps a longest common subsequence of the lines. A comma at the end of a line is no
+// difference, since it only says that something follows.
+func diff(before, after []string) (lines []line) {
+	same := func(a, b string) bool { return strings.TrimSuffix(a, ",") == strings.TrimSuffix(b, ",") }
+	var tail []line
+	for len(before) > 0 && len(after) > 0 && same(before[0], after[0]) {
+		lines, before, after = append(lines, line{" ", after[0]}), before[1:], after[1:]
+	}
+	for i, j := len(before)-1, len(after)-1; i >= 0 && j >= 0 && same(before[i], after[j]); i, j = i-1, j-1 {
+		tail, before, after = append(tail, line{" ", after[j]}), before[:i], after[:j]
+	}
+	// common[i*width+j] counts the lines that before[i:] and after[j:] share.
+	var common []int32
+	width := len(after) + 1
+	if len(before)*len(after) <= comparisonsMax {
+		common = make([]int32, (len(before)+1)*width)
+		for i, old := range slices.Backward(before) {
+			for j, now := range slices.Backward(after) {
+				if common[i*width+j] = max(common[(i+1)*width+j], common[i*width+j+1]); same(old, now) {
+					common[i*width+j] = common[(i+1)*width+j+1] + 1
+				}
+			}
+		}
+	}
+	for i, j := 0, 0; i < len(before) || j < len(after); {
+		switch both := i < len(before) && j < len(after); {
+		case both && common != nil && same(before[i], after[j]):
+			lines, i, j = append(lines, line{" ", after[j]}), i+1, j+1
+		case j == len(after) || both && (common == nil || common[(i+1)*width+j] >= common[i*width+j+1]):
+			lines, i = append(lines, line{"-", before[i]}), i+1
+		default:
+			lines, j = append(lines, line{"+", after[j]}), j+1
+		}
+	}
+	slices.Reverse(tail)
+	return append(lines, tail...)
+}

@@ -1,0 +1,211 @@
+// Package schemas is the console's read-only pages of the schema registry: the subjects, a
+// subject's versions, and what changed between two of them.
+//
+// Goroutines: a few for the rows of the list, ended before the page is sent.
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/schema/format"
+	"strandline/schema/serde"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+const subjectPath = "/console/subject"
+
+// rowsAtOnce bounds the requests for the latest versions in the list.
+const rowsAtOnce = 4
+
+//go:embed *.html
+var files embed.FS
+
+var views = page.NewViews(files, nil)
+
+// Routes registers the pages.
+func Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+page.Schemas.Path, list)
+	mux.HandleFunc("GET "+subjectPath, showSubject)
+	mux.HandleFunc("GET /console/schema", showID)
+}
+
+// row is a subject. Latest is nil if it did not arrive in time.
+type row struct {
+	Name   string
+	Latest *sr.SubjectSchema
+}
+
+func nameOf(r *row) string { return r.Name }
+
+var listing = page.Listing[*row]{
+	Noun: "subject", Sort: "name", Text: nameOf,
+	Columns: []page.Column[*row]{{Key: "name", Title: "Subject", Compare: page.By(nameOf)}, {Title: "Type"}, {Title: "Latest version", Number: true}, {Title: "Schema id", Number: true, Wide: true}},
+}
+
+func list(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), visit.Timeout)
+	defer cancel()
+	registry, subjects, err := Subjects(ctx, r)
+	var rows []*row
+	for _, name := range subjects {
+		rows = append(rows, &row{Name: name})
+	}
+	v := struct {
+		Table   page.Table[*row]
+		Err     error
+		Off     bool
+		Command string
+	}{page.List(r, rows, listing), err, errors.Is(err, ErrNoRegistry), visit.Of(r).RegistryCommand("schema list")}
+	var next atomic.Int32
+	var fetching sync.WaitGroup
+	for range rowsAtOnce {
+		fetching.Go(func() {
+			for i := int(next.Add(1)) - 1; i < len(v.Table.Rows); i = int(next.Add(1)) - 1 {
+				if latest, err := registry.SchemaByVersion(ctx, v.Table.Rows[i].Name, serde.Latest); err == nil {
+					v.Table.Rows[i].Latest = &latest
+				}
+			}
+		})
+	}
+	fetching.Wait()
+	if v.Off {
+		err = nil
+	}
+	views.Render(w, r, "list.html", page.View{Title: "Schemas", Section: page.Schemas, Status: page.StatusOf(err), Data: v})
+}
+
+// showID leads to a version with a schema id, also to one that is soft-deleted.
+func showID(w http.ResponseWriter, r *http.Request) {
+	link, err := linkOfID(r)
+	if err != nil {
+		page.Fail(w, r, page.Schemas, err)
+		return
+	}
+	http.Redirect(w, r, link, http.StatusSeeOther)
+}
+
+func linkOfID(r *http.Request) (string, error) {
+	id, err := strconv.ParseUint(r.FormValue("id"), 10, 31)
+	if err != nil {
+		return "", usage.Errorf("id %s: want a schema id", output.Shown(r.FormValue("id")))
+	}
+	registry, err := visit.Registry(r)
+	if err != nil {
+		return "", Explain(err)
+	}
+	for _, ctx := range []context.Context{r.Context(), sr.WithParams(r.Context(), sr.ShowDeleted)} {
+		uses, err := registry.SchemaVersionsByID(ctx, int(id))
+		if err != nil && !serde.NotFound(err) {
+			return "", Explain(err)
+		}
+		var subjects []string
+		for _, use := range uses {
+			subjects = append(subjects, use.Subject)
+		}
+		if subjects, err = visible(r, subjects); err != nil {
+			return "", err
+		}
+		if i := slices.IndexFunc(uses, func(use sr.SubjectVersion) bool { return slices.Contains(subjects, use.Subject) }); i >= 0 {
+			return page.URL(subjectPath, "name", uses[i].Subject, "version", uses[i].Version), nil
+		}
+	}
+	return "", &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("no subject that you may read has schema id %d", id)}
+}
+
+// subject is the data of subject.html: one version, compared with another if there is one.
+type subject struct {
+	Name, Level, Command string
+	Versions             []int // without the deleted ones, unless they are shown
+	Shown                sr.SubjectSchema
+	Deleted              bool // the shown version is soft-deleted
+	Lines                []string
+
+	Against *sr.SubjectSchema
+	Diff    []line
+	// Backward says why the shown version cannot read records of the other, and Forward the reverse.
+	Backward, Forward []format.Problem
+	CompareErr        error
+}
+
+func showSubject(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), 2*visit.Timeout)
+	defer cancel()
+	s := &subject{Name: r.FormValue("name")}
+	version, bad := strconv.ParseUint(cmp.Or(r.FormValue("version"), "0"), 10, 31)
+	against, alsoBad := strconv.ParseUint(cmp.Or(r.FormValue("against"), "0"), 10, 31)
+	if s.Name == "" || bad != nil || alsoBad != nil {
+		page.Fail(w, r, page.Schemas, usage.Errorf("the link needs a subject, and its versions must be numbers"))
+		return
+	}
+	registry, err := Open(r, s.Name)
+	if err == nil {
+		err = Explain(s.load(ctx, registry, int(version), int(against)))
+	}
+	if err != nil {
+		page.Fail(w, r, page.Schemas, err)
+		return
+	}
+	s.Command = visit.Of(r).RegistryCommand("schema get " + output.ShellWord(fmt.Sprint(s.Name, ":", s.Shown.Version)))
+	views.Render(w, r, "subject.html", page.View{Title: output.Shown(s.Name), Section: page.Schemas, Data: s})
+}
+
+// load reads a version, or the latest for 0. It compares it with against, or with the one before it for 0.
+func (s *subject) load(ctx context.Context, registry *sr.Client, version, against int) (err error) {
+	if s.Versions, err = registry.SubjectVersions(ctx, s.Name); err != nil && (version == 0 || !serde.NotFound(err)) {
+		return err
+	}
+	withDeleted := sr.WithParams(ctx, sr.ShowDeleted)
+	if slices.Sort(s.Versions); version == 0 && len(s.Versions) > 0 {
+		version = slices.Max(s.Versions)
+	}
+	if s.Shown, err = registry.SchemaByVersion(withDeleted, s.Name, version); err != nil {
+		return err
+	}
+	at, live := slices.BinarySearch(s.Versions, version)
+	if s.Deleted = !live; s.Deleted {
+		s.Versions = slices.Insert(s.Versions, at, version)
+	}
+	if level := registry.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), s.Name)[0]; level.Err == nil {
+		s.Level = level.Level.String()
+	}
+	if s.Lines = linesOf(s.Shown.Schema.Schema); against == 0 && at > 0 {
+		against = s.Versions[at-1]
+	}
+	if against == 0 || against == version {
+		return nil
+	}
+	other, err := registry.SchemaByVersion(withDeleted, s.Name, against)
+	if err != nil {
+		return err
+	}
+	s.Against, s.Diff = &other, diff(append(referenceLines(other), linesOf(other.Schema.Schema)...), append(referenceLines(s.Shown), s.Lines...))
+	codec := serde.New(registry)
+	shown, err := codec.Schema(ctx, s.Shown.ID)
+	before, otherErr := codec.Schema(ctx, other.ID)
+	if s.CompareErr = Explain(cmp.Or(err, otherErr)); s.CompareErr == nil {
+		s.Backward, s.Forward = format.Incompatibilities(shown, before), format.Incompatibilities(before, shown)
+	}
+	return nil
+}
+
+// referenceLines lets a diff show a reference that has moved to another version.
+func referenceLines(s sr.SubjectSchema) (lines []string) {
+	for _, ref := range s.References {
+		lines = append(lines, fmt.Sprintf("// reference %s: subject %s, version %d", ref.Name, ref.Subject, ref.Version))
+	}
+	return lines
+}

@@ -1,0 +1,146 @@
+package tier
+
+import (
+	"cmp"
+	"embed"
+	"fmt"
+	"html/template"
+	"net/http"
+	"strings"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/cmd/strandline/tier"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+	"strandline/tiering/billing"
+)
+
+//go:embed *.html
+var files embed.FS
+
+var views = page.NewViews(files, template.FuncMap{
+	"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost, "tuning": func() string { return tier.Tuning },
+	"zoneBill": tier.ZoneBillOf, "zoneItem": tier.ZoneItemOf, "zoneCost": tier.ZoneCostText, "switchText": tier.SwitchText,
+})
+
+// Routes adds the page to mux.
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, show) }
+
+// usage sums up the partitions of one topic, or of all.
+type usage struct {
+	Topic                                 string
+	LocalBytes, RemoteBytes, PendingBytes int64
+	PendingSegments                       int
+	PendingSeconds                        float64 // age of the oldest
+	report.Unsaved
+	Dollars float64 // a month, for storage
+	Share   float64 // of all bytes in the store
+
+	Trouble  string // of the first partition that has any
+	Troubled int    // partitions
+	Partial  bool   // a leader did not report
+}
+
+func (u *usage) add(p *report.TierPartition) {
+	u.Partial = u.Partial || p.LeaderMissing
+	u.LocalBytes += p.LocalBytes
+	u.RemoteBytes += p.RemoteBytes
+	u.PendingBytes += p.PendingBytes
+	u.PendingSegments += p.PendingSegments
+	u.UnsavedRecords += p.UnsavedRecords
+	u.PendingSeconds, u.UnsavedSeconds = max(u.PendingSeconds, p.OldestPendingSeconds), max(u.UnsavedSeconds, p.UnsavedSeconds)
+	troubles := []string{p.LastError, output.HeldText(p.OpenTransaction)}
+	if p.TierCompaction != nil {
+		troubles = append(troubles, output.CompactionTroubles(p.TierCompaction)...)
+	}
+	if trouble := cmp.Or(troubles...); trouble != "" {
+		u.Trouble = cmp.Or(u.Trouble, fmt.Sprintf("Partition %d: %s", p.Partition, trouble))
+		u.Troubled++
+	}
+}
+
+func byTopic(status *report.Tier) (topics []*usage, total usage) {
+	named := map[string]*usage{}
+	for i := range status.Partitions {
+		p := &status.Partitions[i]
+		if named[p.Topic] == nil {
+			named[p.Topic] = &usage{Topic: p.Topic}
+			topics = append(topics, named[p.Topic])
+		}
+		named[p.Topic].add(p)
+		total.add(p)
+	}
+	for _, u := range topics {
+		u.Share = float64(u.RemoteBytes) / float64(max(total.RemoteBytes, 1))
+		if status.Cost != nil {
+			u.Dollars = status.Cost.StorageCost(u.RemoteBytes)
+		}
+	}
+	return topics, total
+}
+
+func listing(billed bool) page.Listing[*usage] {
+	name := func(u *usage) string { return u.Topic }
+	columns := []page.Column[*usage]{
+		{Key: "name", Title: "Topic", Compare: page.By(name)},
+		{Key: "store", Title: "In the store", Number: true, Compare: page.By(func(u *usage) int64 { return u.RemoteBytes })},
+		{Key: "disk", Title: "On leaders' disks", Number: true, Wide: true, Compare: page.By(func(u *usage) int64 { return u.LocalBytes })},
+		{Key: "backlog", Title: "Backlog", Number: true, Compare: page.By(func(u *usage) int64 { return u.PendingBytes })},
+		{Key: "unsaved", Title: "Only on disk", Number: true, Wide: true, Compare: page.By(func(u *usage) int64 { return u.UnsavedRecords })},
+	}
+	if billed {
+		columns = append(columns, page.Column[*usage]{Key: "cost", Title: "A month", Number: true, Compare: page.By(func(u *usage) float64 { return u.Dollars })})
+	}
+	return page.Listing[*usage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
+}
+
+var uncoveredListing = page.Listing[report.UncoveredTopic]{
+	Noun: "topic", Prefix: "uncovered.", PerPage: 10, Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
+}
+
+func zoneListing() page.Listing[*billing.ZoneTopic] {
+	type topic = *billing.ZoneTopic
+	name := func(t topic) string { return t.Topic }
+	columns := []page.Column[topic]{{Key: "name", Title: "Topic", Compare: page.By(name)}}
+	for _, cause := range billing.ZoneCauses() {
+		columns = append(columns, page.Column[topic]{
+			Key: cause, Title: strings.ToUpper(cause[:1]) + cause[1:], Number: true, Wide: true, Compare: page.By(func(t topic) float64 { return t.Causes[cause].PerMonth }),
+		})
+	}
+	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.Unknown].DollarsPerMonth }
+	columns = append(columns, page.Column[topic]{Key: "cost", Title: "A month", Number: true, Compare: page.By(most)}, page.Column[topic]{Title: "write.path=bucket"})
+	return page.Listing[topic]{Noun: "topic", Prefix: "zones.", PerPage: 20, Sort: "-cost", Text: name, Columns: columns}
+}
+
+type view struct {
+	report.Tier
+	Stale      bool
+	BadObjects int
+	Total      usage
+	Topics     page.Table[*usage]
+	Uncovered  page.Table[report.UncoveredTopic]
+	ZoneTopics page.Table[*billing.ZoneTopic]
+}
+
+func show(w http.ResponseWriter, r *http.Request) {
+	var v view
+	c := visit.Client(r)
+	c.Timeout *= 6 // every broker describes each of its replicas
+	if err := c.GetPage(r.Context(), report.TierPath, &v.Tier); err != nil {
+		page.Fail(w, r, page.Tier, err)
+		return
+	}
+	topics, total := byTopic(&v.Tier)
+	v.Stale, v.Total, v.Topics = c.Stale, total, page.List(r, topics, listing(v.Cost != nil))
+	for _, d := range v.Damage {
+		v.BadObjects += d.Objects
+	}
+	if v.Backup != nil {
+		v.Uncovered = page.List(r, v.Backup.NotCovered, uncoveredListing)
+	}
+	if v.Zones != nil {
+		v.ZoneTopics = page.List(r, v.Zones.Topics, zoneListing())
+	}
+	views.Render(w, r, "tier.html", page.View{Title: "Tier", Section: page.Tier, Data: v})
+}

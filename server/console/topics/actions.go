@@ -1,0 +1,133 @@
+package topics
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/admin/client"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/topic"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+const (
+	// confirmField holds the topic's name as the person typed it.
+	confirmField = "confirm"
+	// actionTimeout is the commands' default. Creating many partitions outlasts a page's limit.
+	actionTimeout = 30 * time.Second
+)
+
+// action is a form before and after it is sent.
+type action struct {
+	heading
+	Command string
+	Losses  []string // what it discards
+	Done    bool
+	Err     error
+}
+
+// run acts if the request is a POST. An action with losses needs the topic's name.
+func (a *action) run(r *http.Request, act func() error) {
+	switch {
+	case r.Method != http.MethodPost:
+	case len(a.Losses) > 0 && r.PostFormValue(confirmField) != a.Name:
+		a.Err = usage.Errorf("nothing was changed; type the topic's name to confirm")
+	default:
+		a.Err = act()
+		a.Done = a.Err == nil
+	}
+}
+
+func actor(r *http.Request) *client.Flags {
+	c := visit.Client(r)
+	c.Timeout = actionTimeout
+	return c
+}
+
+func formOf(r *http.Request) (url.Values, error) {
+	if err := r.ParseForm(); err != nil {
+		return url.Values{}, usage.Errorf("reading the form: %w", err)
+	}
+	return r.Form, nil
+}
+
+// choice is a list in the form of a new topic. Its options are pairs of value and text.
+type choice struct {
+	Key, Title string
+	Options    [][2]string
+}
+
+var choices = []choice{
+	{"cleanup.policy", "Cleanup", [][2]string{{"delete", "Delete old records"}, {"compact", "Keep the last record of each key"}, {"compact,delete", "Both"}}},
+	{"retention.ms", "Retention", [][2]string{
+		{"3600000", "1 hour"}, {"86400000", "1 day"}, {"604800000", "7 days"}, {"2592000000", "30 days"}, {"31536000000", "365 days"}, {"-1", "Forever"},
+	}},
+	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and store"}, {"false", "Disks only"}}},
+}
+
+// create shows the form of a new topic with the command for its fields, and creates the topic on POST.
+func create(w http.ResponseWriter, r *http.Request) {
+	form, formErr := formOf(r)
+	partitions, partitionsErr := countIn(form, "partitions", 32)
+	replicas, replicasErr := countIn(form, "replicas", 16)
+	var settings, flags []string
+	for _, c := range choices {
+		if value := form.Get(c.Key); value != "" {
+			settings = append(settings, c.Key+"="+value)
+		}
+	}
+	for line := range strings.Lines(form.Get("configs")) {
+		if key, value, ok := strings.Cut(line, "="); ok {
+			settings = append(settings, strings.TrimSpace(key)+"="+strings.TrimSpace(value))
+		} else if line = strings.TrimSpace(line); line != "" {
+			settings = append(settings, line) // topic.Create says what is wrong with it
+		}
+	}
+	if partitions > 0 {
+		flags = append(flags, "--partitions", strconv.FormatInt(partitions, 10))
+	}
+	if replicas > 0 {
+		flags = append(flags, "--replication-factor", strconv.FormatInt(replicas, 10))
+	}
+	name := strings.TrimSpace(form.Get("name"))
+	a := action{
+		heading: heading{Name: name, ReadOnly: visit.Of(r).ReadOnly}, Err: cmp.Or(formErr, partitionsErr, replicasErr),
+		Command: command(r, "create", cmp.Or(name, "NAME"), append(flags, repeated("--config", settings)...)...),
+	}
+	var gap string
+	if a.Err == nil {
+		a.run(r, func() error {
+			created, err := topic.Create(r.Context(), actor(r), name, int32(partitions), int16(replicas), settings)
+			gap = topic.BackupGap(created, visit.Of(r).Command)
+			return err
+		})
+	}
+	render(w, r, "create.html", "Create a topic", a.Err, struct {
+		action
+		Form      url.Values
+		Choices   []choice
+		BackupGap string
+	}{a, form, choices, gap})
+}
+
+// remove asks for a topic's name, and deletes the topic on POST.
+func remove(w http.ResponseWriter, r *http.Request, h heading) {
+	if _, err := visit.Client(r).FindTopic(r.Context(), h.Name); err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	a := action{
+		heading: h, Command: command(r, "delete", h.Name),
+		Losses: []string{"All records of the topic are deleted, on the disks and in the store. So are the groups' offsets in it."},
+	}
+	if loss := topic.InternalLoss(h.Name); loss != "" {
+		a.Losses = append(a.Losses, "Without this topic, "+loss+".")
+	}
+	a.run(r, func() error { return topic.Delete(r.Context(), actor(r), h.Name) })
+	render(w, r, "delete.html", "Delete "+h.Name, a.Err, a)
+}

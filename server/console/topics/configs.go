@@ -1,0 +1,206 @@
+package topics
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/topic"
+	"strandline/metadata/config"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+// The form of configs has a field for each key, and another with each override as it was
+// shown. So it changes only what the person has edited, whatever others change meanwhile.
+const (
+	valueField = "value."
+	shownField = "shown."
+)
+
+type configRow struct {
+	Key, Value, Meaning, Doc string
+	Source, From             string // From is the broker's key that gives the value
+	Own                      bool   // set on the topic
+	Section                  int    // an index of configSections
+}
+
+// configSections order the configs. A config belongs to the first section that takes it.
+var configSections = []struct {
+	Title string
+	takes func(configRow) bool
+}{
+	{"Set on this topic", func(c configRow) bool { return c.Own }},
+	{"Retention", keyIn("retention.ms", "retention.bytes")},
+	{"Compaction", keyIn("cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio")},
+	{"Tier", func(c configRow) bool {
+		return strings.HasPrefix(c.Key, "remote.") || strings.HasPrefix(c.Key, "local.") || c.Key == "write.path"
+	}},
+	{"Set on the brokers", func(c configRow) bool { return c.From != "" }},
+	{"Other", func(configRow) bool { return true }},
+}
+
+func keyIn(keys ...string) func(configRow) bool {
+	return func(c configRow) bool { return slices.Contains(keys, c.Key) }
+}
+
+func (c configRow) Title() string { return configSections[c.Section].Title }
+
+var configListing = page.Listing[configRow]{
+	Noun: "config", PerPage: 1000, Text: func(c configRow) string { return c.Key + " " + c.Title() },
+}
+
+func configRows(settings topic.Settings) (rows []configRow) {
+	for _, c := range settings {
+		source := config.Source(c.Source)
+		key, _ := config.TopicKey(c.Key)
+		row := configRow{Key: c.Key, Value: c.MaybeValue(), Meaning: meaning(c.Key, c.MaybeValue()), Doc: key.Doc, Source: source.Place(), Own: source == config.SourceTopic}
+		if key.Effect == config.Ignored {
+			row.Doc = "No effect: " + key.Reason + "."
+		}
+		if !row.Own && source != config.SourceDefault && len(c.Synonyms) > 0 {
+			row.From = c.Synonyms[0].Key
+		}
+		for !configSections[row.Section].takes(row) {
+			row.Section++
+		}
+		rows = append(rows, row)
+	}
+	slices.SortStableFunc(rows, page.By(func(c configRow) int { return c.Section }))
+	return rows
+}
+
+// meaning returns a value in units, or "".
+func meaning(key, value string) string {
+	printed, text := output.SettingText(key, value)
+	if printed != value {
+		return printed
+	}
+	return text
+}
+
+// current reads a topic's settings and its number of partitions.
+func current(r *http.Request, name string) (settings topic.Settings, partitions int, settingsErr, topicErr error) {
+	var detail kadm.TopicDetail
+	var parts sync.WaitGroup
+	parts.Go(func() { detail, topicErr = visit.Client(r).FindTopic(r.Context(), name) })
+	settings, settingsErr = topic.ReadSettings(r.Context(), visit.Client(r), name)
+	parts.Wait()
+	return settings, len(detail.Partitions), settingsErr, topicErr
+}
+
+func configs(w http.ResponseWriter, r *http.Request, h heading) {
+	h.Tab = "configs"
+	settings, partitions, err, topicErr := current(r, h.Name)
+	if topicErr != nil {
+		page.Fail(w, r, page.Topics, topicErr)
+		return
+	}
+	render(w, r, "configs.html", h.Name, err, struct {
+		heading
+		Table      page.Table[configRow]
+		Partitions int
+		Err        error
+	}{h, page.List(r, configRows(settings), configListing), partitions, err})
+}
+
+// changeIn reads the form of configs. An emptied field resets its key.
+func changeIn(form url.Values) (change topic.Change, err error) {
+	for field := range form {
+		key, ok := strings.CutPrefix(field, valueField)
+		switch value := strings.TrimSpace(form.Get(field)); {
+		case !ok, value == form.Get(shownField+key):
+		case value == "":
+			change.Reset = append(change.Reset, key)
+		default:
+			change.Set = append(change.Set, key+"="+value)
+		}
+	}
+	slices.Sort(change.Set)
+	slices.Sort(change.Reset)
+	n, err := countIn(form, "partitions", 32)
+	if change.Partitions = int32(n); form.Get("partitions") == form.Get("shown-partitions") {
+		change.Partitions = -1
+	}
+	return change, err
+}
+
+// countIn reads a positive number of so many bits. An empty field gives -1.
+func countIn(form url.Values, field string, bits int) (int64, error) {
+	text := strings.TrimSpace(form.Get(field))
+	if text == "" {
+		return -1, nil
+	}
+	n, err := strconv.ParseInt(text, 10, bits)
+	if err != nil || n < 1 {
+		return -1, usage.Errorf("%s %s: want a number from 1 to %d", field, output.Shown(text), int64(1)<<(bits-1)-1)
+	}
+	return n, nil
+}
+
+// edit is a line of the review of a change.
+type edit struct{ Key, Before, After string }
+
+func editsOf(settings topic.Settings, partitions int, change topic.Change) (edits []edit) {
+	if change.Partitions >= 0 {
+		edits = append(edits, edit{"partitions", strconv.Itoa(partitions), strconv.Itoa(int(change.Partitions))})
+	}
+	text := func(key, value string) string {
+		if m := meaning(key, value); m != "" {
+			return value + " (" + m + ")"
+		}
+		return value
+	}
+	before, inherited := map[string]string{}, settings.Inherited()
+	for _, c := range settings {
+		before[c.Key] = text(c.Key, c.MaybeValue())
+	}
+	for _, pair := range change.Set {
+		key, value, _ := strings.Cut(pair, "=")
+		edits = append(edits, edit{key, before[key], text(key, value)})
+	}
+	for _, key := range change.Reset {
+		after := "the default"
+		if value := inherited[key]; value != "" {
+			after += ", " + text(key, value)
+		}
+		edits = append(edits, edit{key, before[key], after})
+	}
+	return edits
+}
+
+// alter shows a change for review, and applies it on POST.
+func alter(w http.ResponseWriter, r *http.Request, h heading) {
+	form, formErr := formOf(r)
+	change, changeErr := changeIn(form)
+	settings, partitions, settingsErr, topicErr := current(r, h.Name)
+	if err := cmp.Or(formErr, changeErr, topicErr, settingsErr); err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	flags := slices.Concat(repeated("--config", change.Set), repeated("--delete-config", change.Reset))
+	if change.Partitions >= 0 {
+		flags = append(flags, "--partitions", strconv.Itoa(int(change.Partitions)))
+	}
+	a := action{heading: h, Command: command(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
+	edits := editsOf(settings, partitions, change)
+	if len(edits) > 0 {
+		a.run(r, func() error { return topic.Alter(r.Context(), actor(r), h.Name, change) })
+	}
+	form.Del(confirmField)
+	form.Del("name")
+	render(w, r, "alter.html", "Change "+h.Name, a.Err, struct {
+		action
+		Edits []edit
+		Form  url.Values
+		Grows bool
+	}{a, edits, form, change.Partitions >= 0})
+}

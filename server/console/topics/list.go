@@ -1,0 +1,123 @@
+package topics
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"sync"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/cmd/strandline/topic"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+// listedGroups is how many groups a row of the list names.
+const listedGroups = 2
+
+type listRow struct {
+	topic.Listed
+	Size    output.Known
+	Lag     output.Known // of the group that is furthest behind
+	Partial bool         // the lag of some partitions is unknown
+	Readers []*reader    // those that are furthest behind
+	Others  int          // further readers
+}
+
+var topicTable = page.Listing[listRow]{
+	Noun: "topic", Sort: "name", Text: func(t listRow) string { return t.Topic },
+	Columns: []page.Column[listRow]{
+		{Key: "name", Title: "Topic", Compare: func(a, b listRow) int {
+			last := map[bool]int{true: 1}
+			return cmp.Or(last[a.Internal]-last[b.Internal], cmp.Compare(a.Topic, b.Topic))
+		}},
+		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.By(func(t listRow) int { return t.Partitions })},
+		{Key: "replicas", Title: "Replicas", Number: true, Wide: true, Compare: page.By(func(t listRow) int { return t.ReplicationFactor })},
+		{Key: "size", Title: "Stored", Number: true, Compare: page.By(func(t listRow) int64 { return t.Size.N })},
+		{Key: "disk", Title: "On disks", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.LocalBytes.N })},
+		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.RemoteBytes.N })},
+		{Key: "in", Title: "In", Number: true, Compare: page.By(func(t listRow) int64 { return t.In.N })},
+		{Key: "out", Title: "Out", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.Out.N })},
+		{Key: "groups", Title: "Groups", Wide: true, Compare: page.By(func(t listRow) int { return -len(t.Readers) - t.Others })},
+		{Key: "lag", Title: "Largest lag", Number: true, Compare: page.By(func(t listRow) int64 { return t.Lag.N })},
+	},
+}
+
+// activity is the parts of a page that may fail while the rest shows.
+type activity struct {
+	traffic    report.Traffic
+	TrafficErr error
+	Groups     survey
+}
+
+// activityDuring reads the traffic and the groups while main runs.
+func activityDuring(r *http.Request, main func()) (a activity) {
+	var parts sync.WaitGroup
+	parts.Go(func() { a.traffic, a.TrafficErr = topic.Traffic(r.Context(), visit.Client(r)) })
+	parts.Go(func() { a.Groups = surveyGroups(r) })
+	main()
+	parts.Wait()
+	return a
+}
+
+// gaps is what a page lacks.
+type gaps struct {
+	Stale      bool
+	Unanswered []report.Unanswered
+	Parts      []gap
+}
+
+// Live reports whether the page refreshes itself. Each denial would be a line in the audit log.
+func (g gaps) Live() bool {
+	return !slices.ContainsFunc(g.Parts, func(p gap) bool { return client.Denied(p.Err) })
+}
+
+type gap struct {
+	What string
+	Err  error
+}
+
+func (g *gaps) add(what string, err error) {
+	if err == nil {
+		return
+	}
+	if n := len(g.Parts); n > 0 && g.Parts[n-1].Err.Error() == err.Error() {
+		g.Parts[n-1].What += " and " + what
+		return
+	}
+	g.Parts = append(g.Parts, gap{what, err})
+}
+
+func list(w http.ResponseWriter, r *http.Request) {
+	var l topic.Listing
+	var err error
+	c := visit.Client(r)
+	a := activityDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
+	if err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	if a.TrafficErr == nil {
+		l.SetTraffic(a.traffic)
+	}
+	missing := gaps{Stale: c.Stale, Unanswered: l.Unanswered}
+	missing.add("sizes", cmp.Or(l.LocalErr, l.RemoteErr))
+	missing.add("traffic", a.TrafficErr)
+	missing.add("some groups", a.Groups.Err)
+	rows := make([]listRow, len(l.Topics))
+	for i, t := range l.Topics {
+		readers := a.Groups.readers[t.Topic]
+		slices.SortStableFunc(readers, func(a, b *reader) int { return cmp.Compare(b.Lag.N, a.Lag.N) })
+		shown := min(len(readers), listedGroups)
+		rows[i] = listRow{
+			Listed: t, Size: output.Known{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
+			Readers: readers[:shown], Others: len(readers) - shown,
+		}
+		for _, g := range readers {
+			rows[i].Lag, rows[i].Partial = larger(rows[i].Lag, g.Lag), rows[i].Partial || g.Partial
+		}
+	}
+	render(w, r, "list.html", "Topics", nil, map[string]any{"Table": page.List(r, rows, topicTable), "Gaps": missing, "ReadOnly": visit.Of(r).ReadOnly})
+}

@@ -1,0 +1,200 @@
+package topics
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/cmd/strandline/group"
+	"strandline/cmd/strandline/topic"
+	"strandline/metadata/config"
+	"strandline/server/console/page"
+	"strandline/server/console/schemas"
+	"strandline/server/console/visit"
+)
+
+const (
+	// fewPartitions is how many strips can be compared without a filter and a skyline.
+	fewPartitions = 12
+	// detailedGroups is how many groups the details of a partition name.
+	detailedGroups = 10
+)
+
+type partitionRow struct {
+	report.PartitionState
+	Topic     string
+	Strip     strip
+	Records   int64 // offsets, some of which compaction and markers leave without a record
+	Lag       output.Known
+	Positions []position // of the groups that are furthest behind
+	Trouble   string     // a word for the badge and the filter
+	// Compactions says what compaction does next, and what goes wrong.
+	Compactions []string
+}
+
+var partitionTable = page.Listing[partitionRow]{
+	Noun: "partition", Sort: "partition", Text: func(p partitionRow) string { return strconv.Itoa(int(p.Partition)) + " " + p.Trouble },
+	Columns: []page.Column[partitionRow]{
+		{Key: "partition", Title: "#", Compare: page.By(func(p partitionRow) int32 { return p.Partition })},
+		{Title: "Log start to log end"},
+		{Key: "offsets", Title: "Offsets", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.Records })},
+		{Key: "disk", Title: "On disk", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.LocalBytes })},
+		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.RemoteBytes })},
+		{Key: "lag", Title: "Largest lag", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.Lag.N })},
+		{Key: "leader", Title: "Leader", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int32 { return int32(p.Leader) })},
+	},
+}
+
+var readerTable = page.Listing[*reader]{
+	Noun: "group", Prefix: "group-", Sort: "name", PerPage: 10, Text: func(g *reader) string { return g.Group },
+	Columns: []page.Column[*reader]{
+		{Title: "Mark"},
+		{Key: "name", Title: "Group", Compare: page.By(func(g *reader) string { return g.Group })},
+		{Key: "state", Title: "State", Wide: true, Compare: page.By(func(g *reader) string { return g.State })},
+		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.By(func(g *reader) int { return len(g.Offsets) })},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(g *reader) int64 { return g.Lag.N })},
+	},
+}
+
+// topicView is a topic's first tab. Err is set if only the groups are known.
+type topicView struct {
+	heading
+	Gaps       gaps
+	Err        error
+	Tiered     bool
+	WritePath  string // "" if the configs cannot be read
+	Schemas    []schemas.Current
+	SchemasErr error
+	Iceberg    *reader // nil without a table
+	Rate       *report.Rate
+	Total      struct{ Records, Local, Remote int64 }
+	Troubles   map[string]int // partitions by their Trouble
+	Held       []page.Held
+	Legend     []legendEntry
+	Skyline    *skyline
+	Table      page.Table[partitionRow]
+	Readers    page.Table[*reader]
+}
+
+func partitions(w http.ResponseWriter, r *http.Request, h heading) {
+	h.Tab = "partitions"
+	v, c := topicView{heading: h}, visit.Client(r)
+	var status report.Topic
+	var facts sync.WaitGroup
+	brief, cancel := context.WithTimeout(r.Context(), group.PageWait)
+	defer cancel()
+	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
+	a := activityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
+	facts.Wait()
+	err := v.Err
+	if client.Denied(err) { // the status page needs a right on the cluster too
+		_, err = c.FindTopic(r.Context(), h.Name)
+	}
+	if err != nil {
+		page.Fail(w, r, page.Topics, err)
+		return
+	}
+	v.WritePath = writePath(r, h.Name, status, v.Err != nil)
+	v.Gaps, v.Tiered = gaps{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
+	if v.Err == nil {
+		v.Gaps.add("traffic", a.TrafficErr)
+		v.Gaps.Unanswered = topic.WithTrafficGaps(status.Unanswered, a.traffic)
+	}
+	v.Gaps.add("some groups", a.Groups.Err)
+	if a.TrafficErr == nil {
+		v.Rate = new(a.traffic.Topics[status.ID])
+	}
+	readers := a.Groups.readers[h.Name]
+	if i := slices.IndexFunc(readers, func(g *reader) bool { return g.Table }); i >= 0 {
+		v.Iceberg = readers[i]
+	}
+	rows := partitionRows(status, readers)
+	v.Table, v.Readers = page.List(r, rows, partitionTable), page.List(r, readers, readerTable)
+	v.summarize(rows)
+	render(w, r, "partitions.html", h.Name, nil, v)
+}
+
+// writePath asks for the configs only without the status. With it the page refreshes itself,
+// and each denial would be a line in the audit log.
+func writePath(r *http.Request, name string, status report.Topic, ask bool) string {
+	if ask {
+		settings, _ := topic.ReadSettings(r.Context(), visit.Client(r), name) // the tab of the configs explains a failure
+		if i := slices.IndexFunc(settings, func(c kadm.Config) bool { return c.Key == config.WritePathKey }); i >= 0 {
+			return settings[i].MaybeValue()
+		}
+	}
+	if len(status.Retention) == 0 { // the person may not describe the configs
+		return ""
+	}
+	if i := slices.IndexFunc(status.Overrides, func(c report.ConfigSource) bool { return c.Key == config.WritePathKey }); i >= 0 {
+		return status.Overrides[i].Value
+	}
+	return config.WritePathDirect
+}
+
+func partitionRows(t report.Topic, readers []*reader) []partitionRow {
+	positions := map[int32][]position{}
+	for _, g := range readers {
+		for _, o := range g.Offsets {
+			positions[o.Partition] = append(positions[o.Partition], position{g, o.Committed.N, o.Lag})
+		}
+	}
+	uploads := t.Tiered && !slices.ContainsFunc(t.Overrides, func(c report.ConfigSource) bool { return c.Key == "remote.log.copy.disable" && c.Value == "true" })
+	rows := make([]partitionRow, len(t.Partitions))
+	for i, p := range t.Partitions {
+		at := positions[p.Partition]
+		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newStrip(p, t.Tiered, uploads, at)}
+		row.Records, row.Positions = row.Strip.End-row.Strip.Start, at[:min(len(at), detailedGroups)]
+		for _, g := range at {
+			row.Lag = larger(row.Lag, g.Behind)
+		}
+		switch {
+		case p.Leader < 0:
+			row.Trouble = "offline"
+		case p.Offline != "":
+			row.Trouble = "unreported"
+		case len(p.ISR) < len(p.Replicas):
+			row.Trouble = "under-replicated"
+		}
+		if c := p.TierCompaction; c != nil {
+			row.Compactions = append([]string{output.NextStepText(c)}, output.CompactionTroubles(c)...)
+		} else if p.Compaction != "" {
+			row.Compactions = []string{p.Compaction}
+		}
+		rows[i] = row
+	}
+	return rows
+}
+
+// summarize sums all partitions. The legend explains the lanes that any of them has.
+func (v *topicView) summarize(rows []partitionRow) {
+	v.Troubles = map[string]int{}
+	lanes := map[string]bool{}
+	for _, p := range rows {
+		v.Total.Records += p.Records
+		v.Total.Remote += p.RemoteBytes
+		for _, replica := range p.Copies {
+			v.Total.Local += replica.LocalBytes
+		}
+		if p.Trouble != "" {
+			v.Troubles[p.Trouble]++
+		}
+		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
+			v.Held = append(v.Held, page.Held{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})
+		}
+		for _, l := range p.Strip.Lanes {
+			lanes[l.Name] = true
+		}
+	}
+	v.Legend = slices.DeleteFunc(slices.Clone(legend), func(e legendEntry) bool { return !lanes[e.Lane] })
+	if len(rows) > fewPartitions {
+		v.Skyline = new(newSkyline(rows))
+	}
+}

@@ -1,0 +1,90 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/cmd/strandline/group"
+	"strandline/server/console/visit"
+)
+
+// reader is a group that has committed offsets in a topic.
+type reader struct {
+	Group, State string
+	Table        bool   // the group shows the position of the topic's table
+	Mark         string // stands for the group in the strips
+	Lag          output.Known
+	Partial      bool   // the lag of some partitions is unknown
+	LeftOut      string // the partitions that have records and no commit
+	Offsets      []group.Offset
+}
+
+// survey is the readers of each topic, sorted by name. Err says why some may be missing.
+type survey struct {
+	readers map[string][]*reader
+	Err     error
+}
+
+func surveyGroups(r *http.Request) survey {
+	var groups []group.Group
+	var gap error
+	c := visit.Client(r)
+	c.Timeout += group.PageWait // the survey has limits of its own
+	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
+		groups, gap = group.Survey(ctx, conn, group.PageWait)
+		return nil
+	})
+	s := byTopic(groups)
+	s.Err = cmp.Or(err, gap, s.Err)
+	return s
+}
+
+func byTopic(groups []group.Group) survey {
+	s := survey{readers: map[string][]*reader{}}
+	for _, g := range groups {
+		if g.OffsetsErr != nil && s.Err == nil {
+			s.Err = fmt.Errorf("the offsets of group %s are unknown: %w", output.Shown(g.Group), g.OffsetsErr)
+		}
+		var in *reader
+		for _, o := range g.Offsets { // sorted by topic
+			if !o.Committed.OK {
+				continue
+			}
+			if in == nil || in.Offsets[0].Topic != o.Topic {
+				in = &reader{Group: g.Group, State: g.ShownState(), Table: g.Table() != "", Mark: mark(len(s.readers[o.Topic]))}
+				for _, u := range g.Uncommitted {
+					if u.Topic == o.Topic && u.MayHaveRecords() {
+						in.Partial, in.LeftOut = true, u.String()
+					}
+				}
+				s.readers[o.Topic] = append(s.readers[o.Topic], in)
+			}
+			in.Offsets = append(in.Offsets, o)
+			if in.Partial = in.Partial || !o.Lag.OK; o.Lag.OK {
+				in.Lag = output.KnownTo(in.Lag.N + o.Lag.N)
+			}
+		}
+	}
+	return s
+}
+
+// mark returns A to Z, then AA, AB and so on.
+func mark(index int) string {
+	letter := string(rune('A' + index%26))
+	if index < 26 {
+		return letter
+	}
+	return mark(index/26-1) + letter
+}
+
+// larger returns the larger of two numbers, where any known number exceeds an unknown one.
+func larger(a, b output.Known) output.Known {
+	if !a.OK || b.OK && b.N > a.N {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,74 @@
+package topics
+
+import (
+	"embed"
+	"html/template"
+	"net/http"
+	"strings"
+
+	"strandline/admin/output"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+//go:embed *.html *.js
+var files embed.FS
+
+var views = page.NewViews(files, template.FuncMap{"held": output.HeldText})
+
+// Routes adds the pages and actions of topics.
+func Routes(mux *http.ServeMux) {
+	views.Mount(mux)
+	mux.HandleFunc("GET /console/topics", list)
+	mux.HandleFunc("GET /console/topic", named(partitions))
+	mux.HandleFunc("GET /console/topic/configs", named(configs))
+	for _, method := range []string{http.MethodGet, http.MethodPost} {
+		mux.HandleFunc(method+" /console/topics/create", create)
+		mux.HandleFunc(method+" /console/topic/alter", named(alter))
+		mux.HandleFunc(method+" /console/topic/delete", named(remove))
+		mux.HandleFunc(method+" /console/topic/trim", named(trim))
+	}
+}
+
+// heading is the top of each page about one topic.
+type heading struct {
+	Name, Tab string
+	ReadOnly  bool
+}
+
+// named serves a page about the topic in the query. Without one it leads to the list.
+func named(serve func(http.ResponseWriter, *http.Request, heading)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		name := r.URL.Query().Get("name")
+		if name == "" {
+			http.Redirect(w, r, page.Topics.Path, http.StatusSeeOther)
+			return
+		}
+		serve(w, r, heading{Name: name, ReadOnly: visit.Of(r).ReadOnly})
+	}
+}
+
+// render answers with a page, and with the status of err.
+func render(w http.ResponseWriter, r *http.Request, file, title string, err error, data any) {
+	views.Render(w, r, file, page.View{Title: title, Section: page.Topics, Status: page.StatusOf(err), Data: data})
+}
+
+// command returns the command line of `topic VERB NAME FLAGS`.
+func command(r *http.Request, verb, name string, flags ...string) string {
+	var rest strings.Builder
+	for _, word := range flags {
+		rest.WriteString(" " + output.ShellWord(word))
+	}
+	if strings.HasPrefix(name, "-") { // it would be read as a flag
+		return visit.Of(r).Command("topic "+verb+rest.String()) + " -- " + output.ShellWord(name)
+	}
+	return visit.Of(r).Command("topic " + verb + " " + output.ShellWord(name) + rest.String())
+}
+
+// repeated returns a flag with each of its values.
+func repeated(flag string, values []string) (words []string) {
+	for _, value := range values {
+		words = append(words, flag, value)
+	}
+	return words
+}

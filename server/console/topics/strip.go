@@ -1,0 +1,218 @@
+package topics
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+)
+
+// The measures of a strip. Widths are percent of the strip, and heights are pixels.
+const (
+	spanWidthMin = 0.6 // keeps a few records visible among millions
+	tickGap      = 0.4 // groups that are closer share a line
+	markWidth    = 4.0 // of a mark in a label; groups that are closer share a label
+	labelMarks   = 2   // marks in a label; further groups are counted
+	labelHeight  = 14
+	laneHeight   = 13
+)
+
+// kind is what a span stands for. It is also the span's class.
+type kind string
+
+const (
+	inBucket  kind = "bucket"
+	waiting   kind = "waiting"
+	unsealed  kind = "unsealed"
+	onDisk    kind = "disk"
+	removable kind = "dead"
+	unindexed kind = "unindexed"
+)
+
+// legend names the kinds, in the order of the lanes.
+var legend = []legendEntry{
+	{inBucket, "store", "In the store"},
+	{waiting, "store", "Waits for upload"},
+	{unsealed, "store", "Waits until its segment is sealed"},
+	{onDisk, "disk", "On disk"},
+	{removable, "compact", "Compaction can remove (share of the bytes)"},
+	{unindexed, "compact", "Not yet examined by compaction"},
+}
+
+type legendEntry struct {
+	Kind       kind
+	Lane, Text string
+}
+
+// strip is the picture of one partition.
+type strip struct {
+	Start, End int64
+	Lanes      []lane
+	Ticks      []tick
+	Top        int // of the first lane
+	Height     int
+}
+
+type lane struct {
+	Name  string
+	Y     int
+	Spans []span
+}
+
+// span is a part of a lane. It stands for the offsets from From to Last, or for Bytes if those are not 0.
+type span struct {
+	legendEntry
+	From, Last, Bytes int64
+	X, Width          float64
+}
+
+// position is where a group reads in a partition.
+type position struct {
+	*reader
+	Offset int64
+	Behind output.Known
+}
+
+// tick is a line for the groups at one place. Label is empty if a nearby tick names them.
+type tick struct {
+	position
+	X             float64
+	Label, Anchor string
+}
+
+// newStrip draws a partition. uploads says that its sealed segments go to the store.
+// It sorts positions by offset.
+func newStrip(p report.PartitionState, tiered, uploads bool, positions []position) strip {
+	s := strip{Start: int64(p.LogStartOffset), End: int64(max(p.LogStartOffset, p.RemoteEndOffset, p.LogEndOffset))}
+	slices.SortStableFunc(positions, func(a, b position) int { return cmp.Compare(a.Offset, b.Offset) })
+	if s.Start == s.End {
+		return s
+	}
+	if len(positions) > 0 {
+		s.Top = labelHeight
+	}
+	s.Height = s.Top
+	uploaded := max(int64(p.RemoteEndOffset), s.Start)
+	if tiered || uploaded > s.Start {
+		sealed, end := s.End, s.End
+		if p.ActiveOffset != nil {
+			sealed = max(int64(*p.ActiveOffset), uploaded)
+		}
+		if !uploads {
+			sealed, end = uploaded, uploaded
+		}
+		s.addLane("store", s.offsets(inBucket, s.Start, uploaded), s.offsets(waiting, uploaded, sealed), s.offsets(unsealed, sealed, end))
+	}
+	s.addLane("disk", s.offsets(onDisk, max(int64(p.LocalStartOffset), s.Start), int64(p.LogEndOffset)))
+	if c := p.TierCompaction; c != nil && c.Activity != report.NotRequested {
+		s.addCompaction(c.LiveBytes, c.DeadBytes, c.UnindexedBytes, uploaded)
+	} else if c := p.LocalCompaction; c != nil {
+		s.addCompaction(c.LiveBytes, c.DeadBytes, c.UnindexedBytes, int64(c.EndOffset))
+	}
+	s.addTicks(positions)
+	return s
+}
+
+// at returns the place of an offset.
+func (s *strip) at(offset int64) float64 {
+	return 100 * float64(min(max(offset, s.Start), s.End)-s.Start) / float64(s.End-s.Start)
+}
+
+func placed(k kind, from, to float64) span {
+	width := max(to-from, spanWidthMin)
+	entry := legend[slices.IndexFunc(legend, func(e legendEntry) bool { return e.Kind == k })]
+	return span{legendEntry: entry, X: rounded(min(from, 100-width)), Width: rounded(width)}
+}
+
+func rounded(percent float64) float64 { return math.Round(100*percent) / 100 }
+
+// offsets returns the span from one offset to before another, or the zero span.
+func (s *strip) offsets(k kind, from, to int64) span {
+	if to <= from {
+		return span{}
+	}
+	part := placed(k, s.at(from), s.at(to))
+	part.From, part.Last = from, to-1
+	return part
+}
+
+func (s *strip) addLane(name string, spans ...span) {
+	s.Lanes = append(s.Lanes, lane{name, s.Height, slices.DeleteFunc(spans, func(part span) bool { return part.Width == 0 })})
+	s.Height += laneHeight
+}
+
+// addCompaction divides the offsets below end by bytes, because dead records lie among live ones.
+func (s *strip) addCompaction(live, dead, unexamined, end int64) {
+	share := func(k kind, before, bytes int64) span {
+		if bytes <= 0 {
+			return span{}
+		}
+		perByte := s.at(end) / float64(live+dead+unexamined)
+		part := placed(k, perByte*float64(before), perByte*float64(before+bytes))
+		part.Bytes = bytes
+		return part
+	}
+	s.addLane("compact", share(removable, 0, dead), share(unindexed, dead+live, unexamined))
+}
+
+func (s *strip) addTicks(positions []position) {
+	for len(positions) > 0 {
+		first, x := len(s.Ticks), s.at(positions[0].Offset)
+		var marks []string
+		for ; len(positions) > 0 && s.at(positions[0].Offset) < x+markWidth*float64(min(max(len(marks), 1), labelMarks+1)); positions = positions[1:] {
+			marks = append(marks, positions[0].Mark)
+			if at := s.at(positions[0].Offset); len(s.Ticks) == first || at >= s.Ticks[len(s.Ticks)-1].X+tickGap {
+				s.Ticks = append(s.Ticks, tick{position: positions[0], X: rounded(at)})
+			}
+		}
+		if more := len(marks) - labelMarks; more > 1 {
+			marks = append(marks[:labelMarks], fmt.Sprintf("+%d", more))
+		}
+		t := &s.Ticks[first]
+		t.Label, t.Anchor = strings.Join(marks, " "), "middle"
+		if x < markWidth {
+			t.Anchor = "start"
+		} else if x > 100-markWidth {
+			t.Anchor = "end"
+		}
+	}
+}
+
+// skyline is all partitions side by side. Each field is an SVG path, in which a partition
+// is 1 wide and the longest one is 100 high.
+type skyline struct {
+	Bucket, Both, Disk, Offline string
+	Longest                     int64
+}
+
+func newSkyline(rows []partitionRow) (s skyline) {
+	for _, p := range rows {
+		s.Longest = max(s.Longest, p.Records)
+	}
+	var bucket, both, disk, offline strings.Builder
+	for i, p := range rows {
+		start, end := p.Strip.Start, p.Strip.End
+		column := func(path *strings.Builder, from, to int64) {
+			if to > from {
+				scale := 100 / float64(s.Longest)
+				fmt.Fprintf(path, "M%d %.1fh1v-%.1fh-1z", i, 100-scale*float64(from-start), scale*float64(to-from))
+			}
+		}
+		uploaded, local := max(int64(p.RemoteEndOffset), start), max(int64(p.LocalStartOffset), start)
+		if p.LogEndOffset < 0 {
+			local = end
+		}
+		column(&bucket, start, min(uploaded, local))
+		column(&both, local, uploaded)
+		column(&disk, max(uploaded, local), end)
+		if p.Leader < 0 {
+			fmt.Fprintf(&offline, "M%d.5 103v7", i)
+		}
+	}
+	s.Bucket, s.Both, s.Disk, s.Offline = bucket.String(), both.String(), disk.String(), offline.String()
+	return s
+}

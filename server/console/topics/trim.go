@@ -1,0 +1,87 @@
+package topics
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/admin/output"
+	"strandline/admin/usage"
+	"strandline/cmd/strandline/topic"
+	"strandline/server/console/page"
+)
+
+// trimOf reads the form into the settings of topic trim, and into its flags.
+func trimOf(form url.Values) (t topic.Trim, flags []string, err error) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(form.Get("partition"), ",", " ")) {
+		n, err := strconv.ParseUint(word, 10, 31)
+		if err != nil {
+			return t, nil, usage.Errorf("partition %s: want a partition's number", output.Shown(word))
+		}
+		t.Partitions, flags = append(t.Partitions, int32(n)), append(flags, "--partition", word)
+	}
+	switch value := strings.TrimSpace(form.Get(form.Get("before"))); form.Get("before") {
+	case "end":
+		t.Before = "end"
+	case "offset":
+		if _, bad := strconv.ParseUint(value, 10, 63); bad != nil {
+			err = usage.Errorf("give the offset of the first record to keep")
+		}
+		t.Before = value
+	case "time":
+		var at time.Time
+		at, err = page.ParseTime(value)
+		t.Before = at.Format(time.RFC3339Nano)
+	case "age":
+		if t.OlderThan = value; value == "" {
+			err = usage.Errorf("give an age, as in 90m, 36h or 7d")
+		}
+		return t, append(flags, "--older-than", value), err
+	default:
+		err = usage.Errorf("choose which records to delete")
+	}
+	return t, append(flags, "--before", t.Before), err
+}
+
+// trim shows the form and, once records are chosen, a preview. A POST deletes the records of
+// the preview that it carries, so there the query only gives the command.
+func trim(w http.ResponseWriter, r *http.Request, h heading) {
+	v := struct {
+		action
+		Form         url.Values
+		Plan         topic.TrimPlan
+		Carried, URL string
+	}{action: action{heading: h, Losses: []string{"The records are deleted on the disks and in the store."}}, Form: r.URL.Query(), URL: r.URL.RequestURI()}
+	t, flags, invalid := trimOf(v.Form)
+	if invalid == nil {
+		v.Command = command(r, "trim", h.Name, append(flags, "--execute")...)
+	}
+	switch {
+	case r.Method == http.MethodPost:
+		v.run(r, func() (err error) {
+			var plan topic.TrimPlan
+			if json.Unmarshal([]byte(r.PostFormValue("plan")), &plan) != nil || plan.Topic != h.Name || len(plan.Cuts) == 0 {
+				return usage.Errorf("the form holds no preview; preview again")
+			}
+			v.Plan, err = plan.Apply(r.Context(), actor(r))
+			return err
+		})
+		v.Done = len(v.Plan.Cuts) > 0 // in part, if there is an error too
+	case !v.Form.Has("before"):
+		if _, err := actor(r).FindTopic(r.Context(), h.Name); err != nil {
+			page.Fail(w, r, page.Topics, err)
+			return
+		}
+	case invalid != nil:
+		v.Err = invalid
+	default:
+		plan, err := t.Preview(r.Context(), actor(r), h.Name)
+		carried, unfit := json.Marshal(plan)
+		v.Plan, v.Carried, v.Err = plan, string(carried), cmp.Or(err, unfit)
+	}
+	render(w, r, "trim.html", "Trim "+h.Name, v.Err, v)
+}

@@ -1,0 +1,86 @@
+package txns
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"html/template"
+	"net/http"
+	"slices"
+	"sync"
+
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/cmd/strandline/txn"
+	"strandline/server/console/page"
+	"strandline/server/console/visit"
+)
+
+//go:embed *.html
+var files embed.FS
+
+var views = page.NewViews(files, template.FuncMap{"inSeconds": func(ms int64) float64 { return float64(ms) / 1000 }})
+
+// Routes registers the page.
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET /console/transactions", show) }
+
+var openListing = page.Listing[txn.Row]{
+	Noun: "transaction", Sort: "-open",
+	Text: func(t txn.Row) string { return t.ID },
+	Columns: []page.Column[txn.Row]{
+		{Key: "id", Title: "Transactional id", Compare: page.By(func(t txn.Row) string { return t.ID })},
+		{Key: "state", Title: "State", Compare: page.By(func(t txn.Row) string { return t.State })},
+		{Key: "open", Title: "Open for", Number: true, Compare: page.By(func(t txn.Row) int64 { return t.DurationMs.N })},
+		{Title: "Timeout", Number: true, Wide: true},
+		{Title: "Partitions", Wide: true},
+		{Title: "Producer id", Number: true, Wide: true},
+		{Title: "Coordinator", Number: true, Wide: true},
+	},
+}
+
+var hangingListing = page.Listing[txn.Hanging]{
+	Noun: "hanging transaction", Prefix: "h",
+	Columns: []page.Column[txn.Hanging]{
+		{Title: "Topic"},
+		{Title: "Partition", Number: true},
+		{Title: "Start offset", Number: true},
+		{Title: "Last record", Wide: true},
+		{Title: "Producer id", Number: true, Wide: true},
+		{Title: "Transactional id", Wide: true},
+	},
+}
+
+type view struct {
+	Open                page.Table[txn.Row]
+	Hanging             page.Table[txn.Hanging]
+	OpenErr, HangingErr error
+	Held                []page.Held
+	Visit               visit.Visit
+}
+
+// HoldsUploads reports whether a producer's transaction keeps segments from the store.
+func (v view) HoldsUploads(producer int64) bool {
+	return slices.ContainsFunc(v.Held, func(h page.Held) bool { return int64(h.ProducerID) == producer })
+}
+
+func show(w http.ResponseWriter, r *http.Request) {
+	v := view{Visit: visit.Of(r)}
+	var searching sync.WaitGroup
+	searching.Go(func() {
+		var hanging []txn.Hanging
+		err := visit.Client(r).WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
+			hanging, v.HangingErr = txn.FindHanging(ctx, conn)
+			return nil // the page is live, so it does not wait for a failover
+		})
+		v.Hanging, v.HangingErr = page.List(r, hanging, hangingListing), cmp.Or(err, v.HangingErr)
+	})
+	open, err := txn.Open(r.Context(), visit.Client(r))
+	v.Open, v.OpenErr = page.List(r, open, openListing), err
+	searching.Wait()
+	if v.Open.Total+v.Hanging.Total > 0 {
+		var tier report.Tier
+		_ = visit.Client(r).GetPage(r.Context(), report.TierPath, &tier) // the lists need neither a store nor this right
+		v.Held = page.HeldUploads(tier.Partitions)
+	}
+	views.Render(w, r, "txns.html", page.View{Title: "Transactions", Section: page.Transactions, Data: v})
+}

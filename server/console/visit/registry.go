@@ -1,0 +1,52 @@
+package visit
+
+import (
+	"net/http"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+)
+
+// OtherRegistry is the schema registry of console.schema.registry.url. All visits share its
+// login and its connections.
+type OtherRegistry struct {
+	settings map[string]string
+	opened   atomic.Pointer[sr.Client]
+}
+
+// NewOtherRegistry takes the settings by Confluent's names. It returns nil if there are none.
+// It reads the key stores at the first use, and again after a failure.
+func NewOtherRegistry(settings map[string]string) *OtherRegistry {
+	if len(settings) == 0 {
+		return nil
+	}
+	return &OtherRegistry{settings: settings}
+}
+
+// Registry returns a client of the other registry, or else of the cluster's own, which acts
+// as the person.
+func Registry(r *http.Request) (*sr.Client, error) {
+	other := Of(r).OtherRegistry
+	if other == nil {
+		return Client(r).Registry()
+	}
+	if other.opened.Load() == nil {
+		opened, err := client.RegistryWith(other.settings, Timeout)
+		if err != nil {
+			return nil, err
+		}
+		other.opened.CompareAndSwap(nil, opened)
+	}
+	return other.opened.Load(), nil
+}
+
+// RegistryCommand is Command for a command that uses the schema registry.
+func (v Visit) RegistryCommand(args string) string {
+	if v.OtherRegistry != nil {
+		args += " --schema-registry " + output.ShellWord(v.OtherRegistry.settings["schema.registry.url"])
+	}
+	return v.Command(args)
+}

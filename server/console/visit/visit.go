@@ -1,0 +1,56 @@
+// Package visit gives a page of the console the person behind a request, and connects the page to
+// the cluster as that person. server/httpauth puts a Visit into each request.
+package visit
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+)
+
+// Timeout is how long a page waits for the cluster, unless it sets Flags.Timeout.
+const Timeout = 5 * time.Second
+
+// Visit is the person behind one request.
+type Visit struct {
+	Principal string // empty on a cluster without logins
+	CanLogOut bool   // false with a client certificate, which the browser sends every time
+	ReadOnly  bool   // every action is refused
+
+	Bootstrap string        // this broker's address for the person's clients
+	Dial      client.Dialer // connects to a broker as the person, until the request ends
+
+	OtherRegistry *OtherRegistry // nil: the console uses the cluster's own
+}
+
+type key struct{}
+
+// With returns a context that carries v.
+func With(ctx context.Context, v Visit) context.Context { return context.WithValue(ctx, key{}, v) }
+
+// Of returns the visit of a request. It is the zero value before a login.
+func Of(r *http.Request) Visit {
+	v, _ := r.Context().Value(key{}).(Visit)
+	return v
+}
+
+// Client returns new settings for the commands' functions, which act as the person.
+// Concurrent parts of a page each take their own.
+func Client(r *http.Request) *client.Flags {
+	v := Of(r)
+	return client.Through(v.Dial, v.Bootstrap, Timeout)
+}
+
+// Command returns the command line that runs args on this cluster. The caller quotes args.
+func (v Visit) Command(args string) string {
+	if v.Bootstrap != "" && v.Bootstrap != client.DefaultBootstrap {
+		args += " -b " + output.ShellWord(v.Bootstrap)
+	}
+	if v.Principal != "" {
+		args += " --command-config CLIENT.properties"
+	}
+	return "strandline " + args
+}

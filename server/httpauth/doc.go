@@ -1,0 +1,18 @@
+// Package httpauth decides which requests reach the pages of the console or the schema registry,
+// and as which user.
+//
+// Owns: whether the console is on, the checks of host and origin, the security headers,
+// logins and sessions, read-only mode, and the limits on requests.
+// May not touch: rights. Brokers decide those, since a page is a Kafka client of its own
+// cluster (see server/console/visit and broker/security/relay).
+//
+// # Goroutines
+//
+// None, and no timer outside a request. An expired session is dropped when it is next
+// used, or at the next login.
+//
+// # Limits
+//
+// requestsMax requests and loginsMax password checks at once, bodies of bodyMax bytes within
+// bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
+package httpauth

@@ -1,0 +1,210 @@
+package httpauth
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/admin"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/relay"
+	"strandline/broker/security/sasl"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
+	"strandline/metadata/config"
+	"strandline/server/console/visit"
+)
+
+const (
+	requestsMax = 256
+	bodyMax     = 4 << 20
+	bodyTimeout = 30 * time.Second
+	// staticPath holds the files that need no login.
+	staticPath = "/console/static/"
+)
+
+// Pages is what lies behind the door.
+type Pages struct {
+	// Routes gets the admitted requests, with their visit.Visit, and those below staticPath.
+	Routes http.Handler
+	Login  func(http.ResponseWriter, *http.Request, LoginForm)
+}
+
+// Config configures a Door.
+type Config struct {
+	Broker *config.Broker
+	Pages  Pages
+	Logins *sasl.Service
+	Keys   *keystore.Set
+	Audit  *audit.Log
+	Ready  func() admin.Readiness
+}
+
+// Cluster is the port to the brokers. relay.Relay is the one of the product.
+type Cluster interface {
+	Address(listener string) string
+	Dial(ctx context.Context, c relay.Client, address string) (net.Conn, error)
+}
+
+// Door is the console's handler on the admin listener.
+type Door struct {
+	cfg      Config
+	plan     plan
+	cluster  atomic.Pointer[Cluster] // nil until Open
+	life     context.Context         // ends with Close
+	end      context.CancelFunc
+	sessions sessions
+	registry *visit.OtherRegistry
+	// Each holds a token for a request in progress.
+	requests, logins chan struct{}
+}
+
+// New returns a door that says that the broker is starting, until Open.
+func New(cfg Config) *Door {
+	d := &Door{cfg: cfg, plan: planOf(cfg.Broker), requests: make(chan struct{}, requestsMax), logins: make(chan struct{}, loginsMax)}
+	d.registry = visit.NewOtherRegistry(cfg.Broker.Console.Registry)
+	d.life, d.end = context.WithCancel(context.Background())
+	return d
+}
+
+// Off returns why the console is off, or "".
+func (d *Door) Off() string { return d.plan.off }
+
+// URL returns the address of a console that is on. Call it once the ports are bound.
+func (d *Door) URL() string { return d.plan.address(d.cfg.Broker) }
+
+// Anonymous reports whether the console is on and asks for no login.
+func (d *Door) Anonymous() bool { return d.plan.off == "" && !d.plan.secured }
+
+// Open begins to admit requests.
+func (d *Door) Open(c Cluster) { d.cluster.Store(&c) }
+
+// UsersChanged ends the sessions of changed and deleted passwords, with their requests.
+func (d *Door) UsersChanged() { d.sessions.sweep(time.Now()) }
+
+// Close ends the requests in progress, and refuses further ones.
+func (d *Door) Close() { d.end() }
+
+func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	protect(w.Header())
+	if status, why := d.refusal(r); why != "" {
+		http.Error(w, why, status)
+		return
+	}
+	switch path := r.URL.Path; {
+	case d.cluster.Load() == nil || d.life.Err() != nil:
+		w.Header().Set("Refresh", "2")
+		http.Error(w, "The broker serves no clients now: "+strings.Join(d.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
+	case strings.HasPrefix(path, staticPath) && reads(r):
+		d.cfg.Pages.Routes.ServeHTTP(w, r)
+	case path == "/console" || path == "/console/" || !d.plan.secured && (path == loginPath || path == logoutPath):
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+	case path == loginPath:
+		d.logIn(w, r)
+	case path == logoutPath && r.Method == http.MethodPost:
+		d.logOut(w, r)
+	case !d.plan.secured:
+		d.pass(w, r, relay.Client{Principal: peer.Anonymous, Listener: d.plan.listeners[0]}, visit.Visit{})
+	default:
+		d.identify(w, r)
+	}
+}
+
+func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// pass serves a page to a client. The page's connections end with the request.
+func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
+	if v.ReadOnly = d.cfg.Broker.Console.ReadOnly; v.ReadOnly && !reads(r) {
+		http.Error(w, "This console is read-only (console.read.only), so nothing was changed.", http.StatusForbidden)
+		return
+	}
+	if !take(w, d.requests) {
+		return
+	}
+	defer func() { <-d.requests }()
+	if !readBody(w, r, bodyMax) {
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(d.life, cancel)()
+	defer unblockWrites(ctx, w)()
+	cluster := *d.cluster.Load()
+	c.Remote, v.Bootstrap = remoteOf(r), cluster.Address(c.Listener)
+	v.OtherRegistry = d.registry
+	v.Dial = func(opening context.Context, address string) (net.Conn, error) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		nc, err := cluster.Dial(opening, c, address)
+		if err != nil {
+			return nil, err
+		}
+		return bound{nc, context.AfterFunc(ctx, func() { _ = nc.Close() })}, nil
+	}
+	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.With(ctx, v)))
+}
+
+// unblockWrites sets a write deadline when ctx ends, so a stalled response cannot block the
+// handler. The handler must call release before it returns.
+func unblockWrites(ctx context.Context, w http.ResponseWriter) (release func()) {
+	set := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(set)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Second))
+	})
+	return func() {
+		if !stop() {
+			<-set
+		}
+	}
+}
+
+// bound is a connection that the end of a request closes.
+type bound struct {
+	net.Conn
+	release func() bool
+}
+
+func (b bound) Close() error {
+	b.release()
+	return b.Conn.Close()
+}
+
+func remoteOf(r *http.Request) netip.AddrPort {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // admin listeners are TCP
+	return remote
+}
+
+// take puts a token into slots, or answers that there is no room.
+func take(w http.ResponseWriter, slots chan struct{}) bool {
+	select {
+	case slots <- struct{}{}:
+		return true
+	default:
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "The console has too many requests at once. Try again.", http.StatusServiceUnavailable)
+		return false
+	}
+}
+
+// readBody reads the whole body into memory, so that no page acts on part of a form. It
+// answers the request if it fails.
+func readBody(w http.ResponseWriter, r *http.Request, limit int64) bool {
+	body, err := bodyOf(w, r, limit)
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		http.Error(w, "The form is too large for the console, so nothing was changed.", http.StatusRequestEntityTooLarge)
+	case err != nil:
+		http.Error(w, "The form did not arrive whole, so nothing was changed.", http.StatusBadRequest)
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return err == nil
+}

@@ -1,0 +1,53 @@
+package httpauth
+
+import (
+	"net/http"
+
+	"strandline/broker/admin"
+	"strandline/metadata/config"
+)
+
+// protect sets the headers of every answer.
+func protect(h http.Header) {
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
+		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin") // with no-referrer, a form's Origin would be null
+	h.Set("Cache-Control", "no-store")
+}
+
+var crossOrigin http.CrossOriginProtection
+
+// refusal returns why a request is refused whatever its credentials, or "".
+func (d *Door) refusal(r *http.Request) (status int, why string) {
+	auto := d.cfg.Broker.Console.Enable == config.ConsoleAuto
+	switch {
+	case d.plan.off != "":
+		return off(d.plan.off)
+	case auto && !admin.OnLoopback(r):
+		return off(notOnLoopback)
+	case auto && r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For") != "":
+		return off("this request came through a proxy; set console.enable=true to serve those")
+	case !d.plan.hosts.Match(r.Host):
+		return http.StatusForbidden, "The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
+	case crossOrigin.Check(r) != nil || embedded(r):
+		return http.StatusForbidden, "The console refuses requests from the pages of another origin."
+	case d.plan.secured && r.TLS == nil && !remoteOf(r).Addr().IsLoopback():
+		return http.StatusForbidden, "A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
+	case !reads(r) && r.Method != http.MethodPost:
+		return http.StatusMethodNotAllowed, "The console takes only GET and POST."
+	}
+	return 0, ""
+}
+
+func off(why string) (int, string) { return http.StatusNotFound, "The console is off: " + why + "." }
+
+// embedded reports whether a page of another origin asks for anything but a link's target.
+// It could not read the answer, but it could time it.
+func embedded(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
+}

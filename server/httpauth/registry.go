@@ -1,0 +1,215 @@
+package httpauth
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/admin"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
+	"strandline/broker/security/sasl"
+	"strandline/internal/peer"
+	"strandline/metadata/config"
+	"strandline/schema/registry"
+	"strandline/schema/rest"
+)
+
+// registryWait is how long a request waits for one of the admin.MaxConnections turns.
+const registryWait = 10 * time.Second
+
+// API is what lies behind the schema registry's listener.
+type API func(context.Context, authorizer.Rights, rest.Request) rest.Response
+
+// Registry is the handler of the schema registry's listener. It takes the console's logins,
+// with HTTP Basic in place of a form, and the tokens of OAUTHBEARER.
+type Registry struct {
+	door       *Door
+	authorizer *authorizer.Authorizer
+	api        atomic.Pointer[API] // nil until Open
+	// salt precedes the credentials that name a session, which spares a client the next password check.
+	salt string
+}
+
+// NewRegistry returns a handler that says that the broker is starting, until Open. It fails
+// if the cluster is secured and no caller could log in. Config.Pages is not used.
+func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
+	d := New(cfg)
+	d.plan, d.requests = loginsOf(cfg.Broker, cfg.Broker.SchemaRegistry.TLS), make(chan struct{}, admin.MaxConnections)
+	if d.plan.secured && len(d.plan.passwords)+len(d.plan.tokens)+len(d.plan.certificates) == 0 {
+		return nil, errors.New("the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN, SCRAM or OAUTHBEARER, " +
+			"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested")
+	}
+	return &Registry{door: d, authorizer: a, salt: rand.Text()}, nil
+}
+
+// Open begins to admit requests.
+func (g *Registry) Open(api API) { g.api.Store(&api) }
+
+// Close ends the requests in progress, and refuses further ones.
+func (g *Registry) Close() { g.door.Close() }
+
+func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(g.door.life, cancel)()
+	out, refusal := g.serve(w, r.WithContext(ctx))
+	if refusal != nil {
+		out = rest.Refuse(refusal)
+	}
+	protect(w.Header())
+	switch out.Status {
+	case http.StatusUnauthorized:
+		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
+		if len(g.door.plan.tokens) > 0 {
+			w.Header().Add("WWW-Authenticate", `Bearer realm="schema registry"`)
+		}
+	case http.StatusServiceUnavailable:
+		w.Header().Set("Retry-After", "1")
+	}
+	w.Header().Set("Content-Type", rest.ContentType)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout))
+	w.WriteHeader(out.Status)
+	_, _ = w.Write(out.Body)
+}
+
+func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Response, _ *registry.Error) {
+	if refusal := g.refusal(r); refusal != nil {
+		return none, refusal
+	}
+	caller := audit.Caller{Principal: peer.Anonymous, Remote: r.RemoteAddr, Listener: config.RegistryListener}
+	if g.door.plan.secured {
+		if refusal := g.identify(r, &caller); refusal != nil {
+			return none, refusal
+		}
+	}
+	if !awaitTurn(r, g.door.requests, registryWait) {
+		return none, registry.Errorf(registry.CodeUnavailable, "The schema registry has too many requests at once. Try again.")
+	}
+	defer func() { <-g.door.requests }()
+	body, err := bodyOf(w, r, rest.BodyMax)
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		return none, rest.TooLarge()
+	case err != nil:
+		return none, registry.Errorf(http.StatusBadRequest, "The request did not arrive whole")
+	}
+	rights := authorizer.Rights{Caller: caller, Authorizer: g.authorizer}
+	return (*g.api.Load())(r.Context(), rights, rest.Request{Method: r.Method, Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery, Body: body}), nil
+}
+
+// refusal returns why a request is refused whatever its credentials, or nil.
+func (g *Registry) refusal(r *http.Request) *registry.Error {
+	plan := g.door.plan
+	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	// Programs reach a public address under any name, such as that of a load balancer.
+	mayBeRebound := admin.OnLoopback(r) || r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
+		strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	switch {
+	case crossOrigin.Check(r) != nil || embedded(r) || !sameOrigin(r):
+		return registry.Errorf(registry.CodeForbidden, "The schema registry refuses requests from the pages of another origin.")
+	case !plan.secured && mayBeRebound && r.Host != "" && !plan.hosts.Match(r.Host):
+		return registry.Errorf(registry.CodeForbidden, "This node does not know this host name. Use its IP address, or add the name to console.hosts.")
+	case plan.secured && r.TLS == nil && !remoteOf(r).Addr().IsLoopback():
+		return registry.Errorf(registry.CodeForbidden, "A login needs HTTPS or loopback. Give schema.registry.listeners an https address.")
+	case r.ContentLength > rest.BodyMax:
+		return rest.TooLarge()
+	case r.ContentLength != 0 && kind != "" && kind != "application/octet-stream" && !strings.HasSuffix(kind, "json"):
+		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: send the header Content-Type: %s", rest.ContentType)
+	case g.api.Load() == nil || g.door.life.Err() != nil:
+		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(g.door.cfg.Ready().Reasons, "; "))
+	}
+	return nil
+}
+
+// sameOrigin covers the reads that crossOrigin lets pass.
+func sameOrigin(r *http.Request) bool {
+	origin := r.Header.Get("Origin")
+	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
+}
+
+// identify sets the principal of a password or a bearer token, or else of a certificate.
+func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Error {
+	d := g.door
+	user, password, basic := r.BasicAuth()
+	header := r.Header.Get("Authorization")
+	scheme, jwt, _ := strings.Cut(header, " ")
+	bearer := strings.EqualFold(scheme, "Bearer") && len(d.plan.tokens) > 0
+	if !basic && !bearer && hasCertificate(r) {
+		c, err := d.certified(r)
+		caller.Principal = c.Principal
+		if d.cfg.Audit.Login(*caller, "SSL", err); err != nil {
+			return registry.Errorf(registry.CodeUnauthorized, "Your certificate is no login: %v", err)
+		}
+		return nil
+	}
+	var listeners []string
+	if basic {
+		listeners = d.openTo(r, d.plan.passwords)
+	} else if bearer {
+		listeners = d.openTo(r, d.plan.tokens)
+	}
+	if len(listeners) == 0 {
+		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
+	}
+	token := strings.Join(append([]string{g.salt, header}, listeners...), "\x00")
+	known := func() bool {
+		s := d.sessions.enter(token, time.Now())
+		if s != nil {
+			caller.Principal = s.Principal
+			d.sessions.leave(s, time.Now())
+		}
+		return s != nil
+	}
+	if known() {
+		return nil
+	}
+	if !awaitTurn(r, d.logins, loginWait) {
+		return registry.Errorf(registry.CodeUnavailable, "There are too many logins at once. Try again.")
+	}
+	defer func() { <-d.logins }()
+	if known() { // from a request that had its turn meanwhile
+		return nil
+	}
+	// Not the request's context: hanging up must not shorten the delay of a failure.
+	var login sasl.Login
+	var err error
+	if bearer {
+		login, err = d.cfg.Logins.CheckToken(d.life, *caller, listeners, jwt)
+	} else if login, err = d.cfg.Logins.CheckPassword(d.life, *caller, listeners, user, password); err != nil {
+		err = errors.New("the user name or the password is wrong")
+	}
+	if err != nil {
+		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: %v", err)
+	}
+	caller.Principal = login.Principal
+	d.sessions.put(token, login, time.Now())
+	return nil
+}
+
+// awaitTurn puts a token into slots, unless that takes longer than limit or the request ends.
+func awaitTurn(r *http.Request, slots chan struct{}, limit time.Duration) bool {
+	select {
+	case slots <- struct{}{}:
+		return true
+	case <-time.After(limit):
+	case <-r.Context().Done():
+	}
+	return false
+}
+
+// bodyOf reads a body of at most limit bytes, within bodyTimeout.
+func bodyOf(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	if r.ContentLength == 0 {
+		return nil, nil
+	}
+	// net/http lifts the deadline at the end of the body.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
+	return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+}

@@ -1,0 +1,69 @@
+package httpauth
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/security/sasl"
+)
+
+func loginOf(user string) sasl.Login {
+	return sasl.Login{Principal: "User:" + user, Current: func() bool { return true }}
+}
+
+// opens makes one request with a token.
+func (t *sessions) opens(token string, now time.Time) bool {
+	s := t.enter(token, now)
+	if s != nil {
+		t.leave(s, now)
+	}
+	return s != nil
+}
+
+func TestSessionsExpire(t *testing.T) {
+	var all sessions
+	began := time.Now()
+	idle, busy, streaming := all.add(loginOf("a"), began), all.add(loginOf("a"), began), all.add(loginOf("a"), began)
+	require.NotNil(t, all.enter(streaming, began))
+	require.False(t, all.opens(idle, began.Add(idleMax)))
+	require.True(t, all.opens(streaming, began.Add(2*idleMax)), "a request in progress is use")
+	for after := time.Duration(0); after < sessionMax; after += idleMax - time.Second {
+		require.True(t, all.opens(busy, began.Add(after)))
+	}
+	require.False(t, all.opens(busy, began.Add(sessionMax)))
+	require.False(t, all.opens("", began))
+}
+
+func TestAChangedPasswordEndsTheRequestsOfItsSessions(t *testing.T) {
+	var all sessions
+	now, current := time.Now(), true
+	changed := all.enter(all.add(sasl.Login{Current: func() bool { return current }}, now), now)
+	other := all.enter(all.add(loginOf("b"), now), now)
+	current = false
+	all.sweep(now)
+	require.Error(t, changed.life.Err())
+	require.NoError(t, other.life.Err())
+}
+
+func TestSessionsAreBounded(t *testing.T) {
+	var all sessions
+	now := time.Now()
+	add := func(user string) string {
+		now = now.Add(time.Millisecond)
+		return all.add(loginOf(user), now)
+	}
+	other, first := add("other"), add("many")
+	for range sessionsMax {
+		add("many")
+	}
+	require.Len(t, all.all, userSessionsMax+1)
+	require.False(t, all.opens(first, now))
+	require.True(t, all.opens(other, now), "one user cannot push out another")
+	for i := range sessionsMax {
+		add(fmt.Sprint(i))
+	}
+	require.Len(t, all.all, sessionsMax)
+}

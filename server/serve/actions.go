@@ -1,0 +1,29 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/admin/report"
+	"strandline/broker/security/authorizer"
+	"strandline/server/status"
+	"strandline/tiering/backup"
+	"strandline/tiering/recovery"
+)
+
+// act implements api.Config.Act. The parts behind the actions exist once the node is ready.
+func (n *Node) act(ctx context.Context, caller authorizer.Rights, path string) []byte {
+	if !n.ready.Load() {
+		return status.Act(ctx, caller, nil, path)
+	}
+	return status.Act(ctx, caller, map[string]status.Action{
+		report.LogLevelPath:  n.status.LogLevels,
+		backup.FlushPath:     n.flushes.Flush,
+		recovery.RecoverPath: n.recoveries.Recover,
+		recovery.ResumePath:  n.recoveries.Resume,
+
+		report.RebalancePath:       n.status.Rebalance,
+		report.CancelRebalancePath: n.status.CancelRebalance,
+		report.DrainPath:           n.status.Drain,
+		report.CancelDrainPath:     n.status.CancelDrain,
+	}, path)
+}

@@ -1,0 +1,83 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/broker/admin"
+	"strandline/metadata/config"
+	"strandline/server/ready"
+	"strandline/server/status/metrics"
+)
+
+func (n *Node) listenAdmin() error {
+	n.status = n.newReporter()
+	n.admin = admin.New(n.withConsole(admin.Config{
+		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
+		Handlers: n.status.Handlers(), Hosts: admin.HostsOf(&n.cfg.Broker), Sockets: n.descriptors.AdminSockets,
+		Keys: n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
+	}))
+	n.onClose("admin listener", n.admin.Close)
+	var addresses []string
+	for _, address := range n.cfg.Broker.AdminListeners {
+		bound, err := n.admin.Listen(address)
+		switch {
+		case errors.Is(err, admin.ErrAddress):
+			return &ExitError{Code: ExitConfig, Err: fmt.Errorf("admin.listeners: %w", err)}
+		case err != nil:
+			return &ExitError{Code: ExitListen, Err: fmt.Errorf("admin.listeners: %w", err)}
+		}
+		if n.line.Admin == "" {
+			n.line.Admin = bound
+		}
+		addresses = append(addresses, bound)
+	}
+	// The commands find the admin listener with DescribeConfigs, so the key has to
+	// show the bound port in place of port 0.
+	if b := &n.cfg.Broker; !slices.Equal(addresses, b.AdminListeners) {
+		static := map[string]string{}
+		maps.Copy(static, b.Static)
+		static["admin.listeners"] = strings.Join(addresses, ",")
+		b.Static, b.AdminListeners = static, addresses
+	}
+	n.announceConsole()
+	n.status.Admin = n.line.Admin
+	n.status.Offer()
+	n.registry.MustRegister(metrics.Cluster(n.status))
+	n.admin.Serve()
+	if n.cfg.Listening != nil {
+		n.cfg.Listening()
+	}
+	return nil
+}
+
+// becomeReady serves clients as soon as it may, and returns once the broker is ready.
+func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
+	err := ready.Await(ctx, ready.Broker{
+		Clustered: func() bool { return n.meta.Image().Clustered() }, Servable: n.replicas.Servable, Logger: n.cfg.Logger,
+		Serve: func() error {
+			err := n.server.Serve()
+			n.ready.Store(err == nil)
+			n.meter.Started()
+			n.projectTraffic()
+			return err
+		},
+		Settled:     func(waited time.Duration) bool { return n.coordinated.Settled(waited, n.cfg.Logger) },
+		Coordinates: &n.coordinates,
+	})
+	if err != nil {
+		return err
+	}
+	b := n.cfg.Broker
+	n.line.Data = strings.Join(b.LogDirs, ", ")
+	n.line.Tier = ready.Tier(b, n.meta.Image().Topics(), n.location.TierIsOff())
+	n.line.StartMS = time.Since(began).Milliseconds()
+	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
+		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.line.StartMS)
+	return nil
+}

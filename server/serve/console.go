@@ -1,0 +1,51 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/admin"
+	"strandline/broker/security/relay"
+	"strandline/metadata/image"
+	"strandline/server/httpauth"
+)
+
+// withConsole adds the console to the admin listener. A console without logins of its own
+// stays behind admin.token and admin.principals.
+func (n *Node) withConsole(cfg admin.Config) admin.Config {
+	if n.cfg.Console != nil {
+		n.door = httpauth.New(httpauth.Config{Broker: &n.cfg.Broker, Pages: *n.cfg.Console, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: cfg.Ready})
+		cfg.Console, cfg.GuardConsole = n.door, n.door.Anonymous()
+	}
+	return cfg
+}
+
+func (n *Node) announceConsole() {
+	switch {
+	case n.door == nil:
+	case n.door.Off() != "":
+		n.line.Console = "off (" + n.door.Off() + ")"
+		n.cfg.Logger.Info("the console is off", "reason", n.door.Off())
+	default:
+		n.line.Console = n.door.URL()
+	}
+}
+
+// openConsole serves the users of other nodes' consoles too, even if this node's is off.
+func (n *Node) openConsole(context.Context) error {
+	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Endpoint: n.brokerEndpoint, Adopt: n.server.Adopt})
+	if n.door == nil {
+		return nil
+	}
+	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+		if len(d.Access) > 0 {
+			n.door.UsersChanged()
+		}
+	})
+	n.door.Open(brokers)
+	n.onClose("console", func(context.Context) error {
+		unsubscribe()
+		n.door.Close()
+		return nil
+	})
+	return nil
+}

@@ -1,0 +1,50 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"strandline/broker/api"
+	"strandline/broker/bucket/forward"
+	"strandline/broker/lifecycle"
+	"strandline/broker/wire"
+	"strandline/internal/cluster"
+)
+
+// emptyBundleMax is how long a stop waits for the writes that this broker has received.
+const emptyBundleMax = time.Second
+
+func (n *Node) newForwarder() *forward.Forwarder {
+	b := n.cfg.Broker
+	n.metrics.DeclareLimit(forward.LimitBuffer)
+	return forward.New(forward.Config{
+		Self: cluster.BrokerID(b.NodeID), Settings: b.Bucket, RequestBytesMax: int(b.SocketRequestMaxBytes), Image: n.meta.Image, Bundles: n.bundles,
+		Mesh: n.mesh, Endpoint: n.brokerEndpoint, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+	})
+}
+
+// serveForwarded lets receivers append to the partitions that this broker leads.
+func (n *Node) serveForwarded() {
+	n.forwarder.Serve(func() forward.Session { return pausedSession{api.NewSession(n.handler), &n.writeGate} })
+	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
+}
+
+// emptyBundle comes before the handover, which takes this broker out of every ISR.
+func (n *Node) emptyBundle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, emptyBundleMax)
+	defer cancel()
+	n.forwarder.Hurry(ctx)
+}
+
+// pausedSession holds forwarded writes back during a handover, like those of clients.
+type pausedSession struct {
+	forward.Session
+	writeGate *lifecycle.WriteGate
+}
+
+func (s pausedSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+	if s.writeGate.Enter(&wire.Request{Key: wire.KeyProduce}) {
+		defer s.writeGate.Leave()
+	}
+	return s.Session.Append(ctx, receiver, w)
+}

@@ -1,0 +1,35 @@
+package serve
+
+import (
+	"context"
+	"errors"
+
+	"strandline/broker/coordruntime"
+	"strandline/broker/groupcoord"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/server/status/metrics"
+)
+
+// startGroups creates the group coordinator. It must exist before the replicas
+// open, because they notify it.
+func (n *Node) startGroups(context.Context) error {
+	n.groups = groupcoord.New(groupcoord.Config{
+		Watch: n.meta, Verifier: n.router, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger,
+	})
+	runtime := coordruntime.New(coordruntime.Config{
+		Topic: groupcoord.Topic, Views: n.views, Schema: groupcoord.Schema{}, NewMachine: n.groups.Machine,
+		Codec: recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec), Now: n.cfg.Now, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+	})
+	n.coordinated[groupcoord.Topic] = runtime
+	n.groups.Start(runtime)
+	n.onClose("consumer groups", n.closeGroups)
+	n.registry.MustRegister(metrics.Groups(n.groups))
+	return nil
+}
+
+// closeGroups answers waiting group requests and stops the coordinator. It may be
+// called more than once.
+func (n *Node) closeGroups(context.Context) error {
+	return errors.Join(n.groups.Close(), n.coordinated[groupcoord.Topic].Close())
+}

@@ -1,0 +1,37 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"strandline/broker/dynamicconfig"
+	"strandline/broker/security/sasl"
+	"strandline/internal/keystore"
+	"strandline/metadata/config"
+)
+
+// openKeys loads the key and trust stores of the TLS listeners.
+func (n *Node) openKeys(context.Context) (err error) {
+	if n.keys, err = keystore.OpenSet(n.cfg.Broker.TLS, n.cfg.Logger, n.registry); err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	n.onClose("key stores", n.keys.Close)
+	if n.keyChanges, err = dynamicconfig.OpenStores(&n.cfg.Broker, n.keys, n.cfg.FS); err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	return nil
+}
+
+// CheckSecurity reads the key stores and login settings as a start would.
+func CheckSecurity(b config.Broker) error {
+	keys, err := keystore.OpenSet(b.TLS, slog.New(slog.DiscardHandler), nil)
+	if err != nil {
+		return err
+	}
+	logins, err := sasl.New(sasl.Config{Broker: b})
+	if err == nil {
+		logins.Close()
+	}
+	return errors.Join(err, keys.Close(context.Background()))
+}

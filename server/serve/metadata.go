@@ -1,0 +1,137 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"strandline/broker/dynamicconfig"
+	"strandline/broker/storage/logdir"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/metadata/config"
+	"strandline/metadata/node"
+	"strandline/metadata/request"
+	"strandline/tiering/rangecache"
+	"strandline/tiering/recovery"
+)
+
+// openDirectories locks and checks every directory before anything in them
+// changes.
+func (n *Node) openDirectories(context.Context) (err error) {
+	b := n.cfg.Broker
+	var logs node.Logs
+	if b.HasRole(config.RoleBroker) {
+		logs = ownLogs{n}
+	}
+	n.meta, err = node.Open(node.Config{
+		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
+		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
+		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore, Disks: n.disks.Condition,
+		MoveSizes: func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // the reporter is made later
+	})
+	if err != nil {
+		var dir *node.DirError
+		if errors.As(err, &dir) {
+			return &ExitError{Code: ExitDirectory, Err: err}
+		}
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	n.onClose("metadata", func(context.Context) error { return n.meta.Close() })
+	if n.onDisk {
+		if err := disk.MakePrivate(b.MetadataLogDir); err != nil {
+			n.cfg.Logger.Warn("other users of this machine may be able to read the metadata", "error", err)
+		}
+	}
+	if logs == nil {
+		return nil
+	}
+	n.dirs, err = logdir.Open(logdir.Config{FS: n.cfg.FS, Dirs: b.LogDirs, MetadataDir: b.MetadataLogDir, NodeID: cluster.BrokerID(b.NodeID)})
+	if err != nil {
+		return &ExitError{Code: ExitDirectory, Err: err}
+	}
+	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
+	n.cache, err = rangecache.Open(rangecache.Config{
+		FS: n.descriptors.Guard(n.cfg.FS), Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
+		// A quarter of the GETs stays free for fetches that wait.
+		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
+		// Twice the reserve: at one and a half times it local segments begin to
+		// leave, and never for the sake of the cache.
+		ReservedBytes: 2 * min(b.DiskReservedBytes, 1<<61),
+	})
+	if err != nil {
+		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("remote.cache.dir: %w", err)}
+	}
+	n.scratch = rangecache.Scratch{FS: n.cfg.FS, Dir: b.Cache.Dir, ReservedBytes: b.DiskReservedBytes}
+	n.onClose("remote cache", func(context.Context) error { return n.cache.Close() })
+	n.registry.MustRegister(n.cache.Collectors()...)
+	return nil
+}
+
+// ownLogs implements node.Logs. The directories are opened after the metadata's.
+type ownLogs struct{ n *Node }
+
+func (l ownLogs) Clustered() bool      { return l.n.dirs.Clustered() }
+func (l ownLogs) MarkClustered() error { return l.n.dirs.MarkClustered() }
+
+func (l ownLogs) SeenIndex() uint64 {
+	return recovery.SeenIndex(l.n.cfg.FS, l.n.cfg.Broker.LogDirs, l.n.dirs)
+}
+
+func (l ownLogs) Adopt(ctx context.Context) error {
+	n := l.n
+	return recovery.Adopt(ctx, recovery.Config{FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, Logger: n.cfg.Logger})
+}
+
+func (n *Node) startMetadata(ctx context.Context) error {
+	if err := n.findOwnHost(ctx); err != nil {
+		return err
+	}
+	logsID := ""
+	if n.dirs != nil {
+		logsID = n.dirs.ClusterID()
+	}
+	if err := n.meta.Start(ctx, logsID); err != nil {
+		return withExitCode(err)
+	}
+	n.line.NodeID, n.line.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
+	unfollow := n.status.FollowVoters()
+	n.onClose("voters", func(context.Context) error { unfollow(); return nil })
+	if n.dirs == nil {
+		return nil
+	}
+	return withExitCode(n.dirs.Init(n.meta.ClusterID()))
+}
+
+// withExitCode gives errors about a directory or the configuration their exit code.
+func withExitCode(err error) error {
+	switch {
+	case errors.As(err, new(*node.DirError)), errors.As(err, new(*logdir.Error)):
+		return &ExitError{Code: ExitDirectory, Err: err}
+	case errors.As(err, new(*node.ConfigError)):
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	return err
+}
+
+// withDivergedCode gives metadata that is found to have diverged at run time the exit
+// code that the next start would have.
+func withDivergedCode(err error) error {
+	if errors.Is(err, node.ErrDiverged) {
+		return withExitCode(err)
+	}
+	return err
+}
+
+func (n *Node) followConfig(ctx context.Context) error {
+	stop := dynamicconfig.Follow(ctx, dynamicconfig.Config{
+		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits, Stores: n.keyChanges,
+		Fetch: &n.tierLimits.fetch, Copy: &n.tierLimits.copy, Warn: func(w config.Warning) { logWarning(n.cfg.Logger, w) }, Logger: n.cfg.Logger,
+	})
+	n.onClose("dynamic configuration", func(context.Context) error {
+		stop()
+		return nil
+	})
+	return nil
+}

@@ -1,0 +1,348 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/admin"
+	"strandline/broker/api"
+	"strandline/broker/bucket/forward"
+	"strandline/broker/bucket/traffic"
+	"strandline/broker/coordruntime"
+	"strandline/broker/dynamicconfig"
+	"strandline/broker/groupcoord"
+	"strandline/broker/lifecycle"
+	"strandline/broker/queuecoord"
+	"strandline/broker/quota"
+	"strandline/broker/replicaquota"
+	"strandline/broker/replicas"
+	"strandline/broker/replication"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
+	"strandline/broker/security/nodeauth"
+	"strandline/broker/security/sasl"
+	"strandline/broker/server"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/txncoord"
+	"strandline/broker/txnroute"
+	"strandline/internal/descriptors"
+	"strandline/internal/disk"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
+	"strandline/internal/ratelimit"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/node"
+	"strandline/metadata/quorum"
+	"strandline/metadata/watch"
+	"strandline/server/httpauth"
+	"strandline/server/ready"
+	"strandline/server/status"
+	"strandline/server/status/metrics"
+	"strandline/tiering/archive"
+	"strandline/tiering/backup"
+	"strandline/tiering/billing"
+	"strandline/tiering/bundlestore"
+	tiercompaction "strandline/tiering/compaction"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+	"strandline/tiering/outage"
+	"strandline/tiering/rangecache"
+	"strandline/tiering/recovery"
+	"strandline/tiering/remotelog"
+	"strandline/tiering/repair"
+	"strandline/tiering/sweep"
+)
+
+// Config configures a Node.
+type Config struct {
+	Broker  config.Broker
+	Version string
+	Commit  string
+	FS      disk.FS          // nil: real files
+	Network peer.Network     // nil: TCP
+	Now     func() time.Time // nil: time.Now
+	Logger  *slog.Logger
+	// LogLevel is the level that Logger follows. Nil: changes of the level have no effect.
+	LogLevel *slog.LevelVar
+	// Console has the pages of the web console. Nil: the node serves none.
+	Console *httpauth.Pages
+	// Store replaces the one that Broker.Store names, for tests.
+	Store objstore.Store
+	// Registry replaces the node's own registry of metrics, for tests.
+	Registry *prometheus.Registry
+	// RaftLimits replaces quorum.DefaultLimits, for tests.
+	RaftLimits quorum.Limits
+	// Hook is called at named steps, for tests.
+	Hook func(step string)
+	// Listening is called once the directories are locked and the addresses bound.
+	Listening func()
+	// Failed is called once on a fatal error.
+	Failed func(error)
+}
+
+// Node is a running node: all parts, joined.
+type Node struct {
+	cfg      Config
+	registry *prometheus.Registry
+	audit    *audit.Log
+	ready    atomic.Bool
+	// coordinates: the coordinators of the start are loaded, or not waited for
+	// any longer.
+	coordinates atomic.Bool
+	line        ready.Line
+	// ballast is the disk of metadata.log.dir.
+	ballast *disk.Ballast
+	onDisk  bool // not in memory
+
+	// In the order in which they start; they stop in the opposite one.
+	disks      *disk.Watchdog
+	keys       *keystore.Set
+	sasl       *sasl.Service
+	keyChanges *dynamicconfig.Stores
+	nodeAuth   *nodeauth.Auth
+	mesh       *peer.Mesh
+	meta       *node.Node
+	recovery   *recovery.Recovery
+	recoveries *recovery.Service
+	guard      *recovery.Guard
+	views      *coordruntime.Views
+	keyIndex   *keyindex.Index
+	dirs       *logdir.Dirs
+	cache      *rangecache.Cache
+	scratch    rangecache.Scratch
+	server     *server.Server
+	status     *status.Reporter
+	admin      *admin.Server
+	door       *httpauth.Door
+	schemas    schemaRegistry
+	store      objstore.Store
+	meter      billing.Meter
+	traffic    *traffic.Meter // nil without broker.rack
+	location   *location.Gate
+	ownership  *location.Ownership
+	remote     *remotelog.Log
+	repairs    *repair.Repairer
+	bundles    *bundlestore.Store
+	replicas   *replicas.Manager
+	authorizer *authorizer.Authorizer // nil without authorizer.class.name
+	handler    *api.Handler
+	lifecycle  *lifecycle.Lifecycle
+	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
+	archiver   *archive.Archiver
+	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
+	quotas     *quota.Quotas
+	tierLimits struct{ fetch, copy ratelimit.Limiter } // in bytes per second
+	throttles  *replicaquota.Set
+	sweeper    *sweep.Sweeper
+	backup     *backup.Keeper
+	flushes    *backup.Flushes
+	compactor  *tiercompaction.Compactor
+	metrics    *server.Metrics
+
+	replication *replication.Manager
+	router      *txnroute.Router
+	forwarder   *forward.Forwarder
+	coordinated coordruntime.Runtimes
+	groups      *groupcoord.Groups
+	queues      *queuecoord.Queues
+	leadership  *lifecycle.Leadership // nil for a lone broker
+	writeGate   lifecycle.WriteGate
+
+	transactions *txncoord.Coordinator
+
+	descriptors *descriptors.Budget
+
+	closers []closer
+}
+
+// closer ends one part, within ctx.
+type closer struct {
+	name  string
+	close func(ctx context.Context) error
+}
+
+// Start makes a node and returns once it is ready. On an error everything that
+// was started is closed again.
+func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
+	began := time.Now()
+	onDisk := cfg.FS == nil
+	if onDisk {
+		cfg.FS = disk.PrivateOS(cfg.Broker.MetadataLogDir)
+	}
+	if cfg.Network == nil {
+		cfg.Network = peer.TCP{}
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.LogLevel == nil {
+		cfg.LogLevel = new(slog.LevelVar)
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	cfg.Logger = outage.Logger(cfg.Logger)
+	n := &Node{cfg: cfg, registry: cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)), coordinated: coordruntime.Runtimes{}}
+	defer func() {
+		if err != nil {
+			stop, cancel := context.WithTimeout(context.Background(), closeMax)
+			defer cancel()
+			err = errors.Join(err, n.Close(stop))
+		}
+	}()
+	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.ReplicasMax))
+	if err := n.descriptors.CheckTotal(cfg.Logger); err != nil {
+		return nil, &ExitError{Code: ExitConfig, Err: err}
+	}
+	n.audit = audit.New(cfg.Logger, n.registry)
+	n.authorizer = n.newAuthorizer()
+	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)
+	n.watchDisks()
+	n.keepBallast(onDisk)
+	if !cfg.Broker.HasRole(config.RoleBroker) {
+		if err := n.startController(ctx, began); err != nil {
+			return nil, err
+		}
+		return n, nil
+	}
+	for _, part := range []func(context.Context) error{
+		n.openKeys,
+		n.openLogins,
+		n.openMesh,
+		n.openDirectories,
+		n.listen,
+		n.shareStore,
+		n.startMetadata,
+		n.inspectMetadata,
+		n.followConfig,
+		n.followUsers,
+		n.openViews,
+		n.openKeyIndex,
+		n.startTier,
+		n.openRepairs,
+		n.openBundles,
+		n.startGuard,
+		n.startRouter,
+		n.startGroups,
+		n.startTransactions,
+		n.startReplication,
+		n.followPeers,
+		n.startReplicas,
+		n.followLogs,
+		n.serve,
+		n.register,
+		n.trustACLs,
+		n.seedUsers,
+		n.startArchive,
+		n.deleteBundles,
+		n.startCompactor,
+		n.offerRecovery,
+		n.startBackup,
+		func(context.Context) error { return startSchemas(n) },
+		n.reportBroker,
+		n.openConsole,
+	} {
+		if err := part(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := n.becomeReady(ctx, began); err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+func (n *Node) onClose(name string, f func(ctx context.Context) error) {
+	n.closers = append(n.closers, closer{name: name, close: f})
+}
+
+// listen binds every address, so that a port in use is found before the disk
+// is written to. Nothing is accepted yet.
+func (n *Node) listen(context.Context) error {
+	b := n.cfg.Broker
+	n.metrics = server.NewMetrics(n.registry)
+	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
+	n.server = server.New(server.Config{
+		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
+		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
+		MaxSockets: n.descriptors.Total() / 2, Descriptors: n.descriptors, ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
+		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
+	})
+	n.onClose("listeners", n.server.Close)
+	for i, e := range b.Listeners {
+		port, err := n.server.Listen(e.Name, e.Host, int(e.Port))
+		if err != nil {
+			return &ExitError{Code: ExitListen, Err: fmt.Errorf("listener %s: %w", e.Name, err)}
+		}
+		n.cfg.Broker.Listeners[i].Port = int32(port)
+		for j := range n.cfg.Broker.AdvertisedListeners {
+			if a := &n.cfg.Broker.AdvertisedListeners[j]; a.Name == e.Name && a.Port == 0 {
+				a.Port = int32(port)
+			}
+		}
+	}
+	for _, a := range n.cfg.Broker.AdvertisedListeners {
+		n.line.Listeners = append(n.line.Listeners, a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
+	}
+	if err := n.listenAdmin(); err != nil {
+		return err
+	}
+	return listenSchemas(n)
+}
+
+// failed reports a fatal error to Config.Failed.
+func (n *Node) failed(err error) {
+	if n.cfg.Failed != nil {
+		n.cfg.Failed(err)
+	}
+}
+
+// Close stops the parts in the opposite order of their start. It may be called
+// more than once.
+func (n *Node) Close(ctx context.Context) error {
+	if n.ready.Swap(false) && n.lifecycle == nil { // a broker does this with its registration
+		n.meta.HandOver(ctx)
+		n.meta.Detach()
+	}
+	var errs []error
+	for i := len(n.closers) - 1; i >= 0; i-- {
+		c := n.closers[i]
+		began := time.Now()
+		if err := c.close(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("closing %s: %w", c.name, err))
+		}
+		if took := time.Since(began); took > time.Second {
+			n.cfg.Logger.Info("a part was slow to close", "part", c.name, "took", took)
+		}
+	}
+	n.closers = nil
+	return errors.Join(errs...)
+}
+
+// Listeners are the advertised addresses, NAME://host:port.
+func (n *Node) Listeners() []string { return n.line.Listeners }
+
+// Admin is the URL of the admin listener.
+func (n *Node) Admin() string { return n.line.Admin }
+
+// Image is the cluster as this node sees it.
+func (n *Node) Image() *image.Image { return n.meta.Image() }
+
+// Metadata takes requests for the controller, and reports changes of the image.
+func (n *Node) Metadata() watch.Watch { return n.meta }
+
+// Catalog reads the remote segments of every partition.
+func (n *Node) Catalog() watch.Catalog {
+	return location.Relocated(n.meta.Catalog(), n.store.Location())
+}

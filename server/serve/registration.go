@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"strandline/broker/lifecycle"
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+)
+
+// register announces this incarnation and waits until it may lead.
+func (n *Node) register(ctx context.Context) error {
+	b := n.cfg.Broker
+	reg := request.RegisterBroker{
+		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
+		Features: backup.WithConsent(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
+		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
+	}
+	reg.Defaults[config.ReplicaLimitDefault] = strconv.Itoa(n.descriptors.ReplicaLimit())
+	for _, a := range b.AdvertisedListeners {
+		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
+	}
+	var peers lifecycle.Cluster
+	if n.cfg.Broker.MayCluster() {
+		peers = n.meta
+	}
+	n.lifecycle = lifecycle.Start(lifecycle.Config{
+		Cluster: peers, Ping: n.pingBroker, Failed: n.failed, ReplicaLimit: n.descriptors.ReplicaLimit,
+		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
+		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
+		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,
+	})
+	n.registered.Store(n.lifecycle)
+	unfollow := func() {}
+	if n.cfg.Broker.MayCluster() {
+		unfollow = n.leadership.Follow(n.lifecycle)
+	}
+	n.onClose("registration", func(ctx context.Context) error {
+		defer n.meta.Detach()
+		unfollow()
+		var err error
+		switch {
+		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
+		case n.meta.Image().Clustered():
+			n.emptyBundle(ctx)
+			lifecycle.HandOver(ctx, n.handoverConfig(), &n.writeGate, n.lifecycle)
+		default:
+			err = n.lifecycle.Shutdown(ctx)
+		}
+		return errors.Join(err, n.lifecycle.Close())
+	})
+	if err := n.lifecycle.WaitPhase(ctx, lifecycle.Running); err != nil {
+		return fmt.Errorf("registering the broker: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) handoverConfig() lifecycle.HandoverConfig {
+	return lifecycle.HandoverConfig{
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Roles: n.replicas, Disks: n.disks, Logger: n.cfg.Logger,
+		Replicas: replicasAs(n, func(p *partition.Partition) lifecycle.Replica { return p })(),
+	}
+}

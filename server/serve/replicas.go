@@ -1,0 +1,60 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"strandline/broker/partition"
+	"strandline/broker/replicas"
+	"strandline/broker/storage/logdir"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
+	"strandline/internal/due"
+	"strandline/server/status/metrics"
+)
+
+func (n *Node) startReplicas(ctx context.Context) error {
+	n.replicas = replicas.New(replicas.Config{
+		FS: n.cfg.FS, Dirs: n.dirs, Broker: n.cfg.Broker, Watch: n.meta, ImageComplete: true, Remote: plant(n.remote), Keeper: n.remote,
+		Now: n.cfg.Now, Logger: n.cfg.Logger, Hook: n.cfg.Hook, Failed: n.failed, Assign: n.assignDirs, Ballast: n.onDisk,
+		OnDirOffline: func() {
+			if l := n.registered.Load(); l != nil {
+				l.Poke()
+			}
+		},
+		Replication: replicated{n.replication}, ISR: n.replication, Throttles: n.throttles,
+		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
+		OnOffer: n.offer, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
+	})
+	if err := n.replicas.Start(ctx); err != nil {
+		var dir *logdir.Error
+		if errors.As(err, &dir) {
+			return &ExitError{Code: ExitDirectory, Err: err}
+		}
+		return err
+	}
+	n.onClose("replicas", n.replicas.Close)
+	n.status.Replicas = n.replicas
+	n.registry.MustRegister(metrics.Replicas(n.status, n.keyIndex)...)
+	return nil
+}
+
+// replicasAs lists the open replicas as the port that a part declares for them.
+func replicasAs[R any](n *Node, as func(*partition.Partition) R) func() iter.Seq[R] {
+	return func() iter.Seq[R] {
+		return func(yield func(R) bool) {
+			n.replicas.All()(func(p *partition.Partition) bool { return yield(as(p)) })
+		}
+	}
+}
+
+// replicaAs finds an open replica as the port that a part declares for it.
+func replicaAs[R any](n *Node, as func(*partition.Partition) R) func(cluster.TopicPartition) (R, bool) {
+	return func(tp cluster.TopicPartition) (R, bool) {
+		p, err := n.replicas.Get(tp)
+		return as(p), err == nil
+	}
+}
+
+func (n *Node) dueReplicas() *due.Queue { return replicas.Queue(n.replicas) }

@@ -1,0 +1,64 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/partition"
+	"strandline/broker/replicaquota"
+	"strandline/broker/replicas"
+	"strandline/broker/replication"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// startReplication runs before the replicas start, since they report their roles to it.
+func (n *Node) startReplication(context.Context) error {
+	b := n.cfg.Broker
+	if class := b.Static["replica.selector.class"]; class != "" && !b.RackAwareReads {
+		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in", "class", class)
+	}
+	n.throttles = replicaquota.New(replicaquota.Config{
+		Self: cluster.BrokerID(b.NodeID), Static: b.Static, Image: n.meta.Image, Logger: n.cfg.Logger, Registry: n.registry,
+	})
+	n.replication = replication.Start(replication.Config{
+		Self: cluster.BrokerID(b.NodeID), Mesh: n.mesh, Source: n.replicationSource, Controller: n.meta, LogDirs: b.LogDirs,
+		BrokerEpoch: func() cluster.BrokerEpoch {
+			if l := n.registered.Load(); l != nil {
+				return l.Epoch()
+			}
+			return cluster.NoBrokerEpoch
+		},
+		CheckFiles:     func(tp cluster.TopicPartition) error { return replicas.CheckFiles(n.replicas, tp) },
+		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
+		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
+		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,
+	})
+	unsubscribe := n.meta.Subscribe(func(img *image.Image, d *image.Delta) {
+		n.throttles.Observe(img, d)
+		if len(d.Brokers) > 0 {
+			n.replication.BrokersChanged()
+		}
+	})
+	n.onClose("replication", func(ctx context.Context) error {
+		unsubscribe()
+		_ = n.replication.Close(ctx) // the logs have closed, and may have used up the time
+		return nil
+	})
+	return nil
+}
+
+func (n *Node) replicationSource(id cluster.BrokerID) (s replication.Source) {
+	s.Node = id
+	if b, ok := n.meta.Image().Broker(id); ok {
+		s.Epoch = b.Epoch
+	}
+	if e, ok := n.brokerEndpoint(id); ok {
+		s.Endpoint = e
+	}
+	return s
+}
+
+// replicated passes the replicas' roles to replication.
+type replicated struct{ *replication.Manager }
+
+func (r replicated) RoleChanged(p *partition.Partition) { r.Manager.RoleChanged(p) }

@@ -1,0 +1,130 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/broker/api"
+	"strandline/broker/lifecycle"
+	"strandline/broker/partition"
+	"strandline/broker/quota"
+	"strandline/broker/replicas"
+	"strandline/broker/topiccreate"
+	"strandline/broker/wire"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/server/status/metrics"
+)
+
+// serve begins to answer requests. Until the broker is registered and unfenced
+// its partitions have no leader, so produce and fetch answer a retriable code.
+func (n *Node) serve(context.Context) error {
+	var leads api.Leadership
+	submits := topiccreate.Config{
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
+	}
+	if n.cfg.Broker.MayCluster() {
+		n.leadership = lifecycle.NewLeadership(n.handoverConfig())
+		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
+	}
+	n.forwarder = n.newForwarder()
+	n.queues = newQueues(n)
+	n.handler = api.New(api.Config{
+		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
+		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: pageOrSchemas(n), Act: n.act,
+		AskLeader: askLeader(n), Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
+		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
+	})
+	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.Forwarded) ([]byte, error) {
+		return api.AnswerForwarded(ctx, n.handler, f)
+	})
+	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
+	n.onClose("transactions", n.closeTransactions)
+	n.onClose("queues", func(context.Context) error { return n.queues.Close() })
+	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+		if len(d.Brokers) > 0 {
+			n.handler.BrokersChanged()
+			n.forwarder.BrokersChanged(d)
+		}
+	})
+	n.handler.BrokersChanged()
+	n.onClose("requests", func(context.Context) error {
+		unsubscribe()
+		return n.handler.Close()
+	})
+	n.serveForwarded()
+	n.followQuotas()
+	n.metrics.DeclareLimit(metrics.LimitSeries)
+	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)
+	return nil
+}
+
+// askLeader returns api.Config.AskLeader.
+func askLeader(n *Node) func(context.Context, cluster.BrokerID, api.Forwarded) ([]byte, error) {
+	return func(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
+		to, ok := n.brokerEndpoint(id)
+		if !ok {
+			return nil, fmt.Errorf("broker %d has no inter-broker listener", id)
+		}
+		return peer.Call[[]byte](ctx, n.mesh, to, api.ForwardMethod, f)
+	}
+}
+
+// followQuotas applies the stored quotas, now and whenever they change.
+func (n *Node) followQuotas() {
+	latest := func() access.Tables { return n.meta.Image().Access() }
+	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { n.quotas.Update(latest) })
+	n.quotas.Update(latest)
+	n.metrics.DeclareLimit(quota.LimitAccounts)
+	n.onClose("quotas", func(context.Context) error {
+		unsubscribe()
+		return nil
+	})
+}
+
+// servingCluster is the cluster as the handlers see it.
+type servingCluster struct {
+	*topiccreate.Submitter
+	n *Node
+}
+
+func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
+
+func (s servingCluster) Quorum() (watch.Quorum, error) {
+	return s.n.meta.LeadersQuorum(context.Background())
+}
+
+// hosted is how the handlers find replicas.
+type hosted struct{ *replicas.Manager }
+
+func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
+	p, err := h.Manager.Get(tp)
+	switch {
+	case err == nil:
+		return api.Hosted{Partition: p}, nil
+	case errors.Is(err, replicas.ErrOffline):
+		return nil, fmt.Errorf("%w: %w", partition.ErrStorage, err)
+	default:
+		return nil, err
+	}
+}
+
+// handlerOf lets the server be made before the handler is.
+type handlerOf struct{ n *Node }
+
+// Serve hands a request to the handler.
+func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+	if h.n.leadership != nil && h.n.writeGate.Enter(q) {
+		defer h.n.writeGate.Leave()
+	}
+	if h.n.leadership != nil && lifecycle.AwaitsFailover(q) {
+		h.n.meta.AwaitFailover(ctx)
+	}
+	return h.n.handler.Serve(ctx, c, q, out)
+}

@@ -1,0 +1,171 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"strandline/admin/configfile"
+	"strandline/metadata/config"
+	"strandline/server/httpauth"
+	"strandline/server/ready"
+)
+
+// closeMax bounds a clean shutdown, so that the process exits within 10 s of the
+// signal.
+const closeMax = 8 * time.Second
+
+// Process holds the server's process environment.
+type Process struct {
+	Command         string // the program's name, for the commands in the banner
+	Version, Commit string
+	Stdout, Stderr  io.Writer
+	Stop            <-chan struct{} // closed by the first signal
+	Console         *httpauth.Pages
+}
+
+// Run is the server command: it starts a node, serves until p.Stop is closed or
+// the node fails, and stops it.
+func Run(src configfile.Sources, p Process) error {
+	broker, warnings, _, err := configfile.Parse(src)
+	if err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	if broker.ReadyFile != "" {
+		made := append([]string{broker.MetadataLogDir, broker.Cache.Dir}, broker.LogDirs...)
+		if err := ready.CheckFile(broker.ReadyFile, made); err != nil {
+			return &ExitError{Code: ExitConfig, Err: err}
+		}
+	}
+	level := new(slog.LevelVar)
+	logger := newLogger(broker, level, p.Stderr)
+	for _, w := range warnings {
+		logWarning(logger, w)
+	}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-p.Stop:
+			cancel(errStopped)
+		case <-ctx.Done():
+		}
+	}()
+	n, err := Start(ctx, Config{
+		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console,
+		Listening: func() { tellSystemd(logger) }, Failed: func(err error) { cancel(err) },
+	})
+	if err != nil {
+		switch cause := context.Cause(ctx); cause {
+		case nil:
+			return err
+		case errStopped:
+			return nil
+		default:
+			return withDivergedCode(cause) // err only reports that the start was interrupted
+		}
+	}
+	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.line); err != nil {
+		cancel(err)
+	}
+	<-ctx.Done()
+	cause := context.Cause(ctx)
+	if cause == errStopped {
+		logger.Info("stopping")
+	} else {
+		logger.Error("stopping because the node cannot go on", "err", cause)
+	}
+	if cause != errStopped {
+		closeFailed(logger, n)
+		return withDivergedCode(cause)
+	}
+	stop, stopped := context.WithTimeout(context.Background(), closeMax)
+	defer stopped()
+	if err := n.Close(stop); err != nil {
+		logger.Error("the stop was not orderly; the next start scans the logs", "err", err)
+	}
+	logger.Info("stopped")
+	return nil
+}
+
+const (
+	// handOverMax is how long a node that failed tries to tell the others that it
+	// goes.
+	handOverMax = time.Second
+	// failedCloseMax is how long its parts are waited for in all.
+	failedCloseMax = 5 * time.Second
+)
+
+// closeFailed closes a failed node under a time limit. A part that waits for the
+// failed one may never stop, and must not delay a restart.
+func closeFailed(logger *slog.Logger, n *Node) {
+	stop, stopped := context.WithTimeout(context.Background(), handOverMax)
+	defer stopped()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = n.Close(stop) // the original failure is reported instead
+	}()
+	select {
+	case <-ended:
+	case <-time.After(failedCloseMax):
+		logger.Warn("some parts have not ended; the process does")
+	}
+}
+
+// tellSystemd ends `systemctl start`, and does nothing without systemd. It comes before
+// readiness, which may need nodes that are started only after that command returns.
+func tellSystemd(logger *slog.Logger) {
+	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
+		logger.Warn("cannot report the start to systemd; check NOTIFY_SOCKET", "err", err)
+	}
+}
+
+type stopError struct{}
+
+func (stopError) Error() string { return "stopped by a signal" }
+
+// errStopped is the cause of an orderly stop.
+var errStopped error = stopError{}
+
+func newLogger(b config.Broker, level *slog.LevelVar, out io.Writer) *slog.Logger {
+	if err := level.UnmarshalText([]byte(b.LogLevel)); err != nil {
+		level.Set(slog.LevelInfo)
+	}
+	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: errorText}
+	if b.LogFormat == "json" {
+		return slog.New(slog.NewJSONHandler(out, opts))
+	}
+	return slog.New(slog.NewTextHandler(out, opts))
+}
+
+// errorText makes an error its text: the handler of text would print the stack
+// traces that some libraries' errors carry.
+func errorText(_ []string, a slog.Attr) slog.Attr {
+	if err, ok := a.Value.Any().(error); ok && a.Value.Kind() == slog.KindAny && err != nil {
+		a.Value = slog.StringValue(err.Error())
+	}
+	return a
+}
+
+// Formats are the versions of everything on disk and in the store that this
+// binary reads and writes.
+func Formats() map[string]string {
+	f := map[string]string{}
+	for name, v := range formatVersions() {
+		f[name] = fmt.Sprint(v)
+	}
+	return f
+}
+
+func logWarning(logger *slog.Logger, w config.Warning) {
+	message := "check this key"
+	if w.NoEffect {
+		message = "a key has no effect"
+	}
+	logger.Warn(message, "key", w.Key, "reason", w.Text)
+}

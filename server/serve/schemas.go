@@ -1,0 +1,121 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"strandline/admin/report"
+	"strandline/broker/admin"
+	"strandline/broker/api"
+	"strandline/broker/security/authorizer"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/schema/registrycoord"
+	"strandline/schema/rest"
+	"strandline/server/httpauth"
+	"strandline/tiering/backup"
+)
+
+// schemaRegistry holds the parts of the schema registry. Every broker has the log and the
+// API, because any may lead the topic or be asked by a command.
+type schemaRegistry struct {
+	door *httpauth.Registry // nil without schema.registry.listeners
+	log  *registrycoord.Registry
+	api  atomic.Pointer[rest.API]
+}
+
+func listenSchemas(n *Node) (err error) {
+	b := &n.cfg.Broker
+	if len(b.SchemaRegistry.Listeners) == 0 {
+		return nil
+	}
+	n.schemas.door, err = httpauth.NewRegistry(httpauth.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
+	if err != nil {
+		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
+	}
+	server := admin.New(admin.Config{Only: n.schemas.door, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSockets, Keys: n.keys.Of(b.SchemaRegistry.TLS)})
+	n.onClose("schema registry's listener", server.Close)
+	for _, address := range b.SchemaRegistry.Listeners {
+		bound, err := server.Listen(address)
+		switch {
+		case b.SchemaRegistry.Optional && errors.Is(err, syscall.EADDRINUSE):
+			n.cfg.Logger.Warn("the schema registry does not listen, because its port is in use; the commands and the console still reach it",
+				"address", address, "remedy", "free the port, or set another in schema.registry.listeners")
+		case err != nil:
+			return &ExitError{Code: ExitListen, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
+		}
+		n.line.Schemas = cmp.Or(n.line.Schemas, bound)
+	}
+	server.Serve()
+	return nil
+}
+
+func startSchemas(n *Node) error {
+	b := n.cfg.Broker
+	n.schemas.log = registrycoord.New(registrycoord.Config{
+		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
+		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
+		Mesh:     n.mesh, Endpoint: n.brokerEndpoint, Replica: n.replicas.Get, Now: n.cfg.Now,
+		HasStore: func(ctx context.Context) (has bool, err error) {
+			if has = n.backup.Wanted(); has && n.ownership.MayWrite() != nil {
+				_, err = n.ownership.Check(ctx)
+			}
+			return has, err
+		},
+		Stored: func(tp cluster.TopicPartition) cluster.Offset {
+			sum, _ := n.Catalog().Summary(tp)
+			return sum.RemoteEnd
+		},
+		Upload: func(ctx context.Context, tp cluster.TopicPartition) string {
+			return n.backup.Advance(ctx, []backup.Item{{Partition: tp}})[0].Why
+		},
+	})
+	if b.Static["remote.store.url"] != "" {
+		ctx, cancel := context.WithCancel(context.Background())
+		var tiering sync.WaitGroup
+		tiering.Go(func() { n.schemas.log.TierTopic(ctx) })
+		n.onClose("schema registry's tier", func(context.Context) error {
+			cancel()
+			tiering.Wait()
+			return nil
+		})
+	}
+	routes := rest.New(n.schemas.log, n.audit, n.registry)
+	n.schemas.api.Store(routes)
+	if d := n.schemas.door; d != nil {
+		d.Open(routes.Serve)
+		n.onClose("schema registry", func(context.Context) error {
+			d.Close()
+			return nil
+		})
+	}
+	return nil
+}
+
+// pageOrSchemas returns api.Config.Page, which also carries the requests of commands to the registry.
+func pageOrSchemas(n *Node) func(context.Context, authorizer.Rights, string) []byte {
+	return func(ctx context.Context, caller authorizer.Rights, path string) []byte {
+		text, found := strings.CutPrefix(path, report.SchemasPath)
+		if !found {
+			return n.status.PageForClient(ctx, caller, path)
+		}
+		var r rest.Request
+		page := report.Page{Status: http.StatusNotImplemented}
+		routes := n.schemas.api.Load()
+		if routes != nil && (n.schemas.door != nil || n.schemas.log.InUse()) && json.Unmarshal([]byte(text), &r) == nil {
+			page.Status = http.StatusOK
+			page.Body, _ = json.Marshal(routes.Serve(ctx, caller, r))
+		}
+		data, _ := json.Marshal(page) // its body is valid JSON
+		return data
+	}
+}

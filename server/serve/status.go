@@ -1,0 +1,53 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/server/status"
+	"strandline/tiering/billing"
+)
+
+// newReporter needs the metadata plane open. Later steps add the broker's parts.
+func (n *Node) newReporter() *status.Reporter {
+	return &status.Reporter{
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Broker: &n.cfg.Broker, Version: n.cfg.Version, Now: n.cfg.Now,
+		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Endpoint: n.brokerEndpoint, Serving: n.ready.Load, Authorizer: n.authorizer, Audit: n.audit,
+		Logger: n.cfg.Logger, LogLevel: n.cfg.LogLevel, ReplicaLimit: n.descriptors.ReplicaLimit(),
+	}
+}
+
+func (n *Node) reportBroker(context.Context) error {
+	n.status.Parts = &status.Parts{
+		Lifecycle: n.lifecycle, Store: n.store.Location(), Meter: &n.meter, Cache: n.cache, Remote: n.remote,
+		Archiver: n.archiver, Sweeper: n.sweeper, Compactor: n.compactor, CopyLimit: &n.tierLimits.copy,
+		Withheld: n.guard.Problem, Gate: n.location, Ownership: n.ownership, PlanRecovery: n.recoveries.Plan, Quotas: n.quotas,
+		Verifier: n.newVerifier(), Backup: n.backup, Groups: n.groups, Queues: n.queues,
+		Bundles: n.bundles, Zones: &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.DirectBytes},
+		CoordinatorsReady: func() (bool, []string) {
+			if n.coordinates.Load() {
+				return true, nil
+			}
+			return false, n.coordinated.Loading()
+		},
+	}
+	if n.leadership != nil {
+		n.status.Parts.LeadershipReady = n.leadership.Ready
+	}
+	return nil
+}
+
+// PartitionStatus describes a replica of this node, by topic name.
+func (n *Node) PartitionStatus(topic string, index int32) (partition.Status, error) {
+	t, ok := n.meta.Image().Topic(topic)
+	if !ok {
+		return partition.Status{}, fmt.Errorf("no topic %q", topic)
+	}
+	p, err := n.replicas.Get(cluster.TopicPartition{Topic: t.ID, Partition: index})
+	if err != nil {
+		return partition.Status{}, err
+	}
+	return p.Status(), nil
+}

@@ -1,0 +1,54 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+	"strandline/server/status/metrics"
+	"strandline/tiering/archive"
+	"strandline/tiering/sweep"
+)
+
+// startArchive begins to copy segments up and to remove what has expired.
+func (n *Node) startArchive(context.Context) error {
+	b := n.cfg.Broker
+	n.ownership.Start()
+	n.onClose("claim to the object store", n.ownership.Close) // closes after its users
+	n.archiver = archive.New(archive.Config{
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
+		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),
+		Replica:  replicaAs(n, func(p *partition.Partition) archive.Replica { return p }), Due: n.dueReplicas(),
+		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
+		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
+		ReadFailures:   n.remote.StateFailures,
+		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch.Create, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+	})
+	n.registry.MustRegister(n.archiver.Collectors()...)
+	n.registry.MustRegister(metrics.TierLimits(&n.tierLimits.fetch, &n.tierLimits.copy)...)
+	n.archiver.Start()
+	n.offers.Store(n.archiver)
+	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
+	n.sweeper = sweep.New(sweep.Config{
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
+		Replica: replicaAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.dueReplicas,
+		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
+		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
+		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
+		Suspect: n.remote.Suspect, RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
+	})
+	n.registry.MustRegister(n.sweeper.Collectors()...)
+	n.sweeper.Start()
+	n.onClose("sweep", func(context.Context) error { return n.sweeper.Close() })
+	return nil
+}
+
+// offer tells the archiver, once it runs, that a partition may have segments to upload.
+func (n *Node) offer(tp cluster.TopicPartition) {
+	if a := n.offers.Load(); a != nil {
+		a.Wake(tp)
+	}
+}
+
+func (n *Node) topic(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) }

@@ -1,0 +1,34 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/txn"
+	"strandline/broker/txncoord"
+	"strandline/internal/cluster"
+	"strandline/server/status/metrics"
+)
+
+// startTransactions creates the transaction coordinator. It must exist before the
+// replicas open, because they notify it.
+func (n *Node) startTransactions(context.Context) error {
+	n.transactions = txncoord.New(txncoord.Config{
+		Node: cluster.BrokerID(n.cfg.Broker.NodeID), Transactions: n.cfg.Broker.Transactions,
+		Views: n.views, Markers: n.router, Image: n.meta.Image, Leads: n.holdsLease,
+		NewProducerID: func(ctx context.Context) (cluster.ProducerID, error) { return n.handler.NewProducerID(ctx) },
+		Now:           n.cfg.Now, Hook: n.cfg.Hook, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+	})
+	n.coordinated[txn.Topic] = n.transactions.Runtime()
+	n.router.Serve(n.transactions)
+	n.onClose("transactions", n.closeTransactions)
+	n.registry.MustRegister(metrics.Transactions(n.transactions))
+	return nil
+}
+
+func (n *Node) closeTransactions(context.Context) error { return n.transactions.Close() }
+
+// holdsLease reports whether no other broker can lead a partition.
+func (n *Node) holdsLease(tp cluster.TopicPartition) bool {
+	l := n.registered.Load()
+	return l != nil && (!n.cfg.Broker.MayCluster() || l.Leads(tp))
+}

@@ -1,0 +1,56 @@
+package status
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+)
+
+// clientsMax is how many clients a broker reports for each measure.
+const clientsMax = 200
+
+var clientsShare = share[[]report.Client]{"status.clients", (*Reporter).localClients}
+
+func (r *Reporter) localClients(cluster.TopicID) []report.Client {
+	var clients []report.Client
+	for _, u := range r.Parts.Quotas.Usage() {
+		clients = append(clients, report.Client{
+			User: u.User, ClientID: u.ClientID, Connections: u.Connections, PeriodMs: u.Period.Milliseconds(),
+			ProducedBytes: u.Produced, FetchedBytes: u.Fetched, Requests: u.Requests, RequestMicros: u.Work.Microseconds(), Throttled: u.Throttled,
+		})
+	}
+	busiest := map[report.Client]bool{}
+	for by := range report.ClientMeasures {
+		report.RankClients(clients, by)
+		for _, c := range clients[:min(len(clients), clientsMax)] {
+			busiest[c] = true
+		}
+	}
+	return slices.Collect(maps.Keys(busiest))
+}
+
+// Clients sums the use of each client over the brokers.
+func (r *Reporter) Clients(ctx context.Context, q Query) (report.Clients, error) {
+	shares, unanswered := clientsShare.gather(ctx, r, q)
+	sums := map[[2]string]report.Client{}
+	for _, clients := range shares {
+		for _, c := range clients {
+			key := [2]string{c.User, c.ClientID}
+			sum := sums[key]
+			c.PeriodMs = max(c.PeriodMs, sum.PeriodMs)
+			c.Connections += sum.Connections
+			c.ProducedBytes += sum.ProducedBytes
+			c.FetchedBytes += sum.FetchedBytes
+			c.Requests += sum.Requests
+			c.RequestMicros += sum.RequestMicros
+			c.Throttled += sum.Throttled
+			sums[key] = c
+		}
+	}
+	page := report.Clients{Clients: slices.AppendSeq([]report.Client{}, maps.Values(sums)), Unanswered: unanswered}
+	report.RankClients(page.Clients, "produced")
+	return page, nil
+}

@@ -1,0 +1,277 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"strandline/admin/report"
+	"strandline/broker/replicas"
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+)
+
+// Cluster describes the nodes and the partitions that need attention.
+func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error) {
+	quorum, err := r.Meta.Quorum()
+	if err != nil {
+		return report.Cluster{}, err
+	}
+	c := r.PartitionHealth(q.img)
+	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hides(p.Topic) })
+	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), r.Self, listNodes(q.img, quorum)
+	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
+		c.Controller = q.img.Controller()
+	}
+	c.MissingVoters = r.missingVoters(q.img, c.Nodes)
+	r.addMoves(ctx, q, &c)
+	offline := map[cluster.BrokerID]*offlineCopies{}
+	for _, node := range c.Nodes {
+		offline[node.ID] = &offlineCopies{}
+	}
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Offline() {
+			r.listCopies(q.img, p, offline)
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range c.Nodes {
+		asking.Go(func() { r.probeNode(ctx, q, &c.Nodes[i], offline[c.Nodes[i].ID]) })
+	}
+	asking.Wait()
+	return c, nil
+}
+
+// PartitionHealth fills in the partitions of a report and their counts.
+func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
+	c := report.Cluster{Partitions: []report.Partition{}}
+	count := func(total *int, counts bool) {
+		if counts {
+			*total++
+		}
+	}
+	for t := range img.Topics() {
+		settings := sync.OnceValue(func() config.Topic { return r.topicConfig(t) })
+		for i, p := range t.Partitions {
+			if p.Leader != cluster.NoBroker && len(p.ISR) == len(p.Replicas) && len(p.Adding)+len(p.Removing) == 0 {
+				continue
+			}
+			// A replica that is being added is not missed yet, as in Apache Kafka.
+			factor := len(p.Replicas) - len(p.Adding)
+			row := report.Partition{
+				Topic: t.Name, Partition: int32(i), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
+				ISR: append([]cluster.BrokerID{}, p.ISR...), MinISR: int(p.MinISR), Adding: p.Adding, Removing: p.Removing,
+				Recovering: t.Hold == cluster.HoldOffline,
+			}
+			if row.MinISR == 0 { // level 1 does not record it
+				row.MinISR = settings().MinISR(factor)
+			}
+			row.UnderReplicated, row.UnderMinISR = row.Offline() || len(p.ISR) < factor, row.Offline() || len(p.ISR) < row.MinISR
+			count(&c.UnderReplicated, row.UnderReplicated)
+			count(&c.UnderMinISR, row.UnderMinISR)
+			count(&c.Offline, row.Offline())
+			count(&c.Moving, row.Moving())
+			c.Partitions = append(c.Partitions, row)
+		}
+	}
+	return c
+}
+
+// listNodes joins the voters, the registered nodes and the registered brokers.
+func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
+	nodes := map[cluster.BrokerID]*report.Node{}
+	at := func(id cluster.BrokerID) *report.Node {
+		if nodes[id] == nil {
+			nodes[id] = &report.Node{ID: id, Roles: []string{}, State: report.Active}
+		}
+		return nodes[id]
+	}
+	for _, r := range img.Nodes() {
+		node := at(r.ID)
+		node.Roles, node.Admin, node.Version = r.Roles, r.Admin, r.Version
+		node.Host, node.QuorumAddress, node.Directory = r.Address, r.Address, r.Directory.String()
+	}
+	for _, r := range quorum.Replicas {
+		if r.Voter {
+			at(r.Node).Voter, at(r.Node).Directory = true, r.Directory.String()
+		}
+	}
+	for _, b := range img.Brokers() {
+		node := at(b.ID)
+		if node.Rack = b.Rack; len(b.Listeners) > 0 {
+			node.Host = net.JoinHostPort(b.Listeners[0].Host, strconv.Itoa(int(b.Listeners[0].Port)))
+		}
+		switch {
+		case b.Fenced:
+			node.State = report.Fenced
+		case b.ShuttingDown:
+			node.State = report.Stopping
+		}
+	}
+	replicas, leaders := map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			leaders[p.Leader]++
+			for _, id := range p.Replicas {
+				replicas[id]++
+			}
+		}
+	}
+	var list []report.Node
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		nodes[id].Replicas, nodes[id].Leaders = replicas[id], leaders[id]
+		list = append(list, *nodes[id])
+	}
+	return list
+}
+
+// offlineCopies holds the question to one broker, and the places for its answers.
+type offlineCopies struct {
+	probe  report.Probe
+	copies []*report.Copy
+}
+
+// listCopies gives an offline partition one copy per replica on a registered broker.
+func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
+	t, _ := img.Topic(p.Topic)
+	p.RemoteEndOffset = r.catalogRow(t, p.Partition).RemoteEndOffset
+	for _, id := range p.Replicas {
+		if b, ok := img.Broker(id); ok {
+			p.Copies = append(p.Copies, report.Copy{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
+		}
+	}
+	for i, c := range p.Copies {
+		o := offline[c.Broker]
+		o.probe.Partitions = append(o.probe.Partitions, cluster.TopicPartition{Topic: t.ID, Partition: p.Partition})
+		o.copies = append(o.copies, &p.Copies[i])
+	}
+}
+
+// probeNode completes a node's row and its copies with the node's own answer.
+func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineCopies) {
+	var answer report.Probed
+	var err error
+	if node.ID == r.Self {
+		answer = r.probed(offline.probe)
+		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
+	} else {
+		answer, err = askNode[report.Probed](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
+	}
+	answer = hideInProbed(q.filter, answer)
+	now, registered := r.Meta.Image().Broker(node.ID)
+	node.Admin, node.State = adminOnHost(node.Admin, node.Host), stateOf(node.State, registered && !now.Fenced, answer, err)
+	node.Answers, node.Full, node.BadObjects, node.Unopened = err == nil, answer.Full, answer.BadObjects, answer.Unopened
+	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
+	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
+		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
+	}
+	if node.BundleDeletionFails = answer.BundleDeletionFails; node.BundleDeletionFails {
+		note("bundle-deletion-fails", "it cannot delete old bundles")
+	}
+	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
+		note("link-is-broken", report.BrokenLinks(node.Unreached))
+	}
+	if node.Findings = append(node.Findings, answer.Findings...); err != nil {
+		note("no-answer", err.Error())
+	}
+	if node.Recovery, node.StoreError = answer.Recovery, answer.StoreError; node.Recovery != "" {
+		note(needsRecovery, node.Recovery)
+	}
+	node.Note = strings.Join(finding.Texts(node.Findings), "; ")
+	for i, c := range offline.copies {
+		if i >= len(answer.Copies) {
+			c.Error = cmp.Or(node.Note, "it runs no broker")
+			continue
+		}
+		own := answer.Copies[i]
+		c.LastEpoch, c.EndOffset, c.HoleAt, c.Error = own.LastEpoch, own.EndOffset, own.HoleAt, own.Error
+		if c.Error == "" && node.State != report.Active {
+			c.Error = "it is " + node.State
+		}
+	}
+}
+
+// stateOf corrects the state that the page's metadata gives a node, by the outcome of its
+// probe. unfenced is what the metadata says after the probe.
+func stateOf(listed string, unfenced bool, answer report.Probed, err error) string {
+	switch {
+	case listed == report.Stopping && !answer.Serving:
+		return listed
+	case errors.Is(err, errUnserved), err == nil && !answer.Serving, listed == report.Fenced && unfenced:
+		return report.Starting
+	case listed == report.Fenced:
+		return listed
+	case err != nil:
+		return report.Unreachable
+	case answer.Hung:
+		return report.Hung
+	case listed == report.Stopping: // a broker that stops is no longer serving
+		return report.Sidelined
+	}
+	return listed
+}
+
+// adminOnHost puts a node's advertised host into an admin URL that binds every address.
+func adminOnHost(admin, address string) string {
+	scheme, listener, _ := strings.Cut(admin, "://")
+	bound, port, err := net.SplitHostPort(listener)
+	host, _, _ := net.SplitHostPort(address)
+	if err != nil || host == "" || bound != "" && !net.ParseIP(bound).IsUnspecified() {
+		return admin
+	}
+	return scheme + "://" + net.JoinHostPort(host, port)
+}
+
+// probed is this node's answer to a probe.
+func (r *Reporter) probed(probe report.Probe) report.Probed {
+	answer := report.Probed{Node: r.Self, Serving: r.Serving()}
+	_, answer.Findings = r.readiness()
+	answer.Reasons = finding.Texts(answer.Findings)
+	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}
+	answer.Hung = len(r.Disks.Hung()) > 0
+	if !answer.Serving || r.Replicas == nil {
+		return answer
+	}
+	if err := cmp.Or(r.Parts.Withheld(), r.Parts.Ownership.Foreign()); err != nil {
+		answer.Recovery = err.Error()
+	} else if img := r.Meta.Image(); img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
+		answer.Recovery = holdWarnings(img, everyTopic)[0]
+	}
+	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
+		answer.StoreError = store.LastError
+	}
+	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
+	answer.BundleDeletionFails = r.Parts.Bundles.DeletionError() != nil
+	if !answer.Hung {
+		_, unopened, starved := r.Replicas.Servable()
+		answer.Unopened = len(unopened)+starved > 0
+	}
+	if writable, reasons := r.Replicas.Space.Writable(); !writable {
+		answer.Full = reasons
+	}
+	for _, tp := range probe.Partitions {
+		c := report.Copy{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}
+		p, err := r.Replicas.Get(tp)
+		if err == nil {
+			c.LastEpoch, c.EndOffset, err = p.LogTail()
+		}
+		if err != nil {
+			c.Error = err.Error()
+		} else if !answer.Hung {
+			if from := replicas.MissingFrom(r.Replicas, tp); from != cluster.NoOffset && from < c.EndOffset {
+				c.HoleAt = &from
+			}
+		}
+		answer.Copies = append(answer.Copies, c)
+	}
+	return answer
+}

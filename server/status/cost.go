@@ -1,0 +1,63 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/tiering/billing"
+	"strandline/tiering/objstore"
+)
+
+// StoreUsage is this broker's part of the cost estimate. It is nil unless the store is a bucket. A directory has no bill.
+func (r *Reporter) StoreUsage() *report.StoreUsage {
+	if r.Parts.Store.Scheme != objstore.SchemeS3 {
+		return nil
+	}
+	prices := maps.Clone(r.Broker.Store.Prices)
+	delete(prices, billing.Zone) // a broker of an older release would report other prices
+	return &report.StoreUsage{Reading: r.Parts.Meter.Read(), Prices: prices}
+}
+
+// StoredBytes is the size of the cluster's segment objects, live or awaiting deletion.
+func (r *Reporter) StoredBytes() (bytes int64) {
+	catalog := r.Meta.Catalog()
+	for tp := range catalog.Partitions() {
+		s, _ := catalog.Summary(tp)
+		bytes += s.LiveBytes + s.DeadBytes
+	}
+	return bytes
+}
+
+// addCost estimates the whole cluster's bill. It takes the first broker's prices, so
+// that every node gives the same answer.
+func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cluster.BrokerID]report.Tier) {
+	readings := map[cluster.BrokerID]*billing.Reading{}
+	var prices config.Prices
+	var first cluster.BrokerID
+	for _, b := range img.Brokers() {
+		usage := answers[b.ID].Usage
+		if usage == nil {
+			readings[b.ID] = nil
+			continue
+		}
+		readings[b.ID] = &usage.Reading
+		if prices == nil {
+			prices, first = usage.Prices, b.ID
+		} else if !maps.Equal(prices, usage.Prices) {
+			warnOfPrices(status, b.ID, first)
+		}
+	}
+	if status.Usage = nil; prices != nil {
+		status.Cost = billing.NewEstimate(r.StoredBytes(), readings, prices)
+	}
+}
+
+func warnOfPrices(status *report.Tier, id, first cluster.BrokerID) {
+	status.Store.Warnings = appendMissing(status.Store.Warnings, []string{
+		fmt.Sprintf("broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys", id, first),
+	})
+}

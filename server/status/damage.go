@@ -1,0 +1,90 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+)
+
+// localDamage sums up this broker's bad objects by partition, in the order of their keys.
+// A zero topic id means all topics, and the objects that belong to none.
+func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.Damage) {
+	img, index := r.Meta.Image(), map[cluster.TopicPartition]int{}
+	for _, o := range r.Parts.Remote.BadObjects() {
+		tp, name := cluster.TopicPartition{Partition: -1}, ""
+		if t, ok := img.TopicByID(o.Partition.Topic); ok {
+			tp, name = o.Partition, t.Name
+		}
+		if !topic.IsZero() && topic != tp.Topic {
+			continue
+		}
+		if _, ok := index[tp]; !ok {
+			index[tp] = len(all)
+			all = append(all, report.Damage{Topic: name, Partition: tp.Partition, Key: o.Key, Error: o.Err.Error() + "; " + o.Remedy()})
+		}
+		all[index[tp]].Objects++
+	}
+	return all
+}
+
+// lastingDamage counts the bad objects that need an operator.
+func (r *Reporter) lastingDamage() (objects int) {
+	for _, o := range r.Parts.Remote.BadObjects() {
+		if o.Lasting() {
+			objects++
+		}
+	}
+	return objects
+}
+
+func damageText(d report.Damage) string {
+	if d.Objects > 1 {
+		return fmt.Sprintf("%s (and %d more objects)", d.Error, d.Objects-1)
+	}
+	return d.Error
+}
+
+// place names a partition in reports.
+type place struct {
+	topic     string
+	partition int32
+}
+
+// mergeDamage lists the brokers' damage once for each partition. A replica's row has that
+// broker's own. What no row has yet goes into the partition's row, or else into a warning.
+func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
+	status.Damage = nil
+	index, shown := map[place]int{}, map[place]bool{}
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		own := map[place]bool{}
+		for _, d := range answers[id].Damage {
+			at := place{d.Topic, d.Partition}
+			own[at] = true
+			if i, ok := index[at]; ok && d.Objects > status.Damage[i].Objects {
+				status.Damage[i] = d
+			} else if !ok && (d.Topic == "" || !hides(d.Topic)) {
+				index[at], status.Damage = len(status.Damage), append(status.Damage, d)
+			}
+		}
+		for _, row := range answers[id].Partitions {
+			if at := (place{row.Topic, row.Partition}); own[at] {
+				shown[at] = true
+			}
+		}
+	}
+	for i := range status.Partitions {
+		row := &status.Partitions[i]
+		at := place{row.Topic, row.Partition}
+		if j, ok := index[at]; ok && !shown[at] {
+			row.LastError, shown[at] = join(row.LastError, damageText(status.Damage[j])), true
+		}
+	}
+	for _, d := range status.Damage {
+		if !shown[place{d.Topic, d.Partition}] {
+			status.Store.Warnings = append(status.Store.Warnings, damageText(d))
+		}
+	}
+}

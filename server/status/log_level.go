@@ -1,0 +1,67 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync"
+
+	"strandline/admin/report"
+	"strandline/broker/loglevel"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+)
+
+const logLevelMethod = "status.log-level"
+
+// logLevelRequest asks a node for its level, after setting it unless Level is empty.
+type logLevelRequest struct {
+	Level string `json:"level"`
+}
+
+func (r *Reporter) ownLogLevel(_ context.Context, _ peer.Identity, req logLevelRequest) (string, error) {
+	if req.Level != "" {
+		level, err := loglevel.Parse(req.Level)
+		if err != nil {
+			return "", err
+		}
+		loglevel.Change(r.Logger, r.LogLevel, level)
+	}
+	return loglevel.Name(r.LogLevel.Level()), nil
+}
+
+// LogLevels is the action at report.LogLevelPath. It calls the nodes directly, so it needs
+// no quorum and also reaches those that serve no client.
+func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error) {
+	img, ids := r.Meta.Image(), []cluster.BrokerID{r.Self}
+	for _, b := range img.Brokers() {
+		ids = append(ids, b.ID)
+	}
+	for _, n := range img.Nodes() {
+		ids = append(ids, n.ID)
+	}
+	slices.Sort(ids)
+	only := query.Get("node")
+	ids = slices.DeleteFunc(slices.Compact(ids), func(id cluster.BrokerID) bool { return only != "" && only != fmt.Sprint(id) })
+	if len(ids) == 0 {
+		return nil, fmt.Errorf("the cluster has no node %s; see `strandline cluster status`", only)
+	}
+	req, levels := logLevelRequest{Level: query.Get("level")}, make([]report.LogLevel, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() {
+			var err error
+			if levels[i].Node = id; id == r.Self {
+				levels[i].Level, err = r.ownLogLevel(ctx, peer.Identity{}, req)
+			} else {
+				levels[i].Level, err = askNode[string](ctx, r, img, id, logLevelMethod, req)
+			}
+			if err != nil {
+				levels[i].Error = err.Error()
+			}
+		})
+	}
+	asking.Wait()
+	return levels, nil
+}

@@ -1,0 +1,255 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// Tier merges the brokers' views of the tier, with one row per partition.
+func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
+	answers, unanswered := tierShare.gather(ctx, r, q)
+	holds := holdWarnings(q.img, q.hides)
+	for id, answer := range answers {
+		answer = hideInTier(q.filter, answer)
+		answer.Undeleted, answer.Store.Warnings = nil, appendMissing(answer.Store.Warnings, holds)
+		answers[id] = answer
+	}
+	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
+		r.addCost(&own, q.img, answers)
+		q.addZones(&own, answers)
+		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
+		own.Backup = r.backupOf(q, own.Partitions, answers)
+		mergeDamage(&own, answers, q.hides)
+		return own, nil
+	}
+	status := mergeStores(answers)
+	r.addCost(&status, q.img, answers)
+	q.addZones(&status, answers)
+	status.Unanswered, status.Deleting = unanswered, r.deletedTopics()
+	type key struct {
+		topic     string
+		partition int32
+		broker    cluster.BrokerID
+	}
+	rows := map[key]report.TierPartition{}
+	for id, answer := range answers {
+		for _, row := range answer.Partitions {
+			rows[key{row.Topic, row.Partition, id}] = row
+		}
+	}
+	for t := range q.img.Topics() {
+		if !q.wants(t) || !t.Tiered {
+			continue
+		}
+		for i, p := range t.Partitions {
+			var copies []report.TierPartition
+			for _, id := range byAuthority(p) {
+				if row, ok := rows[key{t.Name, int32(i), id}]; ok {
+					copies = append(copies, row)
+				}
+			}
+			if len(copies) == 0 {
+				copies = append(copies, r.catalogRow(t, int32(i)))
+			}
+			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
+		}
+	}
+	status.Backup = r.backupOf(q, status.Partitions, answers)
+	mergeDamage(&status, answers, q.hides)
+	return status, nil
+}
+
+// catalogRow is what is known of a partition without any of its replicas.
+func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition {
+	s, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
+	return report.TierPartition{
+		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
+		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
+	}
+}
+
+// mergeTierRows returns the first row with the errors of all.
+func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
+	row := rows[0]
+	var others byBroker
+	for _, other := range rows[1:] {
+		if other.LastError != "" && other.LastError != rows[0].LastError {
+			others.add(other.ReportedBy, other.LastError)
+		}
+	}
+	row.LastError = join(row.LastError, others.String())
+	if note := standIn(p, row.ReportedBy); note != "" {
+		row.LastError, row.Upload, row.LeaderMissing = join(note, row.LastError), report.Upload{}, true
+	}
+	return row
+}
+
+// mergeStores sums the caches. The store is in order if every broker finds it so.
+func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
+	all := report.Tier{Partitions: []report.TierPartition{}}
+	var failures byBroker
+	for i, id := range slices.Sorted(maps.Keys(answers)) {
+		one := answers[id]
+		if i == 0 {
+			all.Store = one.Store
+			all.Store.LastError, all.Store.Warnings = "", nil
+		}
+		all.Brokers = append(all.Brokers, report.BrokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
+		all.Store.OK = all.Store.OK && one.Store.OK
+		if !one.Store.OK || one.Store.LastError != "" {
+			failures.add(id, cmp.Or(one.Store.LastError, "the store has not answered yet"))
+		}
+		all.Store.Warnings = appendMissing(all.Store.Warnings, one.Store.Warnings)
+		all.DeletionErrors = appendMissing(all.DeletionErrors, one.DeletionErrors)
+		all.Cache.Bytes += one.Cache.Bytes
+		all.Cache.LimitBytes += one.Cache.LimitBytes
+	}
+	all.Store.LastError = failures.String()
+	return all
+}
+
+// byBroker collects the errors of brokers, so that each cause is printed once.
+type byBroker struct {
+	causes  []string
+	brokers map[string][]string
+}
+
+func (b *byBroker) add(id cluster.BrokerID, cause string) {
+	if b.brokers == nil {
+		b.brokers = map[string][]string{}
+	}
+	b.causes, b.brokers[cause] = appendMissing(b.causes, []string{cause}), append(b.brokers[cause], fmt.Sprint(id))
+}
+
+func (b *byBroker) String() (text string) {
+	for _, cause := range b.causes {
+		noun := "broker "
+		if len(b.brokers[cause]) > 1 {
+			noun = "brokers "
+		}
+		text = join(text, noun+strings.Join(b.brokers[cause], ",")+": "+cause)
+	}
+	return text
+}
+
+func appendMissing[T comparable](list, more []T) []T {
+	for _, v := range more {
+		if !slices.Contains(list, v) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// byAuthority orders the replicas: the leader, the rest of the ISR, the others.
+func byAuthority(p *image.Partition) []cluster.BrokerID {
+	ids := appendMissing([]cluster.BrokerID{p.Leader}, slices.Concat(p.ISR, p.Replicas))
+	if p.Leader == cluster.NoBroker {
+		return ids[1:]
+	}
+	return ids
+}
+
+// standIn explains figures that do not come from the leader, and is "" otherwise.
+func standIn(p *image.Partition, source cluster.BrokerID) string {
+	why := fmt.Sprintf("its leader, broker %d, did not report it", p.Leader)
+	switch p.Leader {
+	case cluster.NoBroker:
+		why = "it has no leader (see `strandline cluster status`)"
+	case source:
+		return ""
+	}
+	if source == cluster.NoBroker {
+		return why + "; only its remote part is known"
+	}
+	return fmt.Sprintf("%s; the figures are those of broker %d", why, source)
+}
+
+// Topic describes each partition as its leader sees it, and lists its copies.
+func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
+	t := q.topic
+	if t == nil {
+		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
+	}
+	answers, unanswered := topicShare.gather(ctx, r, q)
+	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Unanswered: unanswered}
+	if q.caller.Shows(access.DescribeConfigs, access.Topic, t.Name) {
+		status.Retention, status.Overrides = r.retention(t), r.overrides(t)
+	}
+	for i := range t.Partitions {
+		status.Partitions = append(status.Partitions, r.mergePartition(q, int32(i), answers))
+	}
+	return status, nil
+}
+
+func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
+	p, remote := q.topic.Partitions[index], r.catalogRow(q.topic, index)
+	row := report.PartitionState{
+		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
+		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
+	}
+	source, copies := cluster.NoBroker, []report.ReplicaState{}
+	for _, id := range byAuthority(p) {
+		one, ok := answers[id][index]
+		if !ok {
+			continue
+		}
+		one = hideInPartition(q.filter, one)
+		copies = append(copies, report.ReplicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
+		if source == cluster.NoBroker {
+			row, source = one, id
+		}
+	}
+	row.Leader, row.LeaderEpoch, row.Replicas, row.ISR, row.Copies = p.Leader, p.LeaderEpoch, p.Replicas, append([]cluster.BrokerID{}, p.ISR...), copies
+	row.Offline = cmp.Or(row.Offline, standIn(p, source))
+	return row
+}
+
+// Sizes sums the bytes of each topic over the cluster.
+func (r *Reporter) Sizes(ctx context.Context, q Query) (report.Sizes, error) {
+	answers, unanswered := sizesShare.gather(ctx, r, q)
+	sizes := report.Sizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: r.deletedTopics(), Unanswered: unanswered}
+	for _, answer := range answers {
+		for id, bytes := range answer {
+			sizes.Local[id] += bytes
+		}
+	}
+	for t := range q.img.Topics() {
+		if !q.wants(t) {
+			delete(sizes.Local, t.ID.String())
+			continue
+		}
+		for i := range t.Partitions {
+			sizes.Remote[t.ID.String()] += r.catalogRow(t, int32(i)).RemoteBytes
+		}
+	}
+	return sizes, nil
+}
+
+func (r *Reporter) localSizes(topic cluster.TopicID) map[string]int64 {
+	sizes := map[string]int64{}
+	for p := range r.Replicas.All() {
+		if id := p.TopicPartition().Topic; topic.IsZero() || id == topic {
+			sizes[id.String()] += p.LocalBytes()
+		}
+	}
+	return sizes
+}
+
+// deletedTopics returns the ids of the deleted topics that still have objects.
+func (r *Reporter) deletedTopics() []string {
+	ids := []string{}
+	for _, d := range r.Meta.Catalog().DeletedTopics() {
+		ids = append(ids, d.Topic.String())
+	}
+	return ids
+}

@@ -1,0 +1,104 @@
+package metrics
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/group"
+	"strandline/broker/groupcoord"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+	"strandline/server/status"
+)
+
+var (
+	groupLag = desc("strandline_group_lag",
+		"Records of a partition that a group has not committed, or that a share group has not finished. The group's coordinator reports it, wherever the partition is. "+
+			"At most metrics.partition.series.max series, groups with members first.", "group", "topic", "partition")
+	groupCommitted = desc("strandline_group_committed_offset",
+		"A group's committed offset or a share group's start offset, reported like strandline_group_lag.", "group", "topic", "partition")
+	groupActive = desc("strandline_group_active",
+		"1 if a group of strandline_group_committed_offset has members, else 0.", "group")
+	queueAge = desc("strandline_share_oldest_unfinished_seconds",
+		"Age of a share group's oldest unfinished record, by its batch's timestamp, or 0 without one. Reported like strandline_group_lag.", "group", "topic", "partition")
+	queueLetters = desc("strandline_share_dead_letters_waiting",
+		"Records that a share group has given up and that wait for its dead-letter topic. Reported like strandline_group_lag.", "group", "topic", "partition")
+	queueDropped = desc("strandline_share_dropped_records_total",
+		"Records that a share group has given up without a dead letter, since the queue's creation. Reported like strandline_group_lag.", "group", "topic", "partition")
+)
+
+const (
+	// lagPatience bounds how long a scrape looks for committed offsets.
+	lagPatience = 5 * time.Second
+	// LimitSeries is the bound on series per partition.
+	LimitSeries = "metrics.partition.series.max"
+)
+
+// Lag compares what this broker's groups have committed with the ends of the logs.
+func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
+	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, queueAge, queueLetters, queueDropped}, func(out samples) {
+		limit := int(r.Broker.PartitionSeriesMax)
+		if limit == 0 {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), lagPatience)
+		defer cancel()
+		offsets, more := g.Offsets(ctx, limit)
+		if more {
+			limitHit(LimitSeries)
+		}
+		img := r.Meta.Image()
+		commits, active := map[cluster.TopicPartition][]groupcoord.GroupOffset{}, map[string]bool{}
+		var queues []group.StoredQueue
+		for _, o := range offsets {
+			topic, ok := img.Topic(o.Topic)
+			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {
+				continue // deleted, no position, or not a valid label
+			}
+			if active[o.Group] = o.Active; o.Queue != nil {
+				queues = append(queues, *o.Queue)
+				continue
+			}
+			tp := cluster.TopicPartition{Topic: topic.ID, Partition: o.Partition}
+			commits[tp] = append(commits[tp], o)
+		}
+		var asking sync.WaitGroup
+		defer asking.Wait()
+		asking.Go(func() { out.queues(r, img, queues) })
+		ends := r.Watermarks(img, slices.Collect(maps.Keys(commits)))
+		for tp, offsets := range commits {
+			for _, o := range offsets {
+				labels := []string{o.Group, o.Topic, strconv.Itoa(int(o.Partition))}
+				out.gauge(groupCommitted, float64(o.Offset), labels...)
+				if end, ok := ends[tp]; ok {
+					out.gauge(groupLag, float64(max(0, end-o.Offset)), labels...)
+				}
+			}
+		}
+		for id, is := range active {
+			out.gauge(groupActive, float64(oneIf(is)), id)
+		}
+	}}
+}
+
+func (s samples) queues(r *status.Reporter, img *image.Image, stored []group.StoredQueue) {
+	for i, q := range r.QueueStates(context.Background(), img, stored) {
+		labels := []string{stored[i].Group, q.Topic, strconv.Itoa(int(q.Partition))}
+		s.gauge(groupCommitted, float64(q.Start), labels...)
+		s.gauge(queueLetters, float64(q.AwaitingDeadLetter), labels...)
+		s.counter(queueDropped, float64(q.Dropped), labels...)
+		if q.Lag != nil {
+			s.gauge(groupLag, float64(*q.Lag), labels...)
+		}
+		if q.OldestAgeMs != nil {
+			s.gauge(queueAge, float64(*q.OldestAgeMs)/1000, labels...)
+		}
+	}
+}

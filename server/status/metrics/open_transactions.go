@@ -1,0 +1,63 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/partition"
+	"strandline/server/status"
+)
+
+const (
+	// heldSeriesMax bounds the partitions that are named in the metrics.
+	heldSeriesMax = 10
+	// lateMargin is the time that a coordinator gets to abort after the longest timeout.
+	lateMargin = 5 * time.Minute
+)
+
+var (
+	heldPartitions = desc("strandline_open_transaction_partitions", "Partitions led by this broker that have an open transaction.")
+	heldLongest    = desc("strandline_oldest_open_transaction_seconds", "Age of the oldest open transaction on the partitions led by this broker, or 0.")
+	heldLate       = desc("strandline_late_transaction_partitions", "Partitions led by this broker with a transaction that has been open for 5 minutes longer than transaction.max.timeout.ms.")
+	heldSeconds    = desc("strandline_partition_open_transaction_seconds", "Age of a partition's oldest open transaction, for the 10 oldest on this broker.", "topic", "partition")
+	heldRecords    = desc("strandline_partition_held_records", "Offsets that an open transaction hides from read_committed consumers, for the 10 oldest on this broker.", "topic", "partition")
+)
+
+// openTransactions reports open transactions as the partitions see them, so it includes
+// those that no coordinator knows.
+func openTransactions(r *status.Reporter) prometheus.Collector {
+	return collector{[]*prometheus.Desc{heldPartitions, heldLongest, heldLate, heldSeconds, heldRecords}, func(out samples) {
+		type held struct {
+			*partition.Partition
+			age time.Duration
+		}
+		var all []held
+		var longest time.Duration
+		now, img := r.Now(), r.Meta.Image()
+		for p := range r.Replicas.All() {
+			count, oldest := p.OpenTxns()
+			if _, leads := p.Leading(); !leads || count == 0 {
+				continue
+			}
+			// A deleted topic's partition could share its labels with a new topic's.
+			if _, exists := img.TopicByID(p.TopicPartition().Topic); exists {
+				age := max(0, now.Sub(oldest.Since))
+				all, longest = append(all, held{p, age}), max(longest, age)
+			}
+		}
+		late := r.Broker.Transactions.MaxTimeout + lateMargin
+		out.gauge(heldPartitions, float64(len(all)))
+		out.gauge(heldLongest, longest.Seconds())
+		out.gauge(heldLate, float64(countWhere(all, func(h held) bool { return h.age > late })))
+		slices.SortFunc(all, func(a, b held) int { return cmp.Compare(b.age, a.age) })
+		for _, h := range all[:min(len(all), heldSeriesMax, int(r.Broker.PartitionSeriesMax))] {
+			number := strconv.Itoa(int(h.TopicPartition().Partition))
+			out.gauge(heldSeconds, h.age.Seconds(), h.Topic(), number)
+			out.gauge(heldRecords, float64(max(0, h.HighWatermark()-h.LastStableOffset())), h.Topic(), number)
+		}
+	}}
+}

@@ -1,0 +1,233 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/metadata/image"
+	"strandline/metadata/moves"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+// replicaSizes holds the bytes of one broker's replicas that the tier lacks, by topic id and
+// partition. It leaves out the empty ones.
+type replicaSizes map[string]map[int32]int64
+
+func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.String()][tp.Partition] }
+
+var replicaSizesShare = share[replicaSizes]{"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
+	sizes := replicaSizes{}
+	for p := range r.Replicas.All() {
+		if bytes, topic := p.CopyBytes(), p.TopicPartition().Topic.String(); bytes > 0 {
+			if sizes[topic] == nil {
+				sizes[topic] = map[int32]int64{}
+			}
+			sizes[topic][p.TopicPartition().Partition] = bytes
+		}
+	}
+	return sizes
+}}
+
+// copySizes returns what a new replica of each partition has to copy from its leader.
+func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) request.Sizes {
+	sizes := request.Sizes{}
+	for t := range img.Topics() {
+		topic := t.ID.String()
+		for i, p := range t.Partitions {
+			if bytes := answers[p.Leader][topic][int32(i)]; bytes > 0 {
+				sizes[cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}] = bytes
+			}
+		}
+	}
+	return sizes
+}
+
+// askSizes returns copySizes, and the brokers that may lead and have not answered.
+func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.Unanswered) {
+	answers, unanswered := replicaSizesShare.gather(ctx, r, Query{img: img})
+	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.Unanswered) bool {
+		b, _ := img.Broker(u.Broker)
+		return b.Fenced
+	})
+}
+
+// MoveSizes asks the brokers what moves would copy. It returns nil if a leader does not
+// answer, because its partitions would count as empty.
+func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
+	sizes, unanswered := r.askSizes(ctx, r.Meta.Image())
+	if len(unanswered) > 0 {
+		return nil
+	}
+	return sizes
+}
+
+var reasons = map[placement.Reason]report.Reason{
+	placement.BrokerLeaves: report.BrokerLeaves, placement.RackSpread: report.RackSpread, placement.TopicBalance: report.TopicBalance,
+	placement.BrokerBalance: report.BrokerBalance, placement.LeaderBalance: report.LeaderBalance,
+}
+
+var errNoController = fmt.Errorf("%w: it reaches no controller; see `strandline cluster status`", ErrNotReady)
+
+func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.RebalancePlan, error) {
+	if q.Stale {
+		return report.RebalancePlan{}, errNoController
+	}
+	sizes, unanswered := r.askSizes(ctx, q.img)
+	planned := moves.Rebalance(q.img, sizes, r.ownLimit())
+	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
+	var before, change tally
+	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {
+		if before.add(p.Replicas, 1); p.Pinned {
+			plan.Skipped++
+		}
+	}
+	for _, m := range planned.Moves {
+		change.add(m.Replicas, -1)
+		change.add(m.Target, 1)
+		bytes := m.Bytes * int64(len(m.Added()))
+		plan.Bytes += bytes
+		plan.Moves = append(plan.Moves, report.Move{Topic: q.shown(m.Topic), Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: reasons[m.Reason]})
+	}
+	for _, m := range moves.Members(q.img, q.img.Movement().Drained) {
+		b := report.BrokerShare{ID: m.ID, Rack: m.Rack, Replicas: before.replicas[m.ID], Leaders: before.leaders[m.ID]}
+		b.ReplicasAfter, b.LeadersAfter = b.Replicas+change.replicas[m.ID], b.Leaders+change.leaders[m.ID]
+		switch {
+		case m.Leaving:
+			b.Excluded = report.ExcludedDrained
+		case !m.Running:
+			b.Excluded = report.ExcludedDown
+		case m.Cordoned:
+			b.Excluded = report.ExcludedCordoned
+		}
+		plan.Brokers = append(plan.Brokers, b)
+	}
+	return plan, nil
+}
+
+// ownLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
+func (r *Reporter) ownLimit() moves.Limits { return moves.Limits{r.Self: r.ReplicaLimit} }
+
+// tally counts replicas and preferred leaders by broker.
+type tally struct{ replicas, leaders map[cluster.BrokerID]int }
+
+func (t *tally) add(replicas []cluster.BrokerID, n int) {
+	if t.replicas == nil {
+		t.replicas, t.leaders = map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
+	}
+	for i, id := range replicas {
+		if t.replicas[id] += n; i == 0 {
+			t.leaders[id] += n
+		}
+	}
+}
+
+// shown returns a topic's name, or "" if the caller may not learn of it.
+func (q Query) shown(topic string) string {
+	if q.hides(topic) {
+		return ""
+	}
+	return topic
+}
+
+// askMoves asks the controller for the state of its moves, and adds what it cannot know.
+func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
+	if q.Stale {
+		return request.MovesStatus{}, errNoController
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmMax)
+	defer cancel()
+	result, err := r.Meta.Submit(ctx, request.DescribeMoves{})
+	if err != nil {
+		return request.MovesStatus{}, fmt.Errorf("%w: asking the controller: %w", ErrNotReady, err)
+	}
+	s := result.(request.MovesStatus)
+	s.Waits = slices.Concat(s.Waits, r.storeWait(ctx, q.img, s.Moving))
+	return s, nil
+}
+
+func describeMoves(q Query, s request.MovesStatus) report.Moves {
+	m := report.Moves{Rebalancing: s.Rebalancing, Draining: []cluster.BrokerID{}, Left: len(s.Moving) + len(s.Pending), Rate: max(s.Rate, 0)}
+	for _, d := range s.Drains {
+		m.Drains = append(m.Drains, report.Drain{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
+		if !d.Done() {
+			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some may be unable to move
+		}
+	}
+	for _, move := range s.Moving {
+		row := report.Move{Partition: move.Partition.Partition, From: move.From, To: move.To}
+		if t, _, ok := q.img.Partition(move.Partition); ok {
+			row.Topic = q.shown(t.Name)
+		}
+		m.Running = append(m.Running, row)
+	}
+	for _, w := range s.Waits {
+		if w.Cause != waitStore {
+			w.Message = q.filter.Text(finding.Code(w.Cause), w.Message)
+		}
+		m.Waiting = join(strings.TrimSuffix(m.Waiting, "."), w.Message)
+	}
+	return m
+}
+
+// movesInBytes is the page at report.MovesPath.
+func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, error) {
+	s, err := r.askMoves(ctx, q)
+	m := describeMoves(q, s)
+	if err != nil || m.Left == 0 {
+		return m, err
+	}
+	answers, _ := replicaSizesShare.gather(ctx, r, Query{img: q.img})
+	sizes := copySizes(q.img, answers)
+	for _, tp := range s.Pending {
+		m.BytesLeft += sizes[tp]
+	}
+	for _, move := range s.Moving {
+		for _, id := range move.To {
+			if !slices.Contains(move.From, id) {
+				copied := answers[id].of(move.Partition)
+				m.BytesCopied, m.BytesLeft = m.BytesCopied+copied, m.BytesLeft+max(0, sizes[move.Partition]-copied)
+			}
+		}
+	}
+	return m, nil
+}
+
+// addMoves marks the drained and cordoned nodes of the cluster's page, and adds their limits and
+// the moves that run. Without a controller, it has only what the metadata says.
+func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
+	movement, room := q.img.Movement(), moves.Room(q.img, r.ownLimit())
+	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		if b, ok := q.img.Broker(n.ID); ok {
+			n.Cordoned = len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !q.img.Cordoned(dir) })
+		}
+		n.ReplicaLimit, n.ReplicasCounted = room[n.ID].Limit, room[n.ID].Held
+		if movement.IsDrained(n.ID) {
+			d := request.DrainStatus{Broker: n.ID, Replicas: int32(n.Replicas), Voter: n.Voter}
+			if known.Drains, n.Drain = append(known.Drains, d), report.Draining; d.Done() {
+				n.Drain = report.Drained
+			}
+		}
+	}
+	if c.Moves = unlessIdle(describeMoves(q, known)); c.Moves == nil {
+		return
+	}
+	if s, err := r.askMoves(ctx, q); err == nil {
+		c.Moves = unlessIdle(describeMoves(q, s))
+	}
+}
+
+func unlessIdle(m report.Moves) *report.Moves {
+	if !m.Rebalancing && len(m.Draining)+m.Left == 0 {
+		return nil
+	}
+	return &m
+}

@@ -1,0 +1,65 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// storeWait says which brokers cannot begin a copy because they cannot use the store. The
+// controller does not know of an outage, so the receiving brokers are asked.
+func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []request.Move) []request.Wait {
+	probes, remoteEnds := map[cluster.BrokerID][]cluster.TopicPartition{}, map[cluster.TopicPartition]cluster.Offset{}
+	for _, move := range moving {
+		t, p, ok := img.Partition(move.Partition)
+		if !ok {
+			continue
+		}
+		remoteEnds[move.Partition] = r.catalogRow(t, move.Partition.Partition).RemoteEndOffset
+		for _, id := range p.Adding {
+			if remoteEnds[move.Partition] > 0 && !slices.Contains(p.ISR, id) {
+				probes[id] = append(probes[id], move.Partition)
+			}
+		}
+	}
+	receivers := slices.Sorted(maps.Keys(probes))
+	answers := make([]report.Probed, len(receivers))
+	var asking sync.WaitGroup
+	for i, id := range receivers {
+		asking.Go(func() {
+			if probe := (report.Probe{Partitions: probes[id]}); id == r.Self {
+				answers[i] = r.probed(probe)
+			} else { // the controller reports a broker that is down
+				answers[i], _ = askNode[report.Probed](ctx, r, img, id, report.ProbeMethod, probe)
+			}
+		})
+	}
+	asking.Wait()
+	var cutOff []string
+	for i, id := range receivers {
+		for n, c := range answers[i].Copies {
+			// A copy that has begun needs only its leader.
+			if answers[i].StoreError != "" && c.LastEpoch < 0 && c.EndOffset < remoteEnds[probes[id][n]] {
+				cutOff = append(cutOff, fmt.Sprint(id))
+				break
+			}
+		}
+	}
+	if len(cutOff) == 0 {
+		return nil
+	}
+	return []request.Wait{{Cause: waitStore, Broker: cluster.NoBroker, Message: fmt.Sprintf(
+		"Broker %s cannot use the object store, which a new replica of a tiered topic needs. "+
+			"The moves go on once the store answers; `strandline tier status` shows its error.", strings.Join(cutOff, ","))}}
+}
+
+// waitStore is the cause of storeWait. Its message names no topic.
+const waitStore request.WaitCause = "store"

@@ -1,0 +1,197 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/admin/report"
+	"strandline/broker/group"
+	"strandline/broker/queue"
+	"strandline/broker/queuecoord"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+const (
+	// queuesMethod takes queueQuestions and returns a ledQueue for each.
+	queuesMethod = "status.queues"
+	// A leader reads timestamps for this long, and so many at once.
+	timestampsPatience = 700 * time.Millisecond
+	timestampsAtOnce   = 16
+	// timestampsMax is how many timestamps a leader remembers.
+	timestampsMax = 1 << 14
+)
+
+// queueQuestion names a queue, with the start offset that its coordinator has.
+type queueQuestion struct {
+	Key   group.QueueKey `json:"key"`
+	Start cluster.Offset `json:"start"`
+}
+
+// ledQueue is what a partition's leader knows of a queue.
+type ledQueue struct {
+	Leading  bool               `json:"leading"`
+	LogStart cluster.Offset     `json:"logStart"`
+	End      cluster.Offset     `json:"end"`
+	AgeMs    *int64             `json:"ageMs"`
+	Loaded   *queuecoord.Status `json:"loaded"`
+}
+
+// QueueStates completes stored queues with what their leaders know. Each must have a start
+// offset, and its topic in img. The result is in the order of stored. A queue that no leader has loaded is described by its stored form.
+func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []group.StoredQueue) []report.Queue {
+	led, byLeader := make([]ledQueue, len(stored)), map[cluster.BrokerID][]int{}
+	for i, s := range stored {
+		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}); ok && p.Leader != cluster.NoBroker {
+			byLeader[p.Leader] = append(byLeader[p.Leader], i)
+		}
+	}
+	var asking sync.WaitGroup
+	for leader, indexes := range byLeader {
+		asking.Go(func() {
+			var asked []queueQuestion
+			for _, i := range indexes {
+				asked = append(asked, queueQuestion{stored[i].QueueKey, stored[i].Start})
+			}
+			var answers []ledQueue // a leader that gives none leaves the lag unknown
+			if leader == r.Self {
+				answers, _ = r.ledQueues(ctx, peer.Identity{}, asked)
+			} else {
+				answers, _ = askNode[[]ledQueue](ctx, r, img, leader, queuesMethod, asked)
+			}
+			for n, i := range indexes[:min(len(indexes), len(answers))] {
+				led[i] = answers[n]
+			}
+		})
+	}
+	asking.Wait()
+	states := make([]report.Queue, len(stored))
+	for i, s := range stored {
+		t, _ := img.TopicByID(s.Topic)
+		states[i] = queueState(t.Name, s, led[i])
+	}
+	return states
+}
+
+func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Queue {
+	s := led.Loaded
+	if s == nil {
+		s = &queuecoord.Status{Summary: queue.Trimmed(stored.Queue, led.LogStart).Summary()}
+	}
+	q := report.Queue{Topic: topic, Partition: stored.Partition, Start: int64(s.Start), QueueWork: report.QueueWork{
+		OldestAgeMs: led.AgeMs, Held: map[string]int64{}, AwaitingRetry: s.Retrying, AwaitingDeadLetter: s.Dying,
+		Retries: s.Retries, DeadLetters: s.DeadLetters, Expired: s.Expired, Dropped: s.Dropped, DeadLetterError: s.Stuck, SaveError: s.Unsaved,
+	}}
+	for member, h := range s.Held {
+		q.Held[member] = h.Records
+	}
+	if led.Leading {
+		q.Lag = new(max(int64(led.End-s.Start)-s.Finished, 0))
+	}
+	return q
+}
+
+// ledQueues serves queuesMethod.
+func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queueQuestion) ([]ledQueue, error) {
+	if !r.Serving() || r.Replicas == nil {
+		return nil, errNotServing
+	}
+	loaded := map[group.QueueKey]*queuecoord.Status{}
+	for _, s := range r.Parts.Queues.Snapshot("") {
+		loaded[s.QueueKey] = &s
+	}
+	ctx, cancel := context.WithTimeout(ctx, timestampsPatience)
+	defer cancel()
+	var reading errgroup.Group
+	reading.SetLimit(timestampsAtOnce)
+	answers := make([]ledQueue, len(asked))
+	for i, q := range asked {
+		tp := cluster.TopicPartition{Topic: q.Key.Topic, Partition: q.Key.Partition}
+		p, err := r.Replicas.Get(tp)
+		if err != nil || !p.LogState().Leading {
+			continue
+		}
+		a := &answers[i]
+		if *a = (ledQueue{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
+			q.Start = a.Loaded.Start
+		}
+		if oldest := (recordPlace{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
+			a.AgeMs = new(int64)
+		} else {
+			reading.Go(func() error { a.AgeMs = r.ageMs(ctx, oldest); return nil })
+		}
+	}
+	return answers, reading.Wait()
+}
+
+type recordPlace struct {
+	partition cluster.TopicPartition
+	offset    cluster.Offset
+}
+
+// timestamps keeps each scrape from reading the store again for a queue that stands still.
+type timestamps struct {
+	mu sync.Mutex
+	of map[recordPlace]time.Time
+}
+
+// ageMs returns the age of a record, or nil if it cannot be read in time.
+func (r *Reporter) ageMs(ctx context.Context, at recordPlace) *int64 {
+	t := &r.timestamps
+	t.mu.Lock()
+	written, ok := t.of[at]
+	t.mu.Unlock()
+	if !ok && ctx.Err() == nil {
+		written, ok = r.Parts.Queues.WrittenAt(ctx, at.partition, at.offset)
+	}
+	if !ok {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.of == nil || len(t.of) >= timestampsMax {
+		t.of = map[recordPlace]time.Time{}
+	}
+	t.of[at] = written
+	return new(max(r.Now().Sub(written).Milliseconds(), 1))
+}
+
+// queues needs the rights of DescribeShareGroupOffsets, and leaves out what they deny.
+func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error) {
+	if r.Parts == nil {
+		return nil, errors.New("this node runs no broker")
+	}
+	names := q.url.Query()["group"]
+	var (
+		stored  []group.StoredQueue
+		indexes []int // in names
+	)
+	for i, name := range names {
+		if !q.caller.Shows(access.Describe, access.Group, name) {
+			continue
+		}
+		all, err := r.Parts.Groups.Queues(ctx, name)
+		if err != nil {
+			return nil, errors.New(q.filter.Text("coordinator-cannot-read-the-group", err.Error()))
+		}
+		for _, s := range all {
+			if t, ok := q.img.TopicByID(s.Topic); ok && s.Start >= 0 && !q.hides(t.Name) {
+				stored, indexes = append(stored, s), append(indexes, i)
+			}
+		}
+	}
+	page := make([]report.Queues, len(names))
+	for n, state := range r.QueueStates(ctx, q.img, stored) {
+		if name := r.Parts.Queues.Settings(stored[n].Group).DeadLetterTopic; name != "" && !q.hides(name) {
+			state.DeadLetterTopic = name
+		}
+		page[indexes[n]] = append(page[indexes[n]], hideInQueue(q.filter, state))
+	}
+	return page, nil
+}

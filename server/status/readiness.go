@@ -1,0 +1,109 @@
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"strandline/admin/report"
+	"strandline/broker/admin"
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/tiering/archive"
+)
+
+// The words for the tier in /readyz.
+const (
+	tierStarting = "starting"
+	tierOff      = "off"
+	tierOK       = "ok"
+	tierDegraded = "degraded"
+)
+
+// Check reports whether a part is ready, and why not.
+type Check func() (ok bool, reasons []string)
+
+// Codes of a node's findings that also have a field of their own.
+const (
+	directoryFull finding.Code = "log-directory-is-full"
+	needsRecovery finding.Code = "store-may-need-a-recovery"
+)
+
+func findingsOf(code finding.Code, texts ...string) (all []finding.Finding) {
+	for _, text := range texts {
+		all = append(all, finding.Finding{Code: code, Text: text})
+	}
+	return all
+}
+
+func everyTopic(string) bool { return true }
+
+// Readiness is the answer of /readyz. That needs no login, so under ACLs it has no free text
+// once the broker serves its topics.
+func (r *Reporter) Readiness() admin.Readiness {
+	state, found := r.readiness()
+	if r.enforcement() == report.Enforced {
+		found = finding.Filter(everyTopic).ShowAll(found)
+	}
+	state.Reasons = finding.Texts(found)
+	return state
+}
+
+// readiness returns the reasons as findings.
+func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) {
+	if reason := r.Meta.Waiting(); reason != "" {
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "waiting-for-the-quorum", Text: reason, Fixed: true}}
+	}
+	if !r.Serving() {
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "starting-or-stopping", Text: "the broker is starting or stopping", Fixed: true}}
+	}
+	state = admin.Readiness{Ready: true, Tier: r.tierWord()}
+	note := func(code finding.Code, check Check) {
+		ok, reasons := check()
+		state.Ready, found = state.Ready && ok, append(found, findingsOf(code, reasons...)...)
+	}
+	switch hung := r.Disks.Hung(); {
+	case len(hung) > 0: // the checks below might wait for that disk
+		state.Ready, found = false, findingsOf("disk-hangs", "disk: calls to "+strings.Join(hung, " and ")+" do not return; check the volume and the kernel's log")
+	case r.Parts == nil:
+		if leader, _ := r.Meta.Controller(); leader == cluster.NoBroker {
+			state.Ready, found = false, findingsOf("quorum-has-no-leader", "the metadata quorum has no leader")
+		}
+	default:
+		note("broker-is-not-active", r.Parts.Lifecycle.Ready)
+		ok, replicas := r.Replicas.Ready()
+		state.Ready, found = state.Ready && ok, append(found, replicas...)
+		note(directoryFull, r.Replicas.Space.Writable)
+		note("coordinators-are-not-ready", r.Parts.CoordinatorsReady)
+		if state.Ready && r.Parts.LeadershipReady != nil {
+			note("leadership-is-not-settled", r.Parts.LeadershipReady)
+		}
+	}
+	return state, found
+}
+
+func (r *Reporter) tierWord() string {
+	switch p := r.Parts; {
+	case p == nil || p.Gate.TierIsOff():
+		return tierOff
+	case p.Gate.Problem() != nil, p.Ownership.RenewalFailure() != nil, p.Withheld() != nil:
+		return tierDegraded
+	case p.Archiver.Store().OK:
+		return tierOK
+	case p.Archiver.Store().LastError != "":
+		return tierDegraded
+	}
+	return tierStarting
+}
+
+// storeStatus adds the comparison with the other brokers to the store's health.
+func (r *Reporter) storeStatus() archive.StoreStatus {
+	s := r.Parts.Archiver.Store()
+	switch problem := r.Parts.Gate.Problem(); {
+	case problem == nil:
+	case r.Parts.Gate.InUse():
+		s.OK, s.LastError = false, problem.Error()
+	default:
+		s.Warnings = append(slices.Clone(s.Warnings), problem.Error())
+	}
+	return s
+}

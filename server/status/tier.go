@@ -1,0 +1,147 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/metadata/catalog"
+	"strandline/tiering/archive"
+	"strandline/tiering/backup"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+)
+
+const deletionFails finding.Code = "deletion-fails"
+
+// localTier is this broker's view of the tier, with a row for each of its replicas.
+func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
+	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.zoneUsage()}
+	store := r.storeStatus()
+	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
+	status.Store.Checksum, status.Store.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings())
+	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" {
+		status.Store.Warnings = append(status.Store.Warnings, warning)
+	}
+	if err := r.Parts.Bundles.DeletionError(); err != nil {
+		status.Store.Warnings = append(status.Store.Warnings, err.Error())
+	}
+	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
+		status.Store.OK, status.Store.LastError = false, err.Error()
+		if !store.OK {
+			status.Store.LastError = join(store.LastError, err.Error())
+		}
+	}
+	if err := r.Parts.Withheld(); err != nil {
+		status.Store.OK, status.Store.LastError = false, join(err.Error(), status.Store.LastError)
+	}
+	cache := r.Parts.Cache.Stats()
+	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
+	sweeping := r.Parts.Sweeper.Status().LastErrors
+	uploads := map[cluster.TopicPartition]archive.PartitionStatus{}
+	for _, u := range r.Parts.Archiver.Status() {
+		uploads[u.Partition] = u
+	}
+	now := r.Now()
+	bad := map[place]string{}
+	status.Damage = r.localDamage(topic)
+	for _, d := range status.Damage {
+		bad[place{d.Topic, d.Partition}] = damageText(d)
+	}
+	if _, err := r.Parts.Backup.Behind(); err != nil {
+		status.Backup = &report.Backup{MetadataError: err.Error()}
+	}
+	for p := range r.Replicas.All() {
+		s := p.Status()
+		if !s.Tiered || !topic.IsZero() && topic != s.Partition.Topic {
+			continue
+		}
+		summary, _ := r.Meta.Catalog().Summary(s.Partition)
+		t := report.TierPartition{
+			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
+			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: r.Self,
+			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
+			OpenTransaction: openTransaction(&s, now), TierCompaction: r.tierCompaction(s.Partition, p.Settings()),
+		}
+		if e := r.Parts.Backup.Exposure(&s); e.Records > 0 {
+			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
+		}
+		if u, ok := uploads[s.Partition]; ok {
+			t.LastError = u.LastError
+			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
+				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
+			}
+		}
+		if err := p.Withheld(); err != nil {
+			t.LastError = err.Error()
+		}
+		if o, err := r.Replicas.Outlook(s.Partition); err == nil {
+			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
+			if by := r.Parts.Backup.SealsBy(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
+				o.SealsBy = by
+			}
+			_, waiting := r.Parts.CopyLimit.State()
+			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
+		}
+		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[place{t.Topic, t.Partition}])
+		status.Partitions = append(status.Partitions, t)
+	}
+	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for _, d := range r.Meta.Catalog().DeletedTopics() {
+		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
+		if why := sweeping[deletion]; why != "" {
+			status.Undeleted = append(status.Undeleted, finding.Finding{Code: deletionFails, Topics: []string{d.Name}, Text: d.Name + ": " + why})
+		}
+	}
+	status.DeletionErrors = finding.Texts(status.Undeleted)
+	return status
+}
+
+// join combines two messages. Either may be empty.
+func join(a, b string) string {
+	if a == "" || b == "" || a == b {
+		return a + strings.TrimPrefix(b, a)
+	}
+	return a + "; " + b
+}
+
+// Segments lists the catalog, of which every node has a whole copy.
+func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, error) {
+	if r.Parts == nil { // the keys depend on the store's location
+		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")
+	}
+	segments := []report.TierSegment{}
+	for t := range q.img.Topics() {
+		if !q.wants(t) {
+			continue
+		}
+		for p := range t.Partitions {
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
+			for s, err := range location.Relocated(r.Meta.Catalog(), r.Parts.Store).Segments(tp, 0) {
+				if err != nil {
+					return nil, err
+				}
+				segments = append(segments, describeSegment(t.Name, tp, s))
+			}
+		}
+	}
+	return segments, nil
+}
+
+func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
+	base, ok := manifest.SegmentBase(s.Key) // a recovery widens a segment over lost offsets before it
+	if !ok {
+		base = s.Base
+	}
+	return report.TierSegment{
+		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLast(base),
+		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
+	}
+}

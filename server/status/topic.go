@@ -1,0 +1,162 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/admin/report"
+	"strandline/admin/units"
+	"strandline/broker/partition"
+	"strandline/broker/replicas"
+	"strandline/broker/storage/cleaner"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// localPartitions describes this broker's replicas of a topic.
+func (r *Reporter) localPartitions(topic cluster.TopicID) map[int32]report.PartitionState {
+	t, ok := r.Meta.Image().TopicByID(topic)
+	if !ok {
+		return nil
+	}
+	states := map[int32]report.PartitionState{}
+	for i, p := range t.Partitions {
+		if slices.Contains(p.Replicas, r.Self) {
+			states[int32(i)] = r.describePartition(t, int32(i))
+		}
+	}
+	return states
+}
+
+func (r *Reporter) layers(t *image.Topic) config.Layers {
+	img := r.Meta.Image()
+	return config.Layers{
+		Topic: t.Configs, Broker: img.BrokerConfig(r.Self), Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static: img.WithDefaults(r.Broker.Static), TieredByDefault: t.Tiered, MinISRByDefault: t.Partitions[0].MinISR,
+	}
+}
+
+func (r *Reporter) topicConfig(t *image.Topic) config.Topic {
+	return config.EffectiveTopic(r.layers(t))
+}
+
+// retention lists the settings that limit a topic's size, with their sources. It
+// omits those that have no effect on a compacted topic.
+func (r *Reporter) retention(t *image.Topic) []report.ConfigSource {
+	var list []report.ConfigSource
+	settings := r.topicConfig(t)
+	compacted, deletes := settings.CleanupPolicy.Compact(), settings.CleanupPolicy.Delete()
+	for _, v := range config.DescribeTopic(r.layers(t)) {
+		shown := false
+		switch v.Name {
+		case "segment.bytes", "segment.ms", "cleanup.policy":
+			shown = true
+		case "min.insync.replicas":
+			shown = r.Meta.Image().Clustered()
+		case "retention.ms", "retention.bytes":
+			shown = deletes || !compacted
+		case "local.retention.ms", "local.retention.bytes":
+			shown = settings.Tiered || !compacted
+		case "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms":
+			shown = compacted
+		}
+		if shown {
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
+		}
+	}
+	return list
+}
+
+// overrides lists the settings that are set on the topic itself.
+func (r *Reporter) overrides(t *image.Topic) (list []report.ConfigSource) {
+	for _, v := range config.DescribeTopic(r.layers(t)) {
+		if v.Source == config.SourceTopic {
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
+		}
+	}
+	return list
+}
+
+func (r *Reporter) describePartition(t *image.Topic, index int32) report.PartitionState {
+	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
+	p := report.PartitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
+	o, err := r.Replicas.Outlook(tp)
+	if err != nil {
+		p.Offline = err.Error()
+		return p
+	}
+	s := o.Status
+	summary, _ := r.Meta.Catalog().Summary(tp)
+	p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset = s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset
+	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
+	p.Seals, p.NextRetention = seals(o, r.Now()), nextRetention(o)
+	if n := len(s.Segments); n > 0 {
+		p.ActiveOffset = new(s.Segments[n-1].Base)
+	}
+	p.OpenTransaction = openTransaction(&s, r.Now())
+	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
+		p.Compaction = p.TierCompaction.Detail
+	} else if c := o.Compaction; c != nil {
+		p.Compaction = compaction(c, o.Settings)
+		if c.Seen {
+			d := c.Dirt
+			p.DirtyRatio = &d.Ratio
+			p.LocalCompaction = &report.LocalCompaction{LiveBytes: d.CleanBytes - d.DeadBytes, DeadBytes: d.DeadBytes, UnindexedBytes: d.DirtyBytes, EndOffset: d.Bound}
+		}
+	}
+	return p
+}
+
+// compaction describes the state of a partition's compaction and its next step.
+func compaction(c *replicas.CompactionOutlook, settings config.Topic) string {
+	bytes := c.Dirt.DirtyBytes + c.Dirt.CleanBytes
+	switch {
+	case c.Failed != nil:
+		return "stopped until the topic's configuration changes or the broker starts again: " + c.Failed.Error()
+	case c.Running:
+		return "under way"
+	case c.Threads == 0:
+		return "off: log.cleaner.enable or log.cleaner.threads says so"
+	case !c.Seen:
+		return "not looked at yet"
+	case bytes == 0:
+		return "no segment is sealed yet"
+	}
+	what := fmt.Sprintf("%.0f%% of %s in sealed segments is dirty", 100*c.Dirt.Ratio, units.Bytes(bytes))
+	if c.Dirt.Due != "" {
+		return what + "; due: " + string(c.Dirt.Due)
+	}
+	return what + fmt.Sprintf("; due above %.0f%% (min.cleanable.dirty.ratio)", 100*settings.MinCleanableDirtyRatio)
+}
+
+func nextRetention(o replicas.Outlook) string {
+	if len(o.Plan.Removals) == 0 {
+		return "removes nothing"
+	}
+	reasons := map[cleaner.Reason]int{}
+	bytes := int64(0)
+	for _, r := range o.Plan.Removals {
+		reasons[r.Reason]++
+		bytes += r.Segment.Bytes
+	}
+	var why []string
+	for r, c := range reasons {
+		why = append(why, fmt.Sprintf("%d %s", c, r))
+	}
+	slices.Sort(why)
+	return fmt.Sprintf("removes %d local segments with %s: %s", len(o.Plan.Removals), units.Bytes(bytes), strings.Join(why, ", "))
+}
+
+// openTransaction describes a partition's earliest open transaction, or returns nil.
+func openTransaction(s *partition.Status, now time.Time) *report.OpenTransaction {
+	if s.OpenTxns == 0 {
+		return nil
+	}
+	return &report.OpenTransaction{
+		ProducerID: s.OldestTxn.ProducerID, StartOffset: s.OldestTxn.First, AgeSeconds: max(0, now.Sub(s.OldestTxn.Since).Seconds()),
+		HeldRecords: int64(max(0, s.HighWatermark-s.LastStableOffset)), HeldSegments: s.HeldSegments, Others: s.OpenTxns - 1,
+	}
+}

@@ -1,0 +1,91 @@
+package status
+
+import (
+	"context"
+	"sync"
+	"time"
+	"weak"
+
+	"strandline/admin/report"
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+)
+
+// The shortest and the longest time over which a broker measures traffic.
+const (
+	trafficSpanMin = 500 * time.Millisecond
+	trafficSpanMax = 30 * time.Second
+)
+
+var trafficShare = share[map[string]report.Rate]{"status.traffic", (*Reporter).localTraffic}
+
+// trafficCount is a reading of one replica's counters.
+type trafficCount struct {
+	topic   cluster.TopicID
+	in, out int64
+}
+
+// trafficCounts is a reading of all replicas. A replica that is opened again has a new key.
+type trafficCounts map[weak.Pointer[partition.Partition]]trafficCount
+
+// trafficMeter turns counters into rates. It reads them only on request.
+type trafficMeter struct {
+	mu     sync.Mutex
+	at     time.Time // of counts
+	counts trafficCounts
+	rates  map[string]report.Rate // by topic id; never changed
+}
+
+// measure returns the rates since the previous reading. If that is too old, it takes
+// two readings and waits between them.
+func (m *trafficMeter) measure(read func() trafficCounts) map[string]report.Rate {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch age := time.Since(m.at); {
+	case age < trafficSpanMin:
+		return m.rates
+	case age > trafficSpanMax:
+		m.at, m.counts = time.Now(), read()
+		time.Sleep(trafficSpanMin)
+	}
+	now, counts, rates := time.Now(), read(), map[string]report.Rate{}
+	seconds := now.Sub(m.at).Seconds()
+	for replica, c := range counts {
+		if before := m.counts[replica]; c.in != before.in || c.out != before.out {
+			id := c.topic.String()
+			rates[id] = rates[id].Plus(report.Rate{In: float64(c.in-before.in) / seconds, Out: float64(c.out-before.out) / seconds})
+		}
+	}
+	m.at, m.counts, m.rates = now, counts, rates
+	return rates
+}
+
+func (r *Reporter) localTraffic(cluster.TopicID) map[string]report.Rate {
+	return r.traffic.measure(func() trafficCounts {
+		counts := trafficCounts{}
+		for p := range r.Replicas.All() {
+			counts[weak.Make(p)] = trafficCount{p.TopicPartition().Topic, p.Traffic().In.Load(), p.Traffic().Out.Load()}
+		}
+		return counts
+	})
+}
+
+// Traffic sums the rates of the topics that the caller may see.
+func (r *Reporter) Traffic(ctx context.Context, q Query) (report.Traffic, error) {
+	answers, unanswered := trafficShare.gather(ctx, r, q)
+	all := report.Traffic{Brokers: map[cluster.BrokerID]report.Rate{}, Topics: map[string]report.Rate{}, Unanswered: unanswered}
+	shown := map[string]bool{}
+	for t := range q.img.Topics() {
+		shown[t.ID.String()] = q.wants(t)
+	}
+	for broker, topics := range answers {
+		var sum report.Rate
+		for id, rate := range topics {
+			if shown[id] {
+				sum, all.Topics[id] = sum.Plus(rate), all.Topics[id].Plus(rate)
+			}
+		}
+		all.Brokers[broker], all.Total = sum, all.Total.Plus(sum)
+	}
+	return all, nil
+}

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/tiering/billing"
+)
+
+// zoneUsage is this broker's part of the traffic between zones. It is nil without broker.rack.
+func (r *Reporter) zoneUsage() *report.ZoneUsage {
+	if r.Broker.Rack == "" {
+		return nil
+	}
+	return &report.ZoneUsage{
+		ZoneReading: r.Parts.Zones.Read(), Prices: r.Broker.Store.Prices, Bucket: r.Broker.Bucket,
+		PutsFail: !r.Parts.Bundles.Writable(), GetsFail: !r.Parts.Bundles.Readable(),
+	}
+}
+
+// addZones sums the brokers' traffic between zones. It takes the first broker's prices and
+// settings, so that every node gives the same answer.
+func (q Query) addZones(status *report.Tier, answers map[cluster.BrokerID]report.Tier) {
+	var zones report.Zones
+	var first *report.ZoneUsage
+	var firstID cluster.BrokerID
+	readings := map[cluster.BrokerID]*billing.ZoneReading{}
+	for _, b := range q.img.Brokers() {
+		usage := answers[b.ID].ZoneUsage
+		if usage == nil {
+			continue
+		}
+		readings[b.ID] = &usage.ZoneReading
+		if first == nil {
+			first, firstID = usage, b.ID
+		} else if usage.Prices[billing.Zone] != first.Prices[billing.Zone] {
+			warnOfPrices(status, b.ID, firstID)
+		}
+		if usage.PutsFail {
+			zones.PutsFail = append(zones.PutsFail, b.ID)
+		}
+		if usage.GetsFail {
+			zones.GetsFail = append(zones.GetsFail, b.ID)
+		}
+	}
+	if status.ZoneUsage = nil; first == nil {
+		return
+	}
+	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.wants, readings, first.Bucket, first.Prices)
+	if !q.caller.Shows(pageRights[report.ClientsPath], access.Cluster, access.ClusterName) {
+		zones.Clients, zones.HeldBack, zones.ClientsHidden = nil, nil, true
+	}
+	status.Zones = &zones
+}
