@@ -135,7 +135,7 @@ func (p *production) result(at waiting) *kmsg.ProduceResponseTopicPartition {
 func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
 	var client traffic.Client
 	if p.inbound == nil {
-		client = meterOf(h, p.call, p.call.from.Zone)
+		client = h.meterOf(p.call, p.call.from.Zone)
 	}
 	p.resp.Default()
 	p.resp.Brokers = nil

@@ -154,7 +154,7 @@ type session struct {
 
 // NewSession returns a session that appends forwarded writes as a client's are appended:
 // with the same verification of transactions and the same wait for disk space.
-func NewSession(h *Handler) forward.Session { return &session{h: h} }
+func (h *Handler) NewSession() forward.Session { return &session{h: h} }
 
 func (s *session) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
 	if s.conn.holds.throttle(ctx) != nil {

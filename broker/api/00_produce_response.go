@@ -39,7 +39,7 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 	if code != codeNone || int(result.Partition) >= len(topic.Partitions) { // deleted meanwhile
 		return
 	}
-	leader, epoch := leaderHint(p.h, p.call, img, topic, result.Partition, result.ErrorCode)
+	leader, epoch := p.h.leaderHint(p.call, img, topic, result.Partition, result.ErrorCode)
 	result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = int32(leader), int32(epoch)
 	for i := range p.resp.Brokers {
 		if p.resp.Brokers[i].NodeID == int32(leader) {

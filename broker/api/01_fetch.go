@@ -98,7 +98,7 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, err
 		f.free()
 		return nil, err
 	}
-	f.meter = meterOf(h, c, cmp.Or(c.from.Zone, f.req.Rack))
+	f.meter = h.meterOf(c, cmp.Or(c.from.Zone, f.req.Rack))
 	f.call.detach()
 	if f.prepare(); f.code != codeNone {
 		c.Quota.Finish()

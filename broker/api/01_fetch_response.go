@@ -212,7 +212,7 @@ func (e *fetchEncoder) leaderTag(p *fetchPart) {
 	if t, ok := e.f.img.TopicByID(p.key.ID); ok {
 		p.topic = t
 	}
-	leader, epoch := leaderHint(e.f.h, e.f.call, e.f.img, p.topic, p.key.Partition, p.code)
+	leader, epoch := e.f.h.leaderHint(e.f.call, e.f.img, p.topic, p.key.Partition, p.code)
 	e.uvarint(1) // one tag: number 1, 9 bytes
 	e.uvarint(1)
 	e.uvarint(9)

@@ -19,23 +19,23 @@ import (
 // the named leader. A consumer that comes back, or was never named this broker, is served.
 // Its Metadata requests may show another zone, so a refusal could repeat for ever.
 func steerFetch(f *fetching, p *fetchPart) {
-	if p.topic.Bucket() && standsIn(f.h, p.topic, p.key.Partition) {
+	if p.topic.Bucket() && f.h.standsIn(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
 	}
-	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && unnamed(f.h, &f.call, f.img, p.topic, p.key.Partition) {
+	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.unnamed(&f.call, f.img, p.topic, p.key.Partition) {
 		p.code = codeNotLeaderOrFollower
 	}
 }
 
 // unnamed reports, once, that this broker has ceased to be the named leader of a partition
 // that the connection has fetched.
-func unnamed(h *Handler, c *call, img *image.Image, t *image.Topic, index int32) bool {
+func (h *Handler) unnamed(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
 		return false
 	}
 	memo, tp := &c.zone, cluster.TopicPartition{Topic: t.ID, Partition: index}
 	_, was := memo.named[tp]
-	switch is := namedLeader(h, *c, img, t, index) == cluster.BrokerID(h.cfg.Broker.NodeID); {
+	switch is := h.namedLeader(*c, img, t, index) == cluster.BrokerID(h.cfg.Broker.NodeID); {
 	case was && !is:
 		delete(memo.named, tp)
 		return true
@@ -87,7 +87,7 @@ func askRange(ctx context.Context, f *fetching) {
 			})
 		}
 	}
-	askEpochEnds(ctx, f.h, asks)
+	f.h.askEpochEnds(ctx, asks)
 	f.lacking = false
 	for i := range f.parts {
 		p := &f.parts[i]

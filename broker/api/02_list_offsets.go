@@ -61,7 +61,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			case !knowsTimestamp(req.Version, a.Timestamp):
 				p.ErrorCode = codeUnsupportedVersion
 			case code != codeNone:
-			case req.ReplicaID != debuggingReplica && forwards(h, c, topic, a.Partition):
+			case req.ReplicaID != debuggingReplica && h.forwards(c, topic, a.Partition):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, a.Partition, p)
 				to.ReplicaID, to.IsolationLevel, to.TimeoutMillis = req.ReplicaID, req.IsolationLevel, forwardedTimeout(ctx)
@@ -82,7 +82,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			resp.Topics = append(resp.Topics, t)
 		}
 	}
-	askOffsets(ctx, h, req.Version, leaders)
+	h.askOffsets(ctx, req.Version, leaders)
 	lookups.Wait()
 	return resp
 }
@@ -90,7 +90,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 type offsetErrands = errands[kmsg.ListOffsetsRequest, kmsg.ListOffsetsResponseTopicPartition]
 
 // askOffsets waits long only for a lookup by time, which may read the remote tier.
-func askOffsets(ctx context.Context, h *Handler, version int16, leaders offsetErrands) {
+func (h *Handler) askOffsets(ctx context.Context, version int16, leaders offsetErrands) {
 	if len(leaders) == 0 {
 		return
 	}

@@ -185,7 +185,7 @@ func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *k
 	for i, p := range t.Partitions {
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
-		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p, namedLeader(h, c, img, t, int32(i)))
+		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p, h.namedLeader(c, img, t, int32(i)))
 		q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
 	}
 	return m

@@ -35,7 +35,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		for j := range asked.Partitions {
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
-			if code == codeNone && forwards(h, c, topic, a.Partition) {
+			if code == codeNone && h.forwards(c, topic, a.Partition) {
 				p.ErrorCode = codeRequestTimedOut // without an answer, the records may be deleted
 				to := leaders.add(topic, a.Partition, p)
 				to.TimeoutMillis = forwardedTimeout(ctx)

@@ -34,7 +34,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
-			if code == codeNone && forwards(h, c, topic, a.Partition) {
+			if code == codeNone && h.forwards(c, topic, a.Partition) {
 				forwardEpoch(&leaders, req.ReplicaID, topic, p, *a)
 			} else if code == codeNone {
 				var replica Partition
@@ -52,7 +52,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	askEpochEnds(ctx, h, leaders)
+	h.askEpochEnds(ctx, leaders)
 	return resp
 }
 
@@ -65,7 +65,7 @@ func forwardEpoch(leaders *epochErrands, replicaID int32, t *image.Topic, result
 	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked}})
 }
 
-func askEpochEnds(ctx context.Context, h *Handler, leaders epochErrands) {
+func (h *Handler) askEpochEnds(ctx context.Context, leaders epochErrands) {
 	const version = 4 // has every field of the earlier ones
 	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
 	defer cancel()

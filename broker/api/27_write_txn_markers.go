@@ -35,7 +35,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					results[i].Partition, results[i].ErrorCode = index, codeClusterAuthorizationFailed
 					continue
 				}
-				if topic, ok := img.Topic(t.Topic); ok && forwards(h, c, topic, index) {
+				if topic, ok := img.Topic(t.Topic); ok && h.forwards(c, topic, index) {
 					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // without an answer, the marker may be written
 					to, one := leaders.add(topic, index, &results[i]), asked
 					one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{index}}}

@@ -64,7 +64,7 @@ const noteWait = 15 * time.Second
 
 // deleteGroup also keeps a later recovery from bringing back the group's offsets in other topics.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
-	if err := changeQueues(ctx, h, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().RestWaits() {
+	if err := h.changeQueues(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().RestWaits() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteWait)

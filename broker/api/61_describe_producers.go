@@ -35,7 +35,7 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 			p.Partition, p.ErrorCode, p.ErrorMessage = n, bad.code, bad.text
 			switch {
 			case bad.code != codeNone:
-			case forwards(h, c, topic, n) && namedLeader(h, c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
+			case h.forwards(c, topic, n) && h.namedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, n, p)
 				to.Topics = append(to.Topics, kmsg.DescribeProducersRequestTopic{Topic: asked.Topic, Partitions: []int32{n}})

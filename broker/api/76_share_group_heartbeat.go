@@ -15,9 +15,9 @@ import (
 const shareMemberIDMax = 36
 
 // shareGroupHeartbeat joins a share group, keeps a member in it or takes it out.
-func shareGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
+func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	if !shareGroupsOn(h) {
+	if !h.shareGroupsOn() {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -34,7 +34,7 @@ func shareGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.Shar
 		MemberID: req.MemberID, MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID, SubscribedTopics: req.SubscribedTopicNames,
 	}
 	if resp.ErrorCode == codeNone && req.MemberEpoch == group.JoinEpoch && beat.Check() == nil {
-		resp.ErrorCode, resp.ErrorMessage = allowGroupKinds(h)
+		resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp

@@ -10,7 +10,7 @@ import (
 )
 
 // shareGroupDescribe shows share groups with their members.
-func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
+func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	req.GroupIDs = distinct(req.GroupIDs)
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
@@ -18,7 +18,7 @@ func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Share
 		g, id := &resp.Groups[i], req.GroupIDs[i]
 		g.Default()
 		g.GroupID = id
-		if g.ErrorCode = mayDescribeShareGroup(h, c, id); g.ErrorCode != codeNone {
+		if g.ErrorCode = h.mayDescribeShareGroup(c, id); g.ErrorCode != codeNone {
 			return
 		}
 		switch d, err := h.cfg.ShareGroups.DescribeShare(ctx, id); {
@@ -26,7 +26,7 @@ func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Share
 			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
 				g.ErrorMessage = new(messageOf(err))
 			}
-		case !mayDescribeShared(h, c, d):
+		case !h.mayDescribeShared(c, d):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
 		default:
 			describeShareMembers(g, d)
@@ -38,14 +38,14 @@ func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Share
 	return resp
 }
 
-func mayDescribeShareGroup(h *Handler, c call, id string) int16 {
-	if !shareGroupsOn(h) {
+func (h *Handler) mayDescribeShareGroup(c call, id string) int16 {
+	if !h.shareGroupsOn() {
 		return codeUnsupportedVersion
 	}
 	return h.check(c, access.Describe, access.Group, id)
 }
 
-func mayDescribeShared(h *Handler, c call, d share.Description) bool {
+func (h *Handler) mayDescribeShared(c call, d share.Description) bool {
 	checked, all := map[string]bool{}, true
 	for _, m := range d.Members {
 		for _, t := range m.Assigned {

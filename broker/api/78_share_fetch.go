@@ -26,13 +26,13 @@ type shareFetching struct {
 	fetch queuecoord.Fetch
 }
 
-func shareFetch(h *Handler, ctx context.Context, c call, _ *wire.Out) (Deferred, error) {
+func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred, error) {
 	var req kmsg.ShareFetchRequest
 	if err := h.decode(&c.Request, &req, false); err != nil {
 		return nil, err
 	}
 	defer c.Quota.Finish()
-	f := &shareFetching{meter: meterOf(h, c, c.from.Zone)}
+	f := &shareFetching{meter: h.meterOf(c, c.from.Zone)}
 	f.fetch.Deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if !f.begin(h, c, req.GroupID, req.MemberID) {
 		return f, nil
@@ -99,7 +99,7 @@ func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicP
 	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.attempt
 	for _, tp := range order {
 		p := f.part(tp)
-		if p.code = p.refusal; p.code == codeNone && unnamed(f.h, &f.call, f.img, p.topic, tp.Partition) {
+		if p.code = p.refusal; p.code == codeNone && f.h.unnamed(&f.call, f.img, p.topic, tp.Partition) {
 			p.code = codeNotLeaderOrFollower
 		}
 		if p.code == codeNone {

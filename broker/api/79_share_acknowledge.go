@@ -79,7 +79,7 @@ func (s *sharing) part(tp cluster.TopicPartition) *sharePart {
 		p.refusal = code
 	case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 		p.refusal = codeUnknownTopicOrPartition
-	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !standsIn(s.h, topic, tp.Partition):
+	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.standsIn(topic, tp.Partition):
 		p.refusal = codeNotLeaderOrFollower
 	default:
 		p.topic = topic
@@ -131,7 +131,7 @@ func (s *sharing) hint(p *sharePart) (id, epoch int32) {
 	if !ok {
 		return int32(cluster.NoBroker), int32(cluster.NoLeaderEpoch)
 	}
-	leader, leaderEpoch := leaderHint(s.h, s.call, img, topic, p.Partition, codeNotLeaderOrFollower)
+	leader, leaderEpoch := s.h.leaderHint(s.call, img, topic, p.Partition, codeNotLeaderOrFollower)
 	if e, ok := endpointOf(img, leader, s.call.Listener); ok && !slices.ContainsFunc(s.leaders, func(o endpoint) bool { return o.id == e.id }) {
 		s.leaders = append(s.leaders, e)
 	}
@@ -165,7 +165,7 @@ func (*sharing) Abandon() {}
 // acknowledging is a ShareAcknowledge in progress.
 type acknowledging struct{ sharing }
 
-func shareAcknowledge(h *Handler, _ context.Context, c call, _ *wire.Out) (Deferred, error) {
+func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Deferred, error) {
 	var req kmsg.ShareAcknowledgeRequest
 	if err := h.decode(&c.Request, &req, false); err != nil {
 		return nil, err

@@ -16,24 +16,24 @@ import (
 )
 
 // streamsProtocol tells whether Streams groups are switched on.
-func streamsProtocol(h *Handler) bool {
-	return h.cfg.Broker.Groups.Streams.Enabled && groupKindOn(h, image.StreamsFeature)
+func (h *Handler) streamsProtocol() bool {
+	return h.cfg.Broker.Groups.Streams.Enabled && h.groupKindOn(image.StreamsFeature)
 }
 
 // streamsGroupHeartbeat joins a Streams group (KIP-1071), keeps a member in it or takes it
 // out. It also creates the internal topics that the group lacks.
 //
 // Versions: 1 has the acceptable recovery lag, and the status for missing client tags.
-func streamsGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	beat := streamsRequest(c, req)
-	if bad := checkStreamsRequest(h, c, req, beat.Topology); bad.code != codeNone {
+	if bad := h.checkStreamsRequest(c, req, beat.Topology); bad.code != codeNone {
 		resp.ErrorCode, resp.ErrorMessage = bad.code, bad.text
 		return resp
 	}
 	if beat.Topology != nil {
-		if resp.ErrorCode, resp.ErrorMessage = allowGroupKinds(h); resp.ErrorCode != codeNone {
+		if resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds(); resp.ErrorCode != codeNone {
 			return resp
 		}
 	}
@@ -49,7 +49,7 @@ func streamsGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.St
 	}
 	for _, s := range res.Statuses {
 		if s.Code == streams.MissingInternalTopics {
-			s.Detail += createInternalTopics(h, ctx, c, res.Missing)
+			s.Detail += h.createInternalTopics(ctx, c, res.Missing)
 		}
 		if s.Code != streams.MissingClientTags || req.Version >= 1 {
 			resp.Status = append(resp.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s.Code), StatusDetail: s.Detail})
@@ -65,8 +65,8 @@ func streamsGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.St
 }
 
 // checkStreamsRequest checks the caller's rights on the topics, and what a streams.Request cannot express.
-func checkStreamsRequest(h *Handler, c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
-	if !streamsProtocol(h) {
+func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
+	if !h.streamsProtocol() {
 		return refused(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
 	}
 	if topology != nil {
@@ -78,7 +78,7 @@ func checkStreamsRequest(h *Handler, c call, req *kmsg.StreamsGroupHeartbeatRequ
 				return refused(codeStreamsInvalidTopology, bad)
 			}
 		}
-		if !mayDescribeTopics(h, c, names) {
+		if !h.mayDescribeTopics(c, names) {
 			return denied(codeTopicAuthorizationFailed)
 		}
 		for _, s := range req.Topology.Subtopologies {
@@ -94,7 +94,7 @@ func checkStreamsRequest(h *Handler, c call, req *kmsg.StreamsGroupHeartbeatRequ
 }
 
 // mayDescribeTopics checks each topic, so that the audit log has all denials.
-func mayDescribeTopics(h *Handler, c call, names []string) bool {
+func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 	all, rights := true, h.rights(c)
 	for _, name := range names {
 		all = rights.May(access.Describe, access.Topic, name) && all
@@ -104,7 +104,7 @@ func mayDescribeTopics(h *Handler, c call, names []string) bool {
 
 // createInternalTopics serves a CreateTopics request in the caller's name, so that its rights
 // and quotas hold. It returns the refusals, as an addition to the status.
-func createInternalTopics(h *Handler, ctx context.Context, c call, topics []streams.InternalTopic) string {
+func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []streams.InternalTopic) string {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(creationWait.Milliseconds())}
 	for _, t := range topics {
 		asked := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication}

@@ -16,7 +16,7 @@ const descriptionNotStored = 1
 // streamsGroupDescribe shows Streams groups with their topology and members.
 //
 // Versions: 1 names the assignor, and can ask for the graph of the processors.
-func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
+func (h *Handler) streamsGroupDescribe(ctx context.Context, c call, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
@@ -24,7 +24,7 @@ func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Str
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id
-		if !streamsProtocol(h) {
+		if !h.streamsProtocol() {
 			g.ErrorCode = codeUnsupportedVersion
 			return
 		}
@@ -36,7 +36,7 @@ func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.Str
 		case err != nil:
 			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), id, err), new(messageOf(err))
 			return
-		case !mayDescribeTopics(h, c, d.Topology.Topics()):
+		case !h.mayDescribeTopics(c, d.Topology.Topics()):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group uses a topic that the client may not describe.")
 			return
 		}

@@ -24,18 +24,18 @@ type (
 // describeShareGroupOffsets shows the start offsets of share groups' queues.
 //
 // Versions: 1 adds the lag, for which the broker asks each partition's leader.
-func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
+func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	type item = kmsg.DescribeShareGroupOffsetsRequestGroup
 	req.Groups = merged(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
-	starts, ends := newLogOffsets(h, partition.EarliestTimestamp), newLogOffsets(h, partition.LatestTimestamp)
+	starts, ends := h.newLogOffsets(partition.EarliestTimestamp), h.newLogOffsets(partition.LatestTimestamp)
 	var lags []func()
 	for i, asked := range req.Groups {
 		g := &resp.Groups[i]
 		g.GroupID = asked.GroupID
-		if g.ErrorCode = mayDescribeShareGroup(h, c, g.GroupID); g.ErrorCode != codeNone || asked.Topics != nil && len(asked.Topics) == 0 {
+		if g.ErrorCode = h.mayDescribeShareGroup(c, g.GroupID); g.ErrorCode != codeNone || asked.Topics != nil && len(asked.Topics) == 0 {
 			continue
 		}
 		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)
@@ -48,10 +48,10 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 			queues[cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition}] = q.Queue
 		}
 		if asked.Topics == nil {
-			asked.Topics = shownQueues(h, c, img, stored)
+			asked.Topics = h.shownQueues(c, img, stored)
 		}
 		for _, t := range asked.Topics {
-			topic, out := shareOffsetsOf(h, c, img, t)
+			topic, out := h.shareOffsetsOf(c, img, t)
 			g.Topics = append(g.Topics, out)
 			for j := range out.Partitions {
 				p := &out.Partitions[j]
@@ -67,8 +67,8 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 		}
 	}
 	var asking sync.WaitGroup
-	asking.Go(func() { askOffsets(ctx, h, endOffsetsVersion, starts.leaders) })
-	askOffsets(ctx, h, endOffsetsVersion, ends.leaders)
+	asking.Go(func() { h.askOffsets(ctx, endOffsetsVersion, starts.leaders) })
+	h.askOffsets(ctx, endOffsetsVersion, ends.leaders)
 	asking.Wait()
 	for _, set := range lags {
 		set()
@@ -77,7 +77,7 @@ func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kms
 }
 
 // shownQueues lists the partitions of the queues, less the topics that the client may not describe.
-func shownQueues(h *Handler, c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
+func (h *Handler) shownQueues(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
 	for _, q := range queues {
 		t, ok := img.TopicByID(q.Topic)
 		if !ok || !h.rights(c).Shows(access.Describe, access.Topic, t.Name) {
@@ -93,7 +93,7 @@ func shownQueues(h *Handler, c call, img *image.Image, queues []group.StoredQueu
 }
 
 // shareOffsetsOf answers for a topic as if it had no queue. An unknown topic is no error.
-func shareOffsetsOf(h *Handler, c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
+func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
 	out := shareOffsetsTopic{Topic: asked.Topic}
 	topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
 	if code == codeNone {
@@ -137,7 +137,7 @@ type endOffsets struct {
 	timestamp int64
 }
 
-func newLogOffsets(h *Handler, timestamp int64) *endOffsets {
+func (h *Handler) newLogOffsets(timestamp int64) *endOffsets {
 	return &endOffsets{h: h, timestamp: timestamp, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 }
 

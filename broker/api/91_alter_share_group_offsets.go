@@ -14,21 +14,21 @@ import (
 // alterShareGroupOffsets resets queues of an empty share group to new start offsets. It
 // creates a missing group. A start past the log's end becomes that end, so a start above 0
 // needs the partition's leader.
-func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
+func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	switch {
-	case !shareGroupsOn(h):
+	case !h.shareGroupsOn():
 		resp.ErrorCode = codeUnsupportedVersion
 	case req.GroupID == "":
 		resp.ErrorCode, resp.ErrorMessage = codeInvalidGroupID, usualMessage(codeInvalidGroupID)
 	default:
-		resp.ErrorCode, resp.ErrorMessage = allowGroupKinds(h)
+		resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp
 	}
 	img := h.cfg.Cluster.Image()
-	ends := newLogOffsets(h, partition.LatestTimestamp)
+	ends := h.newLogOffsets(partition.LatestTimestamp)
 	for _, t := range req.Topics {
 		topic, exists := img.Topic(t.Topic)
 		for _, p := range t.Partitions {
@@ -37,7 +37,7 @@ func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.A
 			}
 		}
 	}
-	askOffsets(ctx, h, endOffsetsVersion, ends.leaders)
+	h.askOffsets(ctx, endOffsetsVersion, ends.leaders)
 	var queues []group.StoredQueue
 	for _, t := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
@@ -65,7 +65,7 @@ func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.A
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := changeQueues(ctx, h, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
+	if err := h.changeQueues(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	return resp

@@ -10,9 +10,9 @@ import (
 )
 
 // deleteShareGroupOffsets deletes an empty share group's queues of whole topics.
-func deleteShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
+func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	if !shareGroupsOn(h) {
+	if !h.shareGroupsOn() {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -27,7 +27,7 @@ func deleteShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.
 		resp.Topics = append(resp.Topics, out)
 	}
 	var had map[cluster.TopicID]bool
-	err := changeQueues(ctx, h, req.GroupID, func() (err error) {
+	err := h.changeQueues(ctx, req.GroupID, func() (err error) {
 		had, err = h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
 		return err
 	})

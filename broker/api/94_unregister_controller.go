@@ -15,16 +15,16 @@ import (
 
 // unregisterController forgets a controller that has no vote and does not run. A node has
 // one registration for both roles, so one that is also a broker stays until UnregisterBroker.
-func unregisterController(h *Handler, ctx context.Context, _ call, req *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
+func (h *Handler) unregisterController(ctx context.Context, _ call, req *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrUnregisterControllerResponse()
-	o := forgetController(ctx, h, cluster.BrokerID(req.ControllerID))
+	o := h.forgetController(ctx, cluster.BrokerID(req.ControllerID))
 	resp.ErrorCode, resp.ErrorMessage = o.code, o.text
 	return resp
 }
 
-func forgetController(ctx context.Context, h *Handler, id cluster.BrokerID) outcome {
+func (h *Handler) forgetController(ctx context.Context, id cluster.BrokerID) outcome {
 	quorum, err := h.cfg.Cluster.Quorum()
 	img := h.cfg.Cluster.Image()
 	node, known := img.Node(id)

@@ -31,7 +31,7 @@ type Forwarded struct {
 
 // AnswerForwarded returns the body of the response to a request that another broker has
 // forwarded. It checks no rights, so only nodes may reach it. It never forwards again.
-func AnswerForwarded(ctx context.Context, h *Handler, f Forwarded) ([]byte, error) {
+func (h *Handler) AnswerForwarded(ctx context.Context, f Forwarded) ([]byte, error) {
 	c := call{Conn: &Conn{forwarded: true}, Request: wire.Request{Key: f.Key, Version: f.Version, Body: f.Body}}
 	switch kmsg.Key(f.Key) {
 	case kmsg.ListOffsets:
@@ -66,7 +66,7 @@ func answerNode[T any, Q message[T], R kmsg.Response](ctx context.Context, h *Ha
 // standsIn reports whether this broker answers for the leader of a partition: it is an
 // in-sync follower of a bucket topic. The client's zone does not matter, because the broker
 // that answered its Metadata request may have seen another address.
-func standsIn(h *Handler, t *image.Topic, partition int32) bool {
+func (h *Handler) standsIn(t *image.Topic, partition int32) bool {
 	if h.cfg.AskLeader == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return false
 	}
@@ -75,8 +75,8 @@ func standsIn(h *Handler, t *image.Topic, partition int32) bool {
 }
 
 // forwards reports whether a request's item for a partition goes to the leader.
-func forwards(h *Handler, c call, t *image.Topic, partition int32) bool {
-	return !c.forwarded && standsIn(h, t, partition)
+func (h *Handler) forwards(c call, t *image.Topic, partition int32) bool {
+	return !c.forwarded && h.standsIn(t, partition)
 }
 
 // errands collects the items of one request that go to leaders. Q is the request, and P is

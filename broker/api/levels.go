@@ -13,7 +13,7 @@ import (
 const raiseWait = 5 * time.Second
 
 // raiseLevel finalises a format level. It returns nil once the local image shows it.
-func raiseLevel(h *Handler, level cluster.FeatureLevel) error {
+func (h *Handler) raiseLevel(level cluster.FeatureLevel) error {
 	ctx, cancel := context.WithTimeout(h.ctx, raiseWait)
 	defer cancel()
 	raise := request.FeatureUpdate{Name: image.VersionFeature, Level: level, Type: request.FeatureUpgrade}
@@ -23,14 +23,14 @@ func raiseLevel(h *Handler, level cluster.FeatureLevel) error {
 
 // groupKindOn reports whether image.ShareFeature or image.StreamsFeature is on. The
 // APIs of a kind that is off answer UNSUPPORTED_VERSION.
-func groupKindOn(h *Handler, feature string) bool {
+func (h *Handler) groupKindOn(feature string) bool {
 	return h.cfg.Cluster.Image().FeatureLevel(feature) > 0
 }
 
 // allowGroupKinds raises the cluster to the level of share and Streams groups, unless it
 // is there already. A handler calls it after its checks of rights, and before a request
 // that may create such a group. It returns codeNone, or the code and message of a refusal.
-func allowGroupKinds(h *Handler) (int16, *string) {
+func (h *Handler) allowGroupKinds() (int16, *string) {
 	img := h.cfg.Cluster.Image()
 	if img.Level() >= image.GroupKindsLevel {
 		return codeNone, nil
@@ -41,7 +41,7 @@ func allowGroupKinds(h *Handler) (int16, *string) {
 		}
 		return codeUnsupportedVersion, &why
 	}
-	if err := raiseLevel(h, image.GroupKindsLevel); err != nil {
+	if err := h.raiseLevel(image.GroupKindsLevel); err != nil {
 		return codeCoordinatorNotAvailable, new("The format level could not be raised: " + err.Error())
 	}
 	return codeNone, nil

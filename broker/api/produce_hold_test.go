@@ -114,7 +114,7 @@ func TestDeletionDoesNotWaitBehindHeldBatches(t *testing.T) {
 
 func TestForwardedBatchesWaitForRoomToo(t *testing.T) {
 	f := newFullDisk(t)
-	session := api.NewSession(f.k.handler)
+	session := f.k.handler.NewSession()
 	forwardFrom := func(receiver cluster.BrokerID, value string) func() []forward.Result {
 		return session.Append(t.Context(), receiver, forward.Write{Version: 11, Acks: 1, Timeout: 30 * time.Second, Batches: []forward.Batch{
 			{TP: cluster.TopicPartition{Topic: f.id}, Records: batch(now(), value)},

@@ -25,13 +25,13 @@ type ShareGroups interface {
 }
 
 // shareGroupsOn reports whether the APIs of share groups are served.
-func shareGroupsOn(h *Handler) bool {
-	return h.cfg.ShareGroups != nil && groupKindOn(h, image.ShareFeature)
+func (h *Handler) shareGroupsOn() bool {
+	return h.cfg.ShareGroups != nil && h.groupKindOn(image.ShareFeature)
 }
 
 // changeQueues runs a reset or a deletion, and then has the leaders of the group's queues take
 // it in. A change that fails may have been made in part.
-func changeQueues(ctx context.Context, h *Handler, groupID string, change func() error) error {
+func (h *Handler) changeQueues(ctx context.Context, groupID string, change func() error) error {
 	if h.cfg.ShareGroups == nil || h.cfg.Queues == nil {
 		return change()
 	}

@@ -373,25 +373,25 @@ var table = []row{
 		API:   wire.API{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
 		shape: "str str i32 str? ( str )",
 		needs: readGroup.and(perItem("Describe on each topic")),
-		serve: answer(shareGroupHeartbeat),
+		serve: answer((*Handler).shareGroupHeartbeat),
 	},
 	{
 		API:   wire.API{Key: 77, Name: "ShareGroupDescribe", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
 		shape: "( str ) i8",
 		needs: perItem("Describe on each group and its assigned topics"),
-		serve: answer(shareGroupDescribe),
+		serve: answer((*Handler).shareGroupDescribe),
 	},
 	{
 		API:   wire.API{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
 		shape: "str? str? i32 i32 i32 i32 i32 i32 i8@2- i8@2- [ uuid [ i32 [ i64 i64 ( i8 ) ] ] ] [ uuid ( i32 ) ]",
 		needs: perItem("Read on the group and each topic"),
-		serve: shareFetch,
+		serve: (*Handler).shareFetch,
 	},
 	{
 		API:   wire.API{Key: 79, Name: "ShareAcknowledge", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
 		shape: "str? str? i32 i8@2- [ uuid [ i32 [ i64 i64 ( i8 ) ] ] ]",
 		needs: perItem("Read on the group and each topic"),
-		serve: shareAcknowledge,
+		serve: (*Handler).shareAcknowledge,
 	},
 	{
 		API:   wire.API{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
@@ -411,37 +411,37 @@ var table = []row{
 			"{ i32 [ str ( str ) ( str ) [ str i32 i16 [ str str ] ] ( str ) [ str i32 i16 [ str str ] ] [ ( i16 ) ( i16 ) ( i16 ) ] ] } " +
 			"[ str ( i32 ) ] [ str ( i32 ) ] [ str ( i32 ) ] str? { str i16 } [ str str ] [ str i32 i64 ] [ str i32 i64 ] i8",
 		needs: readGroup.and(perItem("Describe on each topic; to create internal topics, Create on the cluster or on each")),
-		serve: answer(streamsGroupHeartbeat),
+		serve: answer((*Handler).streamsGroupHeartbeat),
 	},
 	{
 		API:   wire.API{Key: 89, Name: "StreamsGroupDescribe", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str ) i8 i8@1-",
 		needs: perItem("Describe on each group and its topics"),
-		serve: answer(streamsGroupDescribe),
+		serve: answer((*Handler).streamsGroupDescribe),
 	},
 	{
 		API:   wire.API{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str [ str ( i32 ) ] ]",
 		needs: perItem("Describe on each group and topic"),
-		serve: answer(describeShareGroupOffsets),
+		serve: answer((*Handler).describeShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 91, Name: "AlterShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "str [ str [ i32 i64 ] ]",
 		needs: readGroup.and(perItem("Read on each topic")),
-		serve: answer(alterShareGroupOffsets),
+		serve: answer((*Handler).alterShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 92, Name: "DeleteShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "str [ str ]",
 		needs: deleteGroup.and(perItem("Read on each topic")),
-		serve: answer(deleteShareGroupOffsets),
+		serve: answer((*Handler).deleteShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32",
 		needs: onCluster(access.Alter),
-		serve: answer(unregisterController),
+		serve: answer((*Handler).unregisterController),
 	},
 }
 
@@ -479,7 +479,7 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	if err := api.CheckShape(q); err != nil {
 		return nil, err
 	}
-	arrived := call{Conn: c, Request: *q, from: locate(h, c, q.ClientID)}
+	arrived := call{Conn: c, Request: *q, from: h.locate(c, q.ClientID)}
 	if h.cfg.Authorizer != nil {
 		if admitted, err := h.admit(arrived, byKey[q.Key].needs, out); !admitted {
 			return nil, err

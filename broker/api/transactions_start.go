@@ -24,7 +24,7 @@ func (h *Handler) startTransactions(version int16) (int16, string) {
 		}
 		return codeUnsupportedVersion, why
 	}
-	if err := raiseLevel(h, image.TransactionsLevel); err != nil {
+	if err := h.raiseLevel(image.TransactionsLevel); err != nil {
 		return codeCoordinatorNotAvailable, "Transactions could not be started: " + err.Error()
 	}
 	return codeNone, ""

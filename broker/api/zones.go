@@ -26,7 +26,7 @@ type zoneMemo struct {
 
 // locate returns the zone of a request's client. It allocates only if the client id or the
 // image's brokers have changed since the connection's last request.
-func locate(h *Handler, c *Conn, clientID []byte) zone.Client {
+func (h *Handler) locate(c *Conn, clientID []byte) zone.Client {
 	if c.Console { // its address is the browser's
 		return zone.Client{}
 	}
@@ -45,7 +45,7 @@ func locate(h *Handler, c *Conn, clientID []byte) zone.Client {
 
 // zoneOf returns the zone to which a request's client is steered, or "". For the zone that
 // the client runs in, read c.from.Zone. Both outlast detach.
-func zoneOf(_ *Handler, c call) string {
+func zoneOf(c call) string {
 	if !c.from.Steered {
 		return ""
 	}
@@ -53,15 +53,15 @@ func zoneOf(_ *Handler, c call) string {
 }
 
 // namedLeader returns the broker that a request's client is given as a partition's leader.
-func namedLeader(h *Handler, c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
-	return zone.Leader(img, t, partition, zoneOf(h, c), c.Listener)
+func (h *Handler) namedLeader(c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
+	return zone.Leader(img, t, partition, zoneOf(c), c.Listener)
 }
 
 // leaderHint returns the leader to name beside the error code of a Produce or a Fetch. For
 // a bucket topic, a broker does not name itself without a lease, nor while it refuses the
 // partition: a client follows a hint without a pause.
-func leaderHint(h *Handler, c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
-	p, named := t.Partitions[partition], namedLeader(h, c, img, t, partition)
+func (h *Handler) leaderHint(c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
+	p, named := t.Partitions[partition], h.namedLeader(c, img, t, partition)
 	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.outdated(p)) {
 		return cluster.NoBroker, cluster.NoLeaderEpoch
 	}

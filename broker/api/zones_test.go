@@ -54,7 +54,7 @@ func newStandIn(t *testing.T) *standIn {
 				return nil, errors.New("no connection")
 			}
 			defer func() { s.answered <- struct{}{} }()
-			return api.AnswerForwarded(ctx, s.leader.handler, f)
+			return s.leader.handler.AnswerForwarded(ctx, f)
 		}
 	})
 	s.mu.Lock()
@@ -291,7 +291,7 @@ func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	s := newStandIn(t)
 	req := &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}}
 	f := api.Forwarded{Key: req.Key(), Version: req.Version, Body: req.AppendTo(nil)}
-	body, err := api.AnswerForwarded(t.Context(), s.handler, f)
+	body, err := s.handler.AnswerForwarded(t.Context(), f)
 	require.NoError(t, err)
 	resp := kmsg.ListOffsetsResponse{Version: req.Version}
 	require.NoError(t, resp.ReadFrom(body))
@@ -299,7 +299,7 @@ func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	require.Zero(t, s.calls.Load())
 
 	for _, bad := range []api.Forwarded{{Key: f.Key, Version: f.Version, Body: f.Body[:9]}, {Key: int16(kmsg.DeleteTopics), Version: 1}, {Key: -1}} {
-		_, err := api.AnswerForwarded(t.Context(), s.handler, bad)
+		_, err := s.handler.AnswerForwarded(t.Context(), bad)
 		require.Error(t, err)
 	}
 }

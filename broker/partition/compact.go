@@ -32,11 +32,11 @@ func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	if p.settings.Load().Tiered { // P15
 		return locallog.ErrOvertaken
 	}
-	return install(p, rw, removedBelow)
+	return p.install(rw, removedBelow)
 }
 
 // install publishes a rewrite; structure is held.
-func install(p *Partition, rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+func (p *Partition) install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
 	if err := p.online(); err != nil {

@@ -76,7 +76,7 @@ func (p *Partition) FlushAppended() {
 }
 
 // Flush syncs p's log on the caller's goroutine. It returns at once if a flusher is running.
-func Flush(p *Partition) {
+func (p *Partition) Flush() {
 	p.mu.Lock()
 	p.dueLocked(false)
 	p.mu.Unlock()
@@ -84,7 +84,7 @@ func Flush(p *Partition) {
 }
 
 // Synced reports whether p's records and its sealed segments are durable.
-func Synced(p *Partition) bool { return !p.log.log.Load().FlushNeeded() }
+func (p *Partition) Synced() bool { return !p.log.log.Load().FlushNeeded() }
 
 // runFlusher syncs until no append waits. A partition has at most one flusher.
 func (p *Partition) runFlusher() {

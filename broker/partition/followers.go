@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 )
@@ -51,7 +50,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 		}
 	}
 	// A follower that catches up may have begun in the middle of a segment, and needs its age.
-	result.Boundaries = locallog.Boundaries(p.log.log.Load(), req.Offset, result.NextOffset, !electable)
+	result.Boundaries = p.log.log.Load().Boundaries(req.Offset, result.NextOffset, !electable)
 	result.Again = p.settings.Load().Bucket || req.Offset < p.log.EndOffset()
 	return result, nil
 }

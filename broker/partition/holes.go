@@ -44,6 +44,6 @@ func (p *Partition) reportHole() {
 }
 
 // ChangedRange is locallog.ChangedRange for a closed replica, which does not need what the tier has.
-func ChangedRange(p *Partition) (locallog.Missing, error) {
-	return locallog.ChangedRange(p.log.log.Load(), max(p.log.StartOffset(), p.remoteEnd()))
+func (p *Partition) ChangedRange() (locallog.Missing, error) {
+	return p.log.log.Load().ChangedRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

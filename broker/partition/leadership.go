@@ -50,7 +50,7 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
 	case old.leading && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket),
 		old.leading && l.LeaderEpoch-old.LeaderEpoch <= l.SameLeaderEpochs:
-		renew(p, old, l)
+		p.renew(old, l)
 	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch:
 		return old
 	default:
@@ -63,7 +63,7 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 
 // renew continues a tenure under a later leader epoch; writeMu is held. No other replica
 // can have led in between, so pending acks, verifications and the ISR's progress stay valid.
-func renew(p *Partition, old *role, l Leadership) {
+func (p *Partition) renew(old *role, l Leadership) {
 	p.log.AssignEpoch(l.LeaderEpoch) // P3
 	p.mu.Lock()
 	p.mu.sync.renew(l.LeaderEpoch)

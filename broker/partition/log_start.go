@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 )
@@ -287,7 +286,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	if p.online() == nil {
 		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
-		next = locallog.NextDue(p.log.log.Load())
+		next = p.log.log.Load().NextDue()
 		if p.verifications.Expire(now.Add(-verificationKept)); p.verifications.Len() > 0 {
 			next = due.First(next, now.Add(time.Minute))
 		}

@@ -11,7 +11,7 @@ import (
 // TrimInside removes the local records below an offset even if their segment is active, or
 // reaches past the offset. It copies the rest of that segment, but at most copyMax bytes, and
 // otherwise leaves it alone. It goes no further than TrimLocal (P4), and returns the freed bytes.
-func TrimInside(ctx context.Context, p *Partition, below cluster.Offset, copyMax int64) (freed int64, err error) {
+func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMax int64) (freed int64, err error) {
 	if below <= p.log.log.Load().SegmentBase(0) || p.online() != nil {
 		return 0, nil
 	}
@@ -26,7 +26,7 @@ func TrimInside(ctx context.Context, p *Partition, below cluster.Offset, copyMax
 	if below < first.Next {
 		batch, err := p.log.FindBatch(below)
 		if err != nil {
-			return 0, overtakenOr(p, err)
+			return 0, p.overtakenOr(err)
 		}
 		if batch.SegmentBase == first.Base {
 			below, freed = min(below, batch.Base), batch.Position
@@ -47,14 +47,14 @@ func TrimInside(ctx context.Context, p *Partition, below cluster.Offset, copyMax
 	if removed, bytes, err := p.TrimLocal(below); removed > 0 || err != nil {
 		return bytes, err
 	}
-	if err := keepFrom(p, below); err != nil {
+	if err := p.keepFrom(below); err != nil {
 		return 0, err
 	}
 	return freed, nil
 }
 
 // overtakenOr takes an offset that has left the log for a concurrent trim or truncation.
-func overtakenOr(p *Partition, err error) error {
+func (p *Partition) overtakenOr(err error) error {
 	if err = p.storage(err); errors.Is(err, ErrOffsetOutOfRange) {
 		return locallog.ErrOvertaken
 	}
@@ -62,10 +62,10 @@ func overtakenOr(p *Partition, err error) error {
 }
 
 // keepFrom replaces the first segment with its batches from an offset on.
-func keepFrom(p *Partition, from cluster.Offset) error {
+func (p *Partition) keepFrom(from cluster.Offset) error {
 	var suffix *locallog.Rewrite
 	_, err := p.Copying(func(log *locallog.Log) (err error) {
-		suffix, err = locallog.CopySuffix(log, from)
+		suffix, err = log.CopySuffix(from)
 		return err
 	})
 	if err != nil {
@@ -77,5 +77,5 @@ func keepFrom(p *Partition, from cluster.Offset) error {
 	if p.trimBound() < from {
 		return locallog.ErrOvertaken
 	}
-	return install(p, suffix, 0)
+	return p.install(suffix, 0)
 }

@@ -301,7 +301,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
 	log, err := openLog(cfg)
 	if err != nil {
-		openFailed(m, r, o, cfg.Replicated, err)
+		m.openFailed(r, o, cfg.Replicated, err)
 	} else {
 		m.reportMissing(settings, f, log)
 		if o == openFound || o.changed {
@@ -338,7 +338,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 }
 
 // openFailed reports why a replica's log did not open, and plans another try if one can help.
-func openFailed(m *Manager, r *replica, o opening, replicated bool, err error) {
+func (m *Manager) openFailed(r *replica, o opening, replicated bool, err error) {
 	r.err, r.from = err, openAgain
 	if o.again {
 		r.from = o
@@ -523,7 +523,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		if !ok || r.dir.room.full.Load() || now.Before(at) {
 			continue
 		}
-		opened, err := reopen(m, r, m.settings.topic(m.cfg.Watch.Image(), topic), p)
+		opened, err := m.reopen(r, m.settings.topic(m.cfg.Watch.Image(), topic), p)
 		if err != nil {
 			m.dirTrouble(r.dir, err)
 		}
@@ -540,19 +540,19 @@ func (m *Manager) revive() []cluster.TopicPartition {
 }
 
 // reopen opens a failed replica's log again. It returns nil if it must wait.
-func reopen(m *Manager, r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
+func (m *Manager) reopen(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	if _, err := m.fs.Stat(path.Join(r.dir.Path, logdir.MetaName)); err != nil {
 		return nil, err // no folder is made on a disk that is not mounted (M4)
 	}
 	if (len(p.Replicas) > 1 || r.changed()) && p.Dir(m.self) != cluster.LostDirectory || r.changed() && p.Leader == m.self {
 		return nil, nil // the log may come back shorter, so it leaves the ISR and its epoch first
 	}
-	r, err := closeFailed(m, r)
+	r, err := m.closeFailed(r)
 	switch {
 	case err != nil:
 		return nil, err
 	case r.from.changed:
-		return reopenChanged(m, r, settings, p)
+		return m.reopenChanged(r, settings, p)
 	}
 	return m.openReplica(settings, r.folder, r.from), nil
 }

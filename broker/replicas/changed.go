@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 
-	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
@@ -28,7 +27,7 @@ func (r *replica) changed() bool { return r.from.changed || r.p != nil && segmen
 
 // closeFailed closes a failed replica's log and hosts the replica as offline, with all that
 // its next opening must know.
-func closeFailed(m *Manager, r *replica) (*replica, error) {
+func (m *Manager) closeFailed(r *replica) (*replica, error) {
 	if r.p == nil {
 		return r, nil
 	}
@@ -41,7 +40,7 @@ func closeFailed(m *Manager, r *replica) (*replica, error) {
 	r.role.Unlock()
 	if from.changed = segment.Changed(cause) || from.hole != cluster.NoOffset; from.changed {
 		m.Moves.stop(r.TopicPartition())
-		lost, err := recordLoss(m, r)
+		lost, err := m.recordLoss(r)
 		if err != nil {
 			return nil, err
 		}
@@ -54,8 +53,8 @@ func closeFailed(m *Manager, r *replica) (*replica, error) {
 
 // recordLoss returns the first offset that a closed replica has lost, or NoOffset. It stores
 // a recovery point past the loss, since only that shows a lost tail to the next opening.
-func recordLoss(m *Manager, r *replica) (cluster.Offset, error) {
-	lost, err := partition.ChangedRange(r.p)
+func (m *Manager) recordLoss(r *replica) (cluster.Offset, error) {
+	lost, err := r.p.ChangedRange()
 	if err != nil {
 		return cluster.NoOffset, err
 	}
@@ -90,10 +89,10 @@ func knownHole(o opening, cfg locallog.Config, log *locallog.Log) cluster.Offset
 
 // reopenChanged treats the folder of a closed replica as a start would, and opens its log.
 // The controller has the replica on record as lost. It returns nil if it must wait.
-func reopenChanged(m *Manager, r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
+func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
-		replaceable := m.leading && p.Leader != cluster.NoBroker && checkLeader(m.ctx, m, p.Leader, r.TopicPartition()) == nil
+		replaceable := m.leading && p.Leader != cluster.NoBroker && m.checkLeader(m.ctx, p.Leader, r.TopicPartition()) == nil
 		if !replaceable {
 			return nil, nil // the files may hold the only copy of other records
 		}

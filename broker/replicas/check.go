@@ -13,7 +13,7 @@ import (
 const checkLeaderMax = 3 * time.Second
 
 // MissingFrom returns the first offset that a replica has lost and waits to copy, or NoOffset.
-func MissingFrom(m *Manager, tp cluster.TopicPartition) cluster.Offset {
+func (m *Manager) MissingFrom(tp cluster.TopicPartition) cluster.Offset {
 	r, err := m.hosted.open(tp)
 	if err != nil {
 		return cluster.NoOffset
@@ -24,21 +24,21 @@ func MissingFrom(m *Manager, tp cluster.TopicPartition) cluster.Offset {
 }
 
 // CheckFiles returns nil if a replica has all its segments. A changed file takes it offline.
-func CheckFiles(m *Manager, tp cluster.TopicPartition) error {
+func (m *Manager) CheckFiles(tp cluster.TopicPartition) error {
 	r, err := m.hosted.open(tp)
 	if err != nil {
 		return err
 	}
-	if from := MissingFrom(m, tp); from != cluster.NoOffset {
+	if from := m.MissingFrom(tp); from != cluster.NoOffset {
 		return fmt.Errorf("it lacks records from offset %d on", from)
 	}
-	_, err = r.p.Copying(locallog.CheckFiles)
+	_, err = r.p.Copying((*locallog.Log).CheckFiles)
 	return err
 }
 
 // checkLeader must succeed before a damaged replica removes its intact later segments. The
 // leader may have lost them too, and would notice only at their next use.
-func checkLeader(ctx context.Context, m *Manager, leader cluster.BrokerID, tp cluster.TopicPartition) error {
+func (m *Manager) checkLeader(ctx context.Context, leader cluster.BrokerID, tp cluster.TopicPartition) error {
 	if m.cfg.CheckLeader == nil {
 		return nil
 	}

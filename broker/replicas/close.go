@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
@@ -69,8 +68,8 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		defer cancel()
 	}
 	parallel(len(all), closersMax, func(i int) {
-		if p := all[i].p; p != nil && ctx.Err() == nil && !partition.Synced(p) {
-			partition.Flush(p)
+		if p := all[i].p; p != nil && ctx.Err() == nil && !p.Synced() {
+			p.Flush()
 		}
 	})
 	var mu sync.Mutex
@@ -81,10 +80,10 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			orderly := ctx.Err() == nil && r.dir.offlineErr() == nil
 			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
-			ok = err == nil && (orderly || !abandoned && online && partition.Synced(r.p))
+			ok = err == nil && (orderly || !abandoned && online && r.p.Synced())
 			if !abandoned && r.dir.offlineErr() == nil && (r.changed() || segment.Changed(err)) {
-				_, unrecorded := recordLoss(m, r) // the next start finds the damage in this log alone
-				ok = unrecorded == nil && partition.Synced(r.p)
+				_, unrecorded := m.recordLoss(r) // the next start finds the damage in this log alone
+				ok = unrecorded == nil && r.p.Synced()
 			}
 			if err != nil {
 				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.Key.String(), "err", err)

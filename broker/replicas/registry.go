@@ -86,7 +86,7 @@ func (g *registry) queue() *due.Queue {
 // Queue returns a queue for a periodic task of another package. A partition becomes due
 // when its replica is opened, changes or leaves, and when its topic or its entry in the
 // catalog changes. The end of Config.Withheld is no such change.
-func Queue(m *Manager) *due.Queue { return m.hosted.queue() }
+func (m *Manager) Queue() *due.Queue { return m.hosted.queue() }
 
 // visit is Queue.Visit for the replicas with an open log, until ctx ends.
 func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {

@@ -135,7 +135,7 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 // trimInside removes the first segment's records below an offset. The copy of the others may
 // take half of the free space.
 func (t *Retention) trimInside(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
-	freed, err := partition.TrimInside(ctx, r.p, below, min(copyMax, r.dir.freeBytes.Load()/2))
+	freed, err := r.p.TrimInside(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
 		t.countRemoved(r, 1, freed, why)
 	}

@@ -100,9 +100,9 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 		r.p.Resign()
 	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker || r.failure() != nil):
 		// The replica keeps what it has until the controller has chosen a leader.
-	case awaitsCheck(m, r, want):
+	case m.awaitsCheck(r, want):
 		return func(ctx context.Context) error {
-			err := checkLeader(ctx, m, want.Leader, r.TopicPartition())
+			err := m.checkLeader(ctx, want.Leader, r.TopicPartition())
 			if err == nil {
 				r.role.checked.Store(want)
 			}
@@ -138,7 +138,7 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 }
 
 // awaitsCheck reports whether mendHole would remove records before checkLeader; r.role is locked.
-func awaitsCheck(m *Manager, r *replica, want *image.Partition) bool {
+func (m *Manager) awaitsCheck(r *replica, want *image.Partition) bool {
 	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
 }

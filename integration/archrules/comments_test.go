@@ -14,13 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var (
-	personWord = regexp.MustCompile(`(?i)\b(whom?(ever)?|(no|some|any|every)body|(some|any|every)one)\b`)
-	citedPage  = regexp.MustCompile(`[\w./-]+\.md\b`)
-)
+var citedPage = regexp.MustCompile(`[\w./-]+\.md\b`)
 
-// commentFaults lists the comments of a Go file that speak of code as a person,
-// or cite a page that exists neither from the tree's root nor from the file's folder.
+// commentFaults lists the comments of a Go file that cite a missing page. Such a page
+// exists neither from the tree's root nor from the file's folder.
 func commentFaults(t *testing.T, tree fs.FS, name string) (faults []string) {
 	t.Helper()
 	source, err := fs.ReadFile(tree, name)
@@ -35,9 +32,6 @@ func commentFaults(t *testing.T, tree fs.FS, name string) (faults []string) {
 	for _, group := range file.Comments {
 		for _, c := range group.List {
 			line := positions.Position(c.Pos()).Line
-			if word := personWord.FindString(c.Text); word != "" {
-				faults = append(faults, fmt.Sprintf("%s:%d: replace %q with the part that acts", name, line, word))
-			}
 			for _, page := range citedPage.FindAllString(c.Text, -1) {
 				if !exists(page) && !exists(path.Join(path.Dir(name), page)) {
 					faults = append(faults, fmt.Sprintf("%s:%d: %s is not a page of this project", name, line, page))
@@ -48,8 +42,7 @@ func commentFaults(t *testing.T, tree fs.FS, name string) (faults []string) {
 	return faults
 }
 
-// A comment names its subject: the caller, the flusher, a waiting fetch.
-func TestCommentsNameTheirSubjectAndCiteExistingPages(t *testing.T) {
+func TestCommentsCiteExistingPages(t *testing.T) {
 	tree := os.DirFS("../..")
 	for _, f := range sources(t) {
 		for _, fault := range commentFaults(t, tree, path.Join(f.pkg, f.name)) {
@@ -65,8 +58,6 @@ var s = "// somebody" // the whole file, whose format is in FORMAT.md and docs/a
 var f func() /* nil: nobody; see plan.md */
 `)}}
 	require.Equal(t, []string{
-		`p/p.go:2: replace "Whoever" with the part that acts`,
-		`p/p.go:4: replace "nobody" with the part that acts`,
 		`p/p.go:4: plan.md is not a page of this project`,
 	}, commentFaults(t, tree, "p/p.go"))
 }

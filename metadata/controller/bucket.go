@@ -13,9 +13,9 @@ import (
 
 // withWritePath returns the overrides of a new topic, with the brokers' log.write.path
 // among them. That default applies only where write.path=bucket would be accepted.
-func withWritePath(c *Controller, nt request.NewTopic, internal bool) map[string]string {
+func (c *Controller) withWritePath(nt request.NewTopic, internal bool) map[string]string {
 	overrides := map[string]string{}
-	if c.defaults().Bucket && checkMayUseBucket(c, nt.Name, internal, nt.NoTier) == nil {
+	if c.defaults().Bucket && c.checkMayUseBucket(nt.Name, internal, nt.NoTier) == nil {
 		overrides[config.WritePathKey] = config.WritePathBucket
 	} else if nt.Configs == nil {
 		return nil
@@ -41,7 +41,7 @@ func usesBucket(overrides map[string]string) bool {
 
 // checkMayUseBucket refuses a topic that cannot become a bucket topic. whyNoStore is
 // the request's NoTier.
-func checkMayUseBucket(c *Controller, name string, internal bool, whyNoStore string) error {
+func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore string) error {
 	if internal {
 		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot have write.path=bucket.", name)
 	}
@@ -56,9 +56,9 @@ func checkMayUseBucket(c *Controller, name string, internal bool, whyNoStore str
 
 // switchWritePath returns the records that must follow a topic's new overrides. In a
 // cluster, write.path decides the leaders that clients are told, so every leader epoch rises (B8).
-func switchWritePath(c *Controller, t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
+func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
 	if usesBucket(overrides) && !t.Bucket() {
-		if err := checkMayUseBucket(c, t.Name, t.Internal, whyNoStore); err != nil {
+		if err := c.checkMayUseBucket(t.Name, t.Internal, whyNoStore); err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +74,7 @@ func switchWritePath(c *Controller, t *image.Topic, overrides map[string]string,
 
 // allowBucketTopics raises the level to image.BucketLevel if the records make a bucket
 // topic, or names the nodes that lack that level.
-func allowBucketTopics(c *Controller, records []command.Record) error {
+func (c *Controller) allowBucketTopics(records []command.Record) error {
 	if !slices.ContainsFunc(records, makesBucketTopic) {
 		return nil
 	}

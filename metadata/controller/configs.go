@@ -130,7 +130,7 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
-	epochs, err := switchWritePath(c, t, after, a.NoTier)
+	epochs, err := c.switchWritePath(t, after, a.NoTier)
 	if err != nil {
 		return nil, err
 	}

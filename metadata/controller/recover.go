@@ -44,7 +44,7 @@ func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 		}
 		records = append(records, more...)
 	}
-	if err := allowBucketTopics(c, records); err != nil {
+	if err := c.allowBucketTopics(records); err != nil {
 		return err
 	}
 	if err := c.allowRecovery(); err != nil {

@@ -127,7 +127,7 @@ func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
 // proposeTopics proposes changes of topics. It first raises the level if they need it,
 // and proposes the changes of the catalog before the rest.
 func (c *Controller) proposeTopics(records []command.Record) error {
-	if err := allowBucketTopics(c, records); err != nil {
+	if err := c.allowBucketTopics(records); err != nil {
 		return err
 	}
 	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.compactsInTier) {

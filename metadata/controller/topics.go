@@ -94,7 +94,7 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
-	nt.Configs = withWritePath(c, nt, internal)
+	nt.Configs = c.withWritePath(nt, internal)
 	layers := c.layers(nt.Configs, false)
 	defaults := c.defaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
@@ -111,7 +111,7 @@ func (c *Controller) createTopic(
 		}
 	}
 	if usesBucket(nt.Configs) {
-		if out.Err = checkMayUseBucket(c, nt.Name, internal, nt.NoTier); out.Err != nil {
+		if out.Err = c.checkMayUseBucket(nt.Name, internal, nt.NoTier); out.Err != nil {
 			return nil
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"strandline/broker/api"
 	"strandline/broker/bucket/forward"
 	"strandline/broker/lifecycle"
 	"strandline/broker/wire"
@@ -25,7 +24,7 @@ func (n *Node) newForwarder() *forward.Forwarder {
 
 // serveForwarded lets receivers append to the partitions that this broker leads.
 func (n *Node) serveForwarded() {
-	n.forwarder.Serve(func() forward.Session { return pausedSession{api.NewSession(n.handler), &n.writeGate} })
+	n.forwarder.Serve(func() forward.Session { return pausedSession{n.handler.NewSession(), &n.writeGate} })
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 

@@ -249,7 +249,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startCompactor,
 		n.offerRecovery,
 		n.startBackup,
-		func(context.Context) error { return startSchemas(n) },
+		func(context.Context) error { return n.startSchemas() },
 		n.reportBroker,
 		n.openConsole,
 	} {
@@ -298,7 +298,7 @@ func (n *Node) listen(context.Context) error {
 	if err := n.listenAdmin(); err != nil {
 		return err
 	}
-	return listenSchemas(n)
+	return n.listenSchemas()
 }
 
 // failed reports a fatal error to Config.Failed.

@@ -14,7 +14,7 @@ import (
 )
 
 // newQueues starts this broker's part in the queues of share groups.
-func newQueues(n *Node) *queuecoord.Queues {
+func (n *Node) newQueues() *queuecoord.Queues {
 	b := n.cfg.Broker
 	queues := queuecoord.New(queuecoord.Config{
 		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierLimited{n}.Submit,

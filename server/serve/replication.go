@@ -5,7 +5,6 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/replicaquota"
-	"strandline/broker/replicas"
 	"strandline/broker/replication"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -28,7 +27,7 @@ func (n *Node) startReplication(context.Context) error {
 			}
 			return cluster.NoBrokerEpoch
 		},
-		CheckFiles:     func(tp cluster.TopicPartition) error { return replicas.CheckFiles(n.replicas, tp) },
+		CheckFiles:     func(tp cluster.TopicPartition) error { return n.replicas.CheckFiles(tp) },
 		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
 		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
 		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,

@@ -33,16 +33,16 @@ func (n *Node) serve(context.Context) error {
 		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}
 	n.forwarder = n.newForwarder()
-	n.queues = newQueues(n)
+	n.queues = n.newQueues()
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
-		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: pageOrSchemas(n), Act: n.act,
-		AskLeader: askLeader(n), Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageOrSchemas(), Act: n.act,
+		AskLeader: n.askLeader(), Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
 	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.Forwarded) ([]byte, error) {
-		return api.AnswerForwarded(ctx, n.handler, f)
+		return n.handler.AnswerForwarded(ctx, f)
 	})
 	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)
@@ -66,7 +66,7 @@ func (n *Node) serve(context.Context) error {
 }
 
 // askLeader returns api.Config.AskLeader.
-func askLeader(n *Node) func(context.Context, cluster.BrokerID, api.Forwarded) ([]byte, error) {
+func (n *Node) askLeader() func(context.Context, cluster.BrokerID, api.Forwarded) ([]byte, error) {
 	return func(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
 		to, ok := n.brokerEndpoint(id)
 		if !ok {

@@ -33,7 +33,7 @@ type schemaRegistry struct {
 	api  atomic.Pointer[rest.API]
 }
 
-func listenSchemas(n *Node) (err error) {
+func (n *Node) listenSchemas() (err error) {
 	b := &n.cfg.Broker
 	if len(b.SchemaRegistry.Listeners) == 0 {
 		return nil
@@ -59,7 +59,7 @@ func listenSchemas(n *Node) (err error) {
 	return nil
 }
 
-func startSchemas(n *Node) error {
+func (n *Node) startSchemas() error {
 	b := n.cfg.Broker
 	n.schemas.log = registrycoord.New(registrycoord.Config{
 		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
@@ -102,7 +102,7 @@ func startSchemas(n *Node) error {
 }
 
 // pageOrSchemas returns api.Config.Page, which also carries the requests of commands to the registry.
-func pageOrSchemas(n *Node) func(context.Context, authorizer.Rights, string) []byte {
+func (n *Node) pageOrSchemas() func(context.Context, authorizer.Rights, string) []byte {
 	return func(ctx context.Context, caller authorizer.Rights, path string) []byte {
 		text, found := strings.CutPrefix(path, report.SchemasPath)
 		if !found {

@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"strandline/admin/report"
-	"strandline/broker/replicas"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/config"
@@ -267,7 +266,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		if err != nil {
 			c.Error = err.Error()
 		} else if !answer.Hung {
-			if from := replicas.MissingFrom(r.Replicas, tp); from != cluster.NoOffset && from < c.EndOffset {
+			if from := r.Replicas.MissingFrom(tp); from != cluster.NoOffset && from < c.EndOffset {
 				c.HoleAt = &from
 			}
 		}

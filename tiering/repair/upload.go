@@ -81,7 +81,7 @@ func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent
 		if end := log.EndOffset(); end < old.End {
 			return fmt.Errorf("its log ends at offset %d", end)
 		}
-		span, err = locallog.OpenSpan(log, old.Base, old.End)
+		span, err = log.OpenSpan(old.Base, old.End)
 		return err
 	}); err != nil {
 		return nil, nil, err

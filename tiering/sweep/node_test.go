@@ -108,7 +108,7 @@ func (b *broker) register(ctx context.Context, conf config.Broker, dirs *logdir.
 func (b *broker) startTier() {
 	b.archiver = archive.New(archive.Config{
 		Store: b.store, Ownership: b.ownership, Submitter: b.meta, Catalog: b.meta.Catalog(), Interval: 100 * time.Millisecond,
-		UploadDeadline: 2 * time.Second, Due: replicas.Queue(b.replicas),
+		UploadDeadline: 2 * time.Second, Due: b.replicas.Queue(),
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for p := range b.replicas.All() {
@@ -134,7 +134,7 @@ func (b *broker) startTier() {
 			p, err := b.replicas.Get(tp)
 			return p, err == nil
 		},
-		Due: func() *due.Queue { return replicas.Queue(b.replicas) },
+		Due: func() *due.Queue { return b.replicas.Queue() },
 	})
 	b.sweeper.Start()
 	b.onClose(b.sweeper.Close)

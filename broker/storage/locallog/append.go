@@ -48,7 +48,7 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	holdPlace(l)
+	l.holdPlace()
 	if err := l.usable(); err != nil { // the sync of a closer may have failed
 		return info, err
 	}

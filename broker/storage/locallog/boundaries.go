@@ -17,7 +17,7 @@ type Boundary struct {
 
 // Boundaries describes the segments that begin in [from, to). With holder, it also describes
 // the one that holds from. It allocates nothing if there are none.
-func Boundaries(l *Log, from, to cluster.Offset, holder bool) (found []Boundary) {
+func (l *Log) Boundaries(from, to cluster.Offset, holder bool) (found []Boundary) {
 	s := l.segments.Load()
 	for _, seg := range s.row[s.at(from):] {
 		if max(seg.Base(), from) >= to {

@@ -30,12 +30,12 @@ func TestCopyHasTheSegmentsAndAgesOfItsSource(t *testing.T) {
 		for at := follower.EndOffset(); at < leader.EndOffset(); at = follower.EndOffset() {
 			slice, err := leader.Read(at, leader.EndOffset(), fetchBytes, true)
 			require.NoError(t, err)
-			_, err = follower.AppendReplicated(slices.Concat(contents(t, slice)...), Boundaries(leader, at, slice.NextOffset, true)...)
+			_, err = follower.AppendReplicated(slices.Concat(contents(t, slice)...), leader.Boundaries(at, slice.NextOffset, true)...)
 			require.NoError(t, err)
 			_, err = follower.RollIfDue(now)
 			require.NoError(t, err)
 		}
 		require.Equal(t, leader.Segments(), follower.Segments(), "fetches of %d bytes", fetchBytes)
-		require.Empty(t, Boundaries(leader, leader.ActiveBase()+2, leader.EndOffset(), false))
+		require.Empty(t, leader.Boundaries(leader.ActiveBase()+2, leader.EndOffset(), false))
 	}
 }

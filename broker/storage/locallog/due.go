@@ -8,7 +8,7 @@ import (
 
 // NextDue returns when time alone next makes RollIfDue or FlushDue true, or lets a producer
 // expire. Only the log's writer may call it.
-func NextDue(l *Log) time.Time {
+func (l *Log) NextDue() time.Time {
 	s, next := l.settings.Load(), l.producers.NextExpiry()
 	if created, written := l.active().Created(); written && s.SegmentAge > 0 {
 		next = due.First(next, created.Add(s.SegmentAge-l.jitter))

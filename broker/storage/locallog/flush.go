@@ -39,7 +39,7 @@ func (l *Log) Flush(ctx context.Context) error {
 				l.land(own)
 				return err
 			}
-			err = syncFailed(l, l.sync())
+			err = l.syncFailed(l.sync())
 			l.land(own)
 			if err != nil {
 				return err
@@ -122,7 +122,7 @@ func (l *Log) sync() error {
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
-	bound, err := syncSegments(l, sealed, active)
+	bound, err := l.syncSegments(sealed, active)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (l *Log) sync() error {
 
 // syncSegments syncs the sealed segments and the active one's records under the mark (L10),
 // and returns the end of those records. The caller holds the flight.
-func syncSegments(l *Log, sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
+func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
 	bound, done := active.LogSynced()
 	if done && len(sealed) == 0 {
 		return bound, nil
@@ -174,7 +174,7 @@ func syncSegments(l *Log, sealed []unsynced, active *segment.Segment) (cluster.O
 // syncFiles syncs the files that are open for writing, and closes those of sealed segments.
 // It needs no descriptor, because it leaves the folder, the indexes and the leader epochs to
 // Flush. Syncing those here would also slow a burst over new logs fivefold.
-func syncFiles(l *Log) error {
+func (l *Log) syncFiles() error {
 	defer l.land(l.claim())
 	if err := l.usable(); err != nil || !l.FlushNeeded() {
 		return err
@@ -188,7 +188,7 @@ func syncFiles(l *Log) error {
 				return l.refused("sync: create "+SyncMarkName, err)
 			}
 			if _, err := u.segment.SyncLog(); err != nil && !u.segment.Removed() {
-				return syncFailed(l, err)
+				return l.syncFailed(err)
 			}
 		}
 		if i < len(all)-1 {
@@ -201,7 +201,7 @@ func syncFiles(l *Log) error {
 }
 
 // syncFailed takes the log offline, unless the sync can be repeated. The caller holds the flight.
-func syncFailed(l *Log, err error) error {
+func (l *Log) syncFailed(err error) error {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
 		return l.fail("sync", err)
 	}

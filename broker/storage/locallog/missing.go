@@ -52,7 +52,7 @@ func (l *Log) checkEnd(start, end cluster.Offset) error {
 // ChangedRange returns the offsets from the first to the last segment of a closed log whose
 // file has lost batches. Both are NoOffset if none has. Below needed, only a file with
 // wrong bytes counts.
-func ChangedRange(l *Log, needed cluster.Offset) (Missing, error) {
+func (l *Log) ChangedRange(needed cluster.Offset) (Missing, error) {
 	lost := Missing{cluster.NoOffset, cluster.NoOffset}
 	for _, s := range slices.Backward(l.segments.Load().row) {
 		switch err := s.Check(); {
@@ -67,7 +67,7 @@ func ChangedRange(l *Log, needed cluster.Offset) (Missing, error) {
 }
 
 // CheckFiles looks at the file of every segment. A changed one takes the log offline.
-func CheckFiles(l *Log) error {
+func (l *Log) CheckFiles() error {
 	return l.consistently(func(s *segments) error {
 		for _, seg := range s.row {
 			if err := seg.Check(); err != nil {

@@ -91,7 +91,7 @@ func (l *Log) open() error {
 	if l.inDoubt && l.FlushNeeded() { // recovery has written records again
 		l.writing.Lock()
 		defer l.writing.Unlock()
-		holdPlace(l)
+		l.holdPlace()
 		return nil
 	}
 	l.active().CloseFile()

@@ -22,7 +22,7 @@ type Span struct {
 
 // OpenSpan returns what the log's files have of [from, to), also below the log start offset.
 // The caller releases the span.
-func OpenSpan(l *Log, from, to cluster.Offset) (*Span, error) {
+func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 	v := &Span{Epochs: l.Epochs().Range(cluster.NoOffset, to).Entries()}
 	err := l.consistently(func(s *segments) error {
 		v.Release()

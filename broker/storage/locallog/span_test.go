@@ -19,7 +19,7 @@ func TestASpanIgnoresSegmentBoundaries(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for first := range batches {
 		last := first + rng.IntN(len(batches)-first)
-		span, err := OpenSpan(l, batches[first].BaseOffset(), batches[last].NextOffset())
+		span, err := l.OpenSpan(batches[first].BaseOffset(), batches[last].NextOffset())
 		require.NoError(t, err)
 		got, err := io.ReadAll(iotest.HalfReader(io.NewSectionReader(span, 0, span.Bytes+1)))
 		require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestASpanKnowsOfAnAbortAfterItsEnd(t *testing.T) {
 	abort := beginTxn(t, l, 77)
 	end := l.EndOffset()
 	abort()
-	span, err := OpenSpan(l, 0, end)
+	span, err := l.OpenSpan(0, end)
 	require.NoError(t, err)
 	require.True(t, span.InTransaction)
 	require.Len(t, span.Aborted, 1)

@@ -14,7 +14,7 @@ const suffixStepBytes = 1 << 20
 // CopySuffix copies the first segment from an offset on, which must not lie inside a batch.
 // Installing the result removes the records before that offset from the disk. It fails with
 // ErrOvertaken unless that segment is sealed, flushed and reaches to both sides of the offset.
-func CopySuffix(l *Log, from cluster.Offset) (*Rewrite, error) {
+func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
 	old := l.segments.Load().row[:1]
 	info := old[0].Info()
 	if !info.Sealed || from <= info.Base || from >= info.Next || !l.durable(old) {

@@ -13,7 +13,7 @@ import (
 )
 
 func keepSuffix(l *Log, from cluster.Offset) error {
-	rw, err := CopySuffix(l, from)
+	rw, err := l.CopySuffix(from)
 	if err == nil {
 		err = rw.Prepare(0)
 	}
@@ -83,7 +83,7 @@ func TestSuffixSurvivesAPowerLossAtEveryCall(t *testing.T) {
 
 func TestSuffixIsOvertakenByATrim(t *testing.T) {
 	l := openLog(t, config(disktest.NewCrash(1)))
-	rw, err := CopySuffix(l, spanningTxns(t, l))
+	rw, err := l.CopySuffix(spanningTxns(t, l))
 	require.NoError(t, err)
 	_, _, err = l.DeleteSealedBelow(l.EndOffset())
 	require.NoError(t, err)

@@ -180,7 +180,7 @@ func (w *Writers) runCloser() {
 func (w *Writers) closeLocked(l *Log) bool {
 	w.closing++
 	w.mu.Unlock()
-	closed := closeActive(l)
+	closed := l.closeActive()
 	w.mu.Lock()
 	w.closing--
 	switch {
@@ -199,7 +199,7 @@ func (w *Writers) closeLocked(l *Log) bool {
 
 // holdPlace gives the log a place among the Writers, if it has none. The caller holds
 // l.writing.
-func holdPlace(l *Log) {
+func (l *Log) holdPlace() {
 	if !l.written.Load() {
 		l.written.Store(true)
 	}
@@ -211,13 +211,13 @@ func holdPlace(l *Log) {
 
 // closeActive syncs the log and closes the active segment's file. It returns false if the
 // sync was refused and can be repeated. A sync that fails takes the log offline, as any does.
-func closeActive(l *Log) bool {
+func (l *Log) closeActive() bool {
 	// Appends go on during the first sync. The second has work only if there were any.
-	err := syncFiles(l)
+	err := l.syncFiles()
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err == nil {
-		err = syncFiles(l)
+		err = l.syncFiles()
 	}
 	if err != nil && l.usable() == nil {
 		return false
