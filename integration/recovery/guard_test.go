@@ -49,7 +49,7 @@ func (s *site) awaitCheck(text string) {
 	})
 }
 
-// garbleOwner makes the store unusable until mend is called.
+// garbleOwner makes the store unusable until repair is called.
 func garbleOwner(t *testing.T, dir string) (mend func()) {
 	name := filepath.Join(dir, "owner", fmt.Sprintf("%020d", 1))
 	owner, err := os.ReadFile(name)

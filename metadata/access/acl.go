@@ -150,11 +150,11 @@ func readACL(key, _ *varint.Reader) ACL {
 // Filter selects ACLs as Kafka's AclBindingFilter does.
 type Filter struct {
 	ACL
-	// Each of these makes the filter ignore one string of the ACL.
+	// AnyName, AnyPrincipal and AnyHost each make the filter match every value of that field.
 	AnyName, AnyPrincipal, AnyHost bool
 }
 
-// Known reports whether this build knows all of the filter's numbers.
+// Known reports whether this build knows all of the filter's enum values.
 func (f Filter) Known() bool {
 	return known(resourceNames, f.Resource) && known(patternNames, f.Pattern) &&
 		known(operationNames, f.Operation) && known(permissionNames, f.Permission)

@@ -16,7 +16,7 @@ import (
 // Mechanism is a SCRAM mechanism, with its number in Kafka's protocol.
 type Mechanism int8
 
-// The mechanisms.
+// The SCRAM mechanisms.
 const (
 	SCRAMSHA256 Mechanism = 1
 	SCRAMSHA512 Mechanism = 2

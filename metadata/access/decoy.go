@@ -19,15 +19,15 @@ type saltForm string
 const (
 	// kafkaForm is a number of 130 bits in base 36, as Kafka's tools make it. Its length varies.
 	kafkaForm saltForm = "kafka"
-	ownForm   saltForm = "base32:26" // of NewSalt
-	// saltMax bounds the length of a made-up salt, and formsMax the forms in a seed.
+	ownForm   saltForm = "base32:26" // the format that NewSalt produces
+	// saltMax bounds the length of a decoy salt, and saltFormatsMax the salt formats in a seed.
 	saltMax  = 1024
 	formsMax = 64
 )
 
 var kafkaSalt = regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{21,24})$`)
 
-// alphabets lists the narrower ones first. Any other salt consists of "bytes".
+// alphabets lists the character sets of salts, narrowest first. Any other salt counts as "bytes".
 var alphabets = []struct{ name, letters string }{
 	{"hex", "0123456789abcdef"},
 	{"base32", "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"},
@@ -55,7 +55,7 @@ func (f saltForm) salt(random func(n int) []byte) []byte {
 	}
 	var name string
 	var length uint
-	_, _ = fmt.Sscan(strings.Replace(string(f), ":", " ", 1), &name, &length) // formOf wrote it
+	_, _ = fmt.Sscan(strings.Replace(string(f), ":", " ", 1), &name, &length) // saltFormatOf wrote f, so it parses
 	salt := random(int(min(length, saltMax)))
 	for _, a := range alphabets {
 		if a.name == name {
@@ -113,7 +113,7 @@ func NewDecoys(seed string, t Table[Credential]) Decoys {
 	return d
 }
 
-// Credential returns the decoy of a name. No password matches it.
+// Credential returns the fake credential of an unknown user. No password matches it.
 func (d Decoys) Credential(user string, m Mechanism) Credential {
 	name := sha256.Sum256([]byte(user))
 	random := func(purpose any, n int) []byte {
@@ -132,8 +132,8 @@ func (d Decoys) Credential(user string, m Mechanism) Credential {
 	}
 }
 
-// choose returns the option with the highest draw. The order of the options does not count,
-// and the loss of another option changes nothing.
+// choose returns the option with the highest hash (rendezvous hashing). The result does
+// not depend on the options' order, or on the removal of another option.
 func choose[T any](options []T, otherwise T, random func(purpose any, n int) []byte) T {
 	var highest []byte
 	for _, o := range options {

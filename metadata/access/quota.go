@@ -19,14 +19,14 @@ const (
 // NameKind says how an entity refers to a user, a client id or an address.
 type NameKind int8
 
-// The kinds of names.
+// The ways in which a quota's entity can name a user, a client id or an address.
 const (
 	Absent NameKind = iota
 	Default
 	Named
 )
 
-// Name is one part of an entity. The zero value is absent.
+// Name is the user, client id or address in a quota's Entity. The zero value is absent.
 type Name struct {
 	Kind NameKind
 	Name string // empty unless Kind is Named
@@ -35,7 +35,7 @@ type Name struct {
 // DefaultName stands for every name without a quota of its own.
 var DefaultName = Name{Kind: Default}
 
-// NameOf returns the part that refers to one name.
+// NameOf returns the Name of one specific user, client id or address.
 func NameOf(name string) Name { return Name{Kind: Named, Name: name} }
 
 // Entity is the subject of a quota: a user, a client id, both, or an address in the form

@@ -9,12 +9,12 @@ import (
 	"strandline/internal/varint"
 )
 
-// Tables is one state of all three tables. The zero value is empty.
+// Tables is an immutable snapshot of the ACLs, SCRAM credentials and quotas. The zero value is empty.
 type Tables struct {
 	ACLs        Table[ACL]
 	Credentials Table[Credential]
 	Quotas      Table[Quota]
-	// Seeded says that the cluster has had its initial users.
+	// Seeded says that the cluster's initial SCRAM users have been created.
 	Seeded bool
 }
 
@@ -93,7 +93,7 @@ func (t Table[T]) Len() int {
 // All yields the entries in the order of their rows.
 func (t Table[T]) All() iter.Seq[T] { return func(yield func(T) bool) { t.walk(nil, yield) } }
 
-// walk yields the entries under a prefix. It returns false once yield has.
+// walk yields the entries under a prefix. It returns false if yield stopped the walk.
 func (t Table[T]) walk(prefix []byte, yield func(T) bool) bool {
 	more := true
 	if t.tree != nil {

@@ -54,7 +54,7 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
 }
 
-// plantedSwap reports whether planted.SwapByDeposedLeader lets an event pass.
+// plantedSwap reports whether the deliberate test bug planted.SwapByDeposedLeader accepts an event.
 func plantedSwap(ctx Context, ev Event) bool {
 	started, _ := ev.(StartedEvent)
 	_, swapped := ev.(SwappedEvent)
@@ -230,9 +230,8 @@ func abandon(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error
 }
 
 func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit, error) {
-	// Past the remote end nothing remote is left, and the next upload starts at
-	// the batch that holds the log start: also where only that batch changed,
-	// as in a log that was lost and began anew at the log start.
+	// A log start past the remote end expires every remote segment, and the next upload starts at the batch
+	// that holds the log start. That also applies if only that batch changed, as when a lost log began anew.
 	past := ev.Offset > sum.RemoteEnd
 	if ev.Offset < sum.LogStart || ev.Offset == sum.LogStart && !(past && ev.BatchBase > sum.RemoteEnd) {
 		return Edit{Summary: sum}, nil

@@ -9,16 +9,16 @@ import (
 	"strandline/metadata/request"
 )
 
-// State tells where a segment is in its life.
+// State is the lifecycle state of a remote segment.
 type State uint8
 
 // States of a segment.
 const (
 	Started  State = 1 // the upload was announced; an object may or may not exist
-	Live     State = 2 // complete, readable and named
+	Live     State = 2 // the object is complete, published and readable
 	Replaced State = 3 // a swap, an import or a repair put other segments in its place
 	Expired  State = 4 // below the log start, or its topic was deleted
-	Gone     State = 5 // forgotten; never stored
+	Gone     State = 5 // removed from the catalog; this state is never stored
 )
 
 func (s State) String() string {
@@ -40,10 +40,9 @@ func (s State) String() string {
 // Segment is one remote segment. It is a value: copies share nothing.
 type Segment struct {
 	request.SegmentSpan
-	// StartEpoch is the leader epoch under which the upload was announced:
-	// only that tenure may publish it.
+	// StartEpoch is the leader epoch under which the upload was announced: only that epoch may publish it.
 	StartEpoch cluster.LeaderEpoch
-	// Object is set from Live on.
+	// Object describes the uploaded object. It is set once the segment is published.
 	Object request.ObjectSummary
 	State  State
 	// Abandoned marks a started segment that its uploader gave up.
@@ -61,13 +60,13 @@ type Segment struct {
 	UploadedMs int64
 	// FilteredAt is the position of the key index that filtered the object; 0: none did.
 	FilteredAt cluster.Offset
-	// Generation is that of the swap which made the segment, 0 for an upload. Once the
-	// segment is replaced, it is the first generation without the segment.
+	// Generation is the partition's generation at the swap that made the segment, 0 for an
+	// upload. Once the segment is replaced, it is the first generation without the segment.
 	Generation int64
 }
 
-// Removable tells whether the segment's object may be deleted and the segment
-// forgotten at now, the grace time and manifests apart.
+// Removable reports whether the segment's state allows deleting its object and its entry
+// at now. The caller must still check the grace period and the manifests.
 func (s Segment) Removable(now time.Time) bool {
 	switch s.State {
 	case Replaced, Expired:
@@ -90,7 +89,7 @@ type Summary struct {
 	LiveCount        int64
 	LiveBytes        int64
 	LiveSegmentBytes int64
-	StartedCount     int64 // started, given up or not
+	StartedCount     int64 // uploads that are started and not published, abandoned ones included
 	DeadCount        int64 // replaced or expired, not yet gone
 	DeadBytes        int64
 	// MaxTimestamp is the highest timestamp ever published; -1: none.
@@ -108,7 +107,7 @@ type Summary struct {
 	// recorded that at CleanPointMs, in Unix ms.
 	CleanPoint   cluster.Offset
 	CleanPointMs int64
-	// PurgePoint is the last clean point that has waited. Tombstones below it may go.
+	// PurgePoint is the last clean point whose waiting time has passed. Tombstones below it may be removed.
 	PurgePoint cluster.Offset
 	// ImportEnd is the offset at which the running import ends, and ImportEpoch the
 	// leader epoch that may upload for it. They are ImportEndUnknown and NoLeaderEpoch
@@ -149,7 +148,7 @@ func (s *Summary) count(seg Segment, n int64) {
 	}
 }
 
-// NewSummary is the summary of a partition of which nothing was ever said.
+// NewSummary returns the summary of a partition that has no catalog entry.
 func NewSummary() Summary {
 	return Summary{MaxTimestamp: -1, LastEpoch: cluster.NoLeaderEpoch}
 }
@@ -196,8 +195,7 @@ func (e *Edit) put(s Segment) {
 	e.Put, e.Changed = append(e.Put, s), true
 }
 
-// Event is one of this package's types whose name ends so. Each is a command's change
-// to one partition.
+// Event is a command's change to one partition's catalog, such as a StartedEvent.
 type Event interface{ epoch() cluster.LeaderEpoch }
 
 // StartedEvent announces an upload.
@@ -205,8 +203,8 @@ type StartedEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Span        request.SegmentSpan
 	DeadlineMs  int64
-	Rewrite     bool // the output of a swap
-	Ahead       bool // may start past the remote end
+	Rewrite     bool // the segment will replace live segments through a SwappedEvent
+	Ahead       bool // the segment may start past the remote end offset
 }
 
 // PublishedEvent makes a started segment live.
@@ -243,7 +241,7 @@ func (e RemovedEvent) epoch() cluster.LeaderEpoch   { return e.LeaderEpoch }
 
 // Context holds the state outside the partition that validates an event.
 type Context struct {
-	// LeaderEpoch is the partition's current one in the image.
+	// LeaderEpoch is the partition's current leader epoch in the image.
 	LeaderEpoch cluster.LeaderEpoch
 	// Deleted is set where the topic is deleted: only RemovedEvent is then
 	// allowed.
@@ -260,7 +258,7 @@ type DeletedTopic struct {
 	DeletedMs  int64
 }
 
-// Effective is the segment as it counts now that its topic is deleted.
+// Effective returns s with the state that it has after the topic's deletion.
 func (d DeletedTopic) Effective(s Segment) Segment {
 	if s.State == Live || s.State == Replaced {
 		s.ChangedMs = max(s.ChangedMs, d.DeletedMs)

@@ -12,13 +12,13 @@ import (
 // the fields in order.
 const (
 	plainVersion     = 1
-	compactedVersion = 2 // continues version 1 of a segment or summary; needs level 4
+	compactedVersion = 2 // appends fields to version 1 of a segment or summary; needs metadata level 4
 )
 
 // CorruptError tells that a stored value cannot be read.
 type CorruptError struct {
-	What     string // segment, summary, deleted topic
-	Position int    // in the value
+	What     string // "segment", "summary" or "deleted topic"
+	Position int    // byte position in the stored value
 	Cause    string
 }
 
@@ -130,7 +130,7 @@ func DecodeSummary(b []byte) (Summary, error) {
 	return s, done("summary", r, version, s.version())
 }
 
-// AppendDeletedTopic appends the stored form of d, its topic id apart, to b.
+// AppendDeletedTopic appends the stored form of d, without its topic id, to b.
 func AppendDeletedTopic(b []byte, d DeletedTopic) []byte {
 	b = append(b, plainVersion)
 	b = varint.String(b, d.Name)
@@ -145,8 +145,7 @@ func DecodeDeletedTopic(topic cluster.TopicID, b []byte) (DeletedTopic, error) {
 	return d, done("deleted topic", r, version, plainVersion)
 }
 
-// AppendSpan and the functions below are the pieces that the command codec
-// shares.
+// AppendSpan appends the stored form of a segment's span. The command codec uses it too.
 func AppendSpan(b []byte, s request.SegmentSpan) []byte {
 	b = append(b, s.ID[:]...)
 	b = varint.Int(b, int64(s.Base))

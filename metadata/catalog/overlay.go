@@ -20,7 +20,7 @@ func NewOverlay(base Reader) *Overlay {
 	return &Overlay{base: base, changed: map[cluster.SegmentID]*Segment{}}
 }
 
-// Add puts one more edit on top.
+// Add applies one more edit to the overlay.
 func (o *Overlay) Add(e Edit) {
 	for _, id := range e.Delete {
 		o.changed[id] = nil

@@ -15,8 +15,8 @@ type ResetEvent struct {
 	Floor, Base cluster.Offset
 }
 
-// RestoredEvent makes an object that repair found the last live segment, whatever
-// state the catalog had for it.
+// RestoredEvent appends an object that was found in the store as the last live segment,
+// whatever state the catalog had for it.
 type RestoredEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Segment     request.RestoredSegment
@@ -84,8 +84,8 @@ func MoveLeftover(s request.RestoredSegment, base, end cluster.Offset, epoch clu
 	return s
 }
 
-// ObjectLast returns the last offset of the segment's object, given the base offset in its key.
-// It is NoOffset for a leftover that an earlier release has moved.
+// ObjectLast returns the last offset of the segment's object, given the base offset in its
+// key. It is NoOffset for a retired object to which an earlier release gave a made-up range.
 func (s Segment) ObjectLast(base cluster.Offset) cluster.Offset {
 	switch {
 	case s.State == Replaced && s.LeaderEpoch == cluster.NoLeaderEpoch:

@@ -19,13 +19,12 @@ const (
 	overheadBytes = 1 + 5*binary.MaxVarintLen64 + crcBytes
 )
 
-// RecordsMaxBytes is how much the Size of a command's records may sum up to for
-// Encode to accept the command.
+// RecordsMaxBytes is the largest total Size of a command's records that Encode accepts.
 const RecordsMaxBytes = MaxBytes - overheadBytes
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode gives the bytes of a command, ErrAboveLevel or ErrTooLarge.
+// Encode returns the bytes of a command. It fails with ErrAboveLevel or ErrTooLarge.
 func Encode(c Command) ([]byte, error) {
 	b := make([]byte, 0, 256)
 	b = append(b, formatVersion)
@@ -47,7 +46,7 @@ func Encode(c Command) ([]byte, error) {
 	return b, nil
 }
 
-// AppendRecord appends one record as it lies in a command.
+// AppendRecord appends one record in the encoding that commands use.
 func AppendRecord(b []byte, r Record) []byte {
 	payload, version := appendPayload(nil, r), versionOf(r)
 	if version > 1 {

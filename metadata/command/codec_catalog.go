@@ -106,7 +106,7 @@ func readEventExtension(r *varint.Reader, ev catalog.Event) catalog.Event {
 	switch ev := ev.(type) {
 	case catalog.StartedEvent:
 		ev.Rewrite = r.Bool()
-		ev.Ahead = !ev.Rewrite // any other upload has version 1
+		ev.Ahead = !ev.Rewrite // version 2 is written only for Rewrite or Ahead
 		return ev
 	case catalog.PublishedEvent:
 		ev.Object = catalog.ReadFlags(r, ev.Object)

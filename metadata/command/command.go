@@ -15,22 +15,22 @@ import (
 // MaxBytes bounds an encoded command.
 const MaxBytes = 256 << 10
 
-// Command is the envelope: its records are applied all or not at all.
+// Command is one Raft entry: a list of records that are applied atomically.
 type Command struct {
-	Level           cluster.FeatureLevel // under which it was written
+	Level           cluster.FeatureLevel // the metadata level at which the command was written
 	ControllerEpoch cluster.ControllerEpoch
-	Sequence        uint64 // of the controller's tenure; ControllerStarted is 0
+	Sequence        uint64 // position within the controller epoch; ControllerStarted has 0
 	TimeMs          int64  // the controller's clock
 	Records         []Record
 }
 
-// Record is one of the types below.
+// Record is one change to the metadata, such as a TopicCreated.
 type Record interface{ kind() Kind }
 
 // Kind numbers a record type in the encoded form.
 type Kind uint16
 
-// Kinds. A number is never used again for something else.
+// The record kinds. A number is never used again for something else.
 const (
 	KindControllerStarted     Kind = 1
 	KindClusterCreated        Kind = 2
@@ -65,9 +65,9 @@ const (
 	KindMovementSet           Kind = 50
 )
 
-// ControllerStarted begins a tenure. Apply checks the envelope's controller
-// epoch against the Raft term, restarts the sequence and drops topics and
-// partitions that an earlier controller left unfinished.
+// ControllerStarted begins a controller epoch. Apply checks the command's controller epoch
+// against the Raft term, restarts the sequence and drops topics and partitions that an
+// earlier controller left unfinished.
 type ControllerStarted struct{ Node cluster.BrokerID }
 
 // ClusterCreated gives the cluster its id; it is in the very first command.
@@ -79,8 +79,8 @@ type FeatureSet struct {
 	Level cluster.FeatureLevel
 }
 
-// BrokerRegistered registers an incarnation, fenced. Its broker epoch is the
-// Raft index of the command.
+// BrokerRegistered registers a new incarnation of a broker, which starts fenced. Its
+// broker epoch is the Raft index of the command.
 type BrokerRegistered struct {
 	ID          cluster.BrokerID
 	Incarnation cluster.IncarnationID
@@ -88,17 +88,17 @@ type BrokerRegistered struct {
 	Rack        string
 	LogDirs     []cluster.DirectoryID
 	Features    map[string]request.FeatureRange
-	// Unclean marks an incarnation whose predecessor did not stop in order.
+	// Unclean says that the broker's previous incarnation did not shut down cleanly.
 	Unclean bool
 	// Defaults are the topic defaults in the broker's configuration. They need level 2.
 	Defaults map[string]string
 }
 
-// NodeRegistered records a member of the quorum, in place of any earlier record
-// with its id. It needs level 2.
+// NodeRegistered records a member of the quorum, in place of any earlier record with its
+// id. It needs metadata level 2.
 type NodeRegistered struct{ Node request.Node }
 
-// NodeUnregistered forgets a member of the quorum. It needs level 2.
+// NodeUnregistered forgets a member of the quorum. It needs metadata level 2.
 type NodeUnregistered struct{ ID cluster.BrokerID }
 
 // BrokerState changes a registered broker's state. It holds for that broker epoch
@@ -137,7 +137,7 @@ type NewPartition struct {
 	Replicas []cluster.BrokerID
 	ISR      []cluster.BrokerID
 	Dirs     []cluster.DirectoryID // parallel to Replicas
-	MinISR   int32                 // 0 at level 1
+	MinISR   int32                 // 0 at metadata level 1
 }
 
 // PartitionsAdded adds the partitions from First on. They are visible once the
@@ -153,13 +153,13 @@ type PartitionsAdded struct {
 // is not one above the current.
 type PartitionChange struct {
 	Partition      int32
-	PartitionEpoch cluster.PartitionEpoch // the new one
-	Leader         cluster.BrokerID       // the new one, changed or not
-	LeaderEpoch    cluster.LeaderEpoch    // the new one, changed or not
+	PartitionEpoch cluster.PartitionEpoch // the epoch after the change
+	Leader         cluster.BrokerID       // the value after the change; always set
+	LeaderEpoch    cluster.LeaderEpoch    // the value after the change; always set
 	ISR            []cluster.BrokerID
 	ELR            []cluster.BrokerID
 	LastKnownELR   []cluster.BrokerID
-	// Layout needs level 2. Nil keeps the current one.
+	// Layout replaces the partition's layout, unless it is nil. It needs metadata level 2.
 	Layout *Layout
 }
 
@@ -197,9 +197,8 @@ type DirsAssigned struct {
 	Assignments []DirAssignment
 }
 
-// TopicDeleted deletes a topic with its configs. Where it had remote segments,
-// all of them count as expired from here (a range command), and a tombstone
-// stays until DeletedTopicForgotten.
+// TopicDeleted deletes a topic with its configs. Where it had remote segments, all of them
+// count as expired from here, and a tombstone stays until DeletedTopicForgotten.
 type TopicDeleted struct{ Topic cluster.TopicID }
 
 // ConfigChange sets or deletes one override.
@@ -229,31 +228,30 @@ func ChangesBetween(from, to map[string]string) []ConfigChange {
 // brokers.
 type ConfigsChanged struct {
 	Kind    request.ConfigResourceKind
-	Topic   cluster.TopicID  // TopicResource
-	Broker  cluster.BrokerID // BrokerResource; NoBroker: all brokers
+	Topic   cluster.TopicID  // set if Kind is TopicResource
+	Broker  cluster.BrokerID // set if Kind is BrokerResource; NoBroker means all brokers
 	Changes []ConfigChange
 }
 
-// GroupConfigsChanged changes the overrides of one consumer group, which need not
-// be there.
+// GroupConfigsChanged changes the overrides of one consumer group, which need not exist.
 type GroupConfigsChanged struct {
 	Group   string
 	Changes []ConfigChange
 }
 
-// AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs level 4.
+// AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs metadata level 4.
 type AccessChanged struct{ Rows []access.Row }
 
-// TopicHeld sets the hold of a topic, which may still be unfinished. It needs level 4.
+// TopicHeld sets the recovery hold of a topic, whose creation may be unfinished. It needs metadata level 4.
 type TopicHeld struct {
 	Topic cluster.TopicID
 	Hold  cluster.Hold
 }
 
-// RecoveryMarked begins or ends the recovery of a whole cluster. It needs level 4.
+// RecoveryMarked begins or ends the recovery of a whole cluster. It needs metadata level 4.
 type RecoveryMarked struct{ Running bool }
 
-// MovementSet replaces the state of rebalances, drains and cordons. It needs level 4.
+// MovementSet replaces the state of rebalances, drains and cordons. It needs metadata level 4.
 type MovementSet struct{ Movement request.Movement }
 
 // ProducerIDsAllocated moves the next free producer id.
@@ -320,9 +318,9 @@ func (s SegmentChanged) kind() Kind {
 // ErrTooLarge is returned by Encode for a command over MaxBytes.
 var ErrTooLarge = errors.New("command is larger than 256 KiB")
 
-// CorruptError tells that bytes are no command.
+// CorruptError reports bytes that do not decode as a command.
 type CorruptError struct {
-	Position int // in the encoded command
+	Position int // byte position in the encoded command
 	Cause    string
 }
 

@@ -21,8 +21,8 @@ type form struct {
 	version uint64
 }
 
-// levels names the level that introduced each form after level 1. A released level
-// never gains a form.
+// levels has the metadata level that introduced each record version after level 1. A
+// released level never gains a record version.
 var levels = map[form]cluster.FeatureLevel{
 	{KindNodeRegistered, 1}:    2,
 	{KindNodeUnregistered, 1}:  2,
@@ -74,5 +74,5 @@ func versionOf(r Record) uint64 {
 	return 1
 }
 
-// known reports whether this build reads a form.
+// known reports whether this build can read the record version.
 func (f form) known() bool { return readers[f.kind] != nil && (f.version == 1 || levels[f] != 0) }

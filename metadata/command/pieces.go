@@ -17,8 +17,7 @@ func readTopicPartition(r *varint.Reader) cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: r.ID(), Partition: r.Int32()}
 }
 
-// AppendBrokers and the functions below are the pieces that the image's entries
-// share.
+// AppendBrokers appends a list of broker ids. The image's stored entries use it too.
 func AppendBrokers(b []byte, ids []cluster.BrokerID) []byte {
 	b = varint.Uint(b, uint64(len(ids)))
 	for _, id := range ids {

@@ -8,7 +8,7 @@ import (
 
 // Broker is the typed configuration of one node, as it was given at start.
 type Broker struct {
-	// Static holds every key that was set, canonical; see Layers.Static.
+	// Static holds every key that was set at startup, with its value in canonical form; see Layers.Static.
 	Static map[string]string
 
 	NodeID int32
@@ -20,7 +20,7 @@ type Broker struct {
 	MetadataLogDir string
 
 	Listeners           []Endpoint
-	AdvertisedListeners []Endpoint        // port 0 is the bound one; an observer finds an empty host at start
+	AdvertisedListeners []Endpoint        // port 0 means the bound port; an observer fills in an empty host at startup
 	SecurityProtocols   map[string]string // listener name to protocol
 	SASL                SASL
 	InterBrokerListener string
@@ -30,7 +30,7 @@ type Broker struct {
 	// TLS holds the settings of each listener that has TLS, by name. See AdminListener.
 	TLS             map[string]keystore.Settings
 	AdminToken      string
-	AdminPrincipals []string // with super.users
+	AdminPrincipals []string // includes super.users
 	Console         Console
 	SchemaRegistry  SchemaRegistry
 	// BootstrapServers is controller.quorum.bootstrap.servers, as host:port. It is
@@ -67,7 +67,7 @@ type Broker struct {
 	DiskHangTimeout              time.Duration
 	ReplicasMax                  int32 // broker.replicas.max; 0: not set
 
-	SocketReceiveBytes    int32 // -1: the system's
+	SocketReceiveBytes    int32 // -1: the operating system's default
 	SocketSendBytes       int32
 	SocketRequestMaxBytes int32
 	ConnectionsMaxIdle    time.Duration
@@ -109,14 +109,14 @@ type Broker struct {
 	RemoteListTimeout  time.Duration
 	TierUploadDeadline time.Duration
 	TierManifestEvery  time.Duration
-	TierDeleteDelay    time.Duration // grace time
+	TierDeleteDelay    time.Duration // grace period before an object is deleted
 	TierRecoveryWindow time.Duration
 	BackupCredentials  bool // remote.backup.credentials.enable
 }
 
 // Store configures the object store of the tier.
 type Store struct {
-	URL             string // resolved; never empty
+	URL             string // remote.store.url or its default; never empty
 	Explicit        bool   // remote.store.url was set
 	Driver          string // aws or minio
 	Endpoint        string

@@ -147,7 +147,7 @@ var unitMs = map[string]int64{
 	"log.roll.jitter.hours": hourMs,
 }
 
-// storeKeys are the keys of the tier.
+// storeKeys returns the broker keys of tiered storage.
 func storeKeys() []Key {
 	return []Key{
 		null("remote.store.url", String, nil,

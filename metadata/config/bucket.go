@@ -2,7 +2,7 @@ package config
 
 import "time"
 
-// The topic key that selects the way of a topic's records between brokers, and its values.
+// The topic key write.path and its values. It selects how records travel between brokers.
 const (
 	WritePathKey    = "write.path"
 	WritePathDirect = "direct"

@@ -12,7 +12,7 @@ type Cleaner struct {
 	BytesPerSecond float64 // log.cleaner.io.max.bytes.per.second
 }
 
-// cleanerKeys are the keys of the cleaner.
+// cleanerKeys returns the broker keys of the log cleaner.
 func cleanerKeys() []Key {
 	return []Key{
 		def("log.cleaner.enable", Bool, "true", nil, "Whether topics with cleanup.policy=compact are compacted."),

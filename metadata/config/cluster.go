@@ -124,8 +124,8 @@ func voters(b *Broker, v values) error {
 	return nil
 }
 
-// bootstrapServers keeps the list unless it names only this node, as the sample file
-// of Apache Kafka does.
+// bootstrapServers reads controller.quorum.bootstrap.servers. It ignores a list that names
+// only this node, as Apache Kafka's sample configuration does.
 func bootstrapServers(b *Broker, v values, advertised []Endpoint) error {
 	var servers []string
 	others := false
@@ -165,7 +165,7 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 	if !everyAddress(l.Host) {
 		return l.Host == server.Host || loopback(l.Host) && loopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost")
 	}
-	machine, _ := os.Hostname() // an empty name matches nothing more
+	machine, _ := os.Hostname() // after an error the name is empty, which is harmless
 	return loopback(server.Host) || everyAddress(server.Host) || server.Host == machine ||
 		slices.ContainsFunc(advertised, func(e Endpoint) bool { return e.Host == server.Host })
 }

@@ -52,7 +52,7 @@ func console(b *Broker, v values) error {
 func consoleRegistry(c *Console, v values) error {
 	const key = "console.schema.registry.url"
 	for _, address := range v.list(key) {
-		// DescribeConfigs shows this key, and an error reaches the log.
+		// The URL may not contain a password, because DescribeConfigs and logged errors would show it.
 		if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
 			return keyErr(key, "%s: want http://HOST:PORT or https://HOST:PORT; a login belongs in console.schema.registry.basic.auth.user.info", key)
 		}

@@ -12,7 +12,7 @@ import (
 // Source is where a value comes from, with Kafka's numbers.
 type Source int8
 
-// Sources.
+// The sources of a config value.
 const (
 	SourceTopic         Source = 1
 	SourceDynamicBroker Source = 2
@@ -22,7 +22,7 @@ const (
 	SourceGroup         Source = 8
 )
 
-// Place names the source of a topic's value for people.
+// Place returns a readable name for the source of a topic's value.
 func (s Source) Place() string {
 	switch s {
 	case SourceTopic:
@@ -43,7 +43,7 @@ type Value struct {
 	Key       Key
 	Name      string
 	Value     string
-	Null      bool // also for sensitive values
+	Null      bool // the value is unset, or hidden because it is sensitive
 	Source    Source
 	Sensitive bool
 	ReadOnly  bool

@@ -8,8 +8,7 @@ import (
 
 // Groups holds the broker's settings for consumer groups and their offsets.
 type Groups struct {
-	// ClassicEnabled and ConsumerEnabled: group.coordinator.rebalance.protocols
-	// has the protocol.
+	// ClassicEnabled and ConsumerEnabled say which protocols group.coordinator.rebalance.protocols lists.
 	ClassicEnabled, ConsumerEnabled bool
 
 	InitialRebalanceDelay time.Duration
@@ -21,7 +20,7 @@ type Groups struct {
 	ConsumerMin     Group // lower bounds of the keys of one group
 	ConsumerMax     Group // upper bounds
 	ConsumerMaxSize int32
-	Assignors       []string // the default first
+	Assignors       []string // the first assignor is the default
 	MigrationPolicy string   // bidirectional, upgrade, downgrade or disabled
 
 	OffsetMetadataMax     int32

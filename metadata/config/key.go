@@ -10,7 +10,7 @@ import (
 // Type is the type of a key, with Kafka's numbers in DescribeConfigs.
 type Type int8
 
-// Types.
+// The types of config values.
 const (
 	Bool     Type = 1
 	String   Type = 2
@@ -34,7 +34,7 @@ func (t Type) String() string {
 // Scope is the kind of resource that a key configures.
 type Scope int8
 
-// Scopes.
+// The scopes of config keys.
 const (
 	TopicScope  Scope = 1
 	BrokerScope Scope = 2
@@ -56,26 +56,26 @@ const (
 // Effect states whether Strandline implements a key.
 type Effect int8
 
-// Effects.
+// The effects that a config key can have.
 const (
 	Effective Effect = 0
 	Ignored   Effect = 1 // known, no effect: a warning with Reason
 	Unsafe    Effect = 2 // ignoring it would weaken safety: an error with Reason
 )
 
-// Key describes one key.
+// Key describes one configuration key.
 type Key struct {
 	Name       string
 	Scope      Scope
 	Type       Type
-	Default    string // canonical; see HasDefault
+	Default    string // in canonical form; valid only if HasDefault
 	HasDefault bool   // false: the default is null
-	Internal   bool   // DescribeConfigs lists it only where it is set
-	Ours       bool   // not a key of Kafka
+	Internal   bool   // DescribeConfigs lists the key only if it is set
+	Ours       bool   // the key exists in Strandline but not in Kafka
 	Dynamic    Dynamic
 	NextStart  bool // a dynamic change takes effect at the next start
 	Effect     Effect
-	Reason     string // of Ignored and Unsafe
+	Reason     string // why the key is Ignored or Unsafe
 	Doc        string
 	// Synonyms of a topic or group key are the broker keys that give its default,
 	// most important first. Synonyms of a broker key are the keys that give the

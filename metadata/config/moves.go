@@ -26,7 +26,7 @@ func movementKeys() []Key {
 	}
 }
 
-// AutoRebalance holds the settings of the automatic mode.
+// AutoRebalance holds the auto.rebalance.* settings.
 type AutoRebalance struct {
 	Enabled      bool
 	ReplaceAfter time.Duration // Forever if replicas are not replaced

@@ -11,8 +11,8 @@ import (
 // The values of node.security.transition.
 const (
 	TransitionNone      = "none"
-	TransitionListeners = "listeners" // every listener takes nodes
-	TransitionAccept    = "accept"    // the same, nodes need no credentials, and this node dials in plaintext
+	TransitionListeners = "listeners" // every listener accepts connections from nodes
+	TransitionAccept    = "accept"    // every listener accepts nodes without credentials, and this node dials in plaintext
 	TransitionDial      = "dial"      // like accept, but this node dials with its credentials
 )
 
@@ -80,7 +80,7 @@ func (b *Broker) openNodeListeners() (names []string) {
 	return names
 }
 
-// nodeWarnings names the ways around the security of a node's other listeners.
+// nodeWarnings warns of settings that let a client bypass the secured listeners by acting as a node.
 func nodeWarnings(b Broker) (warnings []Warning) {
 	const key = "node.security.transition"
 	if b.Nodes.Transition != TransitionNone {

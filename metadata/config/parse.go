@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// values reads the canonical values of a node's keys.
+// values maps a node's keys to their canonical values, and has typed getters.
 type values map[string]string
 
 func (v values) get(name string) any {
@@ -62,9 +62,9 @@ func (v values) timeout(name string) time.Duration { return min(v.ms(name), time
 
 func (v values) bytes(name string) int64 { return min(v.int64(name), bytesMax) }
 
-// ParseBroker reads the merged properties of a node. It touches nothing but
-// its argument, the working directory's name apart. The error joins one
-// *KeyError for each wrong key; warnings name keys that have no effect here.
+// ParseBroker reads the merged properties of a node. It reads only its argument and the
+// working directory's name. The error joins one *KeyError for each wrong key; warnings
+// name keys that have no effect here.
 func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	set, warnings, errs := checkKeys(props)
 	if len(errs) > 0 {
@@ -95,7 +95,7 @@ func connectionWarnings(b Broker) []Warning {
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
 		switch {
 		case anyBrokerKey(name).Effect != Effective:
-		case isLoginKey(name) && len(b.SASL.Listeners) == 0: // see loginWarnings
+		case isLoginKey(name) && len(b.SASL.Listeners) == 0: // loginWarnings reports these keys
 		case strings.HasPrefix(name, prefixOf(AdminListener)+"ssl."):
 		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, prefixOf(l)) }):
 			warnings = append(warnings, noEffect(name, missingListener))
@@ -254,7 +254,7 @@ func store(b *Broker, v values) error {
 		}
 		s.URL = FileURL(filepath.ToSlash(dir))
 	}
-	const unit = 1 << 20 // which chunks are rounded up to
+	const unit = 1 << 20 // cache chunks are rounded up to a multiple of this
 	if (b.Cache.ChunkBytes+unit-1)/unit*unit > b.Cache.LimitBytes/4 {
 		return keyErr("remote.chunk.size.bytes", "remote.chunk.size.bytes=%d is too large: at least 4 chunks must fit remote.cache.size.bytes=%d",
 			v.int64("remote.chunk.size.bytes"), v.int64("remote.cache.size.bytes"))

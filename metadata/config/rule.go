@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// rule restricts the values of a key. why returns Kafka's message for an invalid
+// rule restricts the values of a key. violation returns Kafka's message for an invalid
 // value and "" for a valid one. The value is an int64, float64, string or []string.
 type rule interface {
 	why(key string, v any) string

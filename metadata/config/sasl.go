@@ -41,7 +41,7 @@ type SASLListener struct {
 // SASLMechanism holds the settings of one mechanism on one listener.
 type SASLMechanism struct {
 	JAASKey    string        // the name of the key that holds JAAS
-	JAAS       string        // a secret; empty: see SASL.JAASFile
+	JAAS       string        // a secret; if it is empty, SASL.JAASFile applies
 	SessionMax time.Duration // 0: no limit
 	OAuth      OAuth
 }
@@ -51,7 +51,7 @@ type OAuth struct {
 	KeysURL, Issuer, SubjectClaim           string
 	Audiences                               []string
 	Skew, Refresh, RetryFirst, RetryLongest time.Duration
-	// The node's own login.
+	// The settings with which this node gets its own token.
 	TokenURL, ClientID, ClientSecret, Scope string
 }
 
@@ -119,7 +119,7 @@ func perMechanism(name string) bool {
 	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
 }
 
-// under returns v with the keys that have the prefix laid over the plain ones.
+// under returns v with each key that has the prefix overriding the same key without it.
 func (v values) under(prefix string) values {
 	out := maps.Clone(v)
 	for name, value := range v {

@@ -16,7 +16,7 @@ const RegistryListener = "schema-registry"
 type SchemaRegistry struct {
 	Listeners []string // URLs
 	Optional  bool
-	TLS       string // its name in Broker.TLS, or ""
+	TLS       string // the key of the registry's settings in Broker.TLS, or ""
 }
 
 func schemaRegistryKeys() []Key {
@@ -54,7 +54,7 @@ func schemaRegistry(b *Broker, v values) (err error) {
 	}
 	t, err := listenerTLS(b, v, AdminListener)
 	if t.ClientAuth == keystore.ClientAuthRequired {
-		t.ClientAuth = keystore.ClientAuthRequested // a password is a login too
+		t.ClientAuth = keystore.ClientAuthRequested // the certificate is optional, since a client may log in with a password
 	}
 	b.TLS[RegistryListener], b.SchemaRegistry.TLS = t, RegistryListener
 	return err

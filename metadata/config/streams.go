@@ -13,7 +13,7 @@ const (
 
 // StreamsGroups holds the broker's group.streams.* keys.
 type StreamsGroups struct {
-	// Enabled: group.coordinator.rebalance.protocols has streams.
+	// Enabled says that group.coordinator.rebalance.protocols lists streams.
 	Enabled bool
 	MaxSize int32
 

@@ -16,7 +16,7 @@ const defaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEng
 
 func perListener(k Key) Key { k.Dynamic = PerListener; return k }
 
-// tlsKeys have no rules, because any value is accepted while no listener has TLS.
+// tlsKeys returns the ssl.* keys. They have no rules, because any value is accepted while no listener has TLS.
 func tlsKeys() []Key {
 	const formats = "JKS, PKCS12 or PEM. The content decides among them, and any other type is refused."
 	const noJava = "TLS is Go's, without Java's providers and algorithms"

@@ -15,7 +15,7 @@ const Unlimited int64 = 1<<63 - 1
 // CleanupPolicy is a set of policies.
 type CleanupPolicy uint8
 
-// Policies.
+// The values of cleanup.policy.
 const (
 	CleanupDelete  CleanupPolicy = 1 << 0
 	CleanupCompact CleanupPolicy = 1 << 1
@@ -59,14 +59,14 @@ type Topic struct {
 	// it in the log. 0 uploads it at once, and -1 turns that trigger off. With both off,
 	// the segment waits until local retention is due.
 	TierCopyLag      time.Duration // remote.copy.lag.ms; Forever for -1
-	TierCopyLagBytes int64         // remote.copy.lag.bytes; -1 for -1
+	TierCopyLagBytes int64         // remote.copy.lag.bytes; -1 turns the trigger off
 	// TierCopyMaxLag bounds the age of a decided record that is not in the store.
 	TierCopyMaxLag time.Duration // remote.copy.max.lag.ms; Forever for -1
 
 	// Bucket says that write.path is bucket. Only the topic itself sets it, so all brokers agree.
 	Bucket bool
 
-	SegmentBytes  int64 // internal.segment.bytes where set
+	SegmentBytes  int64 // segment.bytes, or internal.segment.bytes if that is set
 	SegmentAge    time.Duration
 	SegmentJitter time.Duration
 	IndexBytes    int64
@@ -91,7 +91,7 @@ type Topic struct {
 	MinInsyncReplicas     int32
 	UncleanLeaderElection bool
 
-	DeleteRetention        time.Duration // tombstones
+	DeleteRetention        time.Duration // delete.retention.ms: how long tombstones are kept
 	MinCompactionLag       time.Duration
 	MaxCompactionLag       time.Duration
 	MinCleanableDirtyRatio float64
@@ -122,13 +122,13 @@ type Layers struct {
 
 // resolved is the value of a topic key and its source.
 type resolved struct {
-	value  any    // as parse gives it; nil: null
-	text   string // canonical
-	from   string // the key that set it
+	value  any    // the typed value from Key.parse; nil for null
+	text   string // the value in canonical form
+	from   string // the key that set the value
 	source Source
 }
 
-// level is one map of Layers below the topic's own.
+// level is one of the broker-side maps of Layers, with its source.
 type level struct {
 	values map[string]string
 	source Source

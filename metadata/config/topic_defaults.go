@@ -10,11 +10,11 @@ import (
 // fullReplication is the replication factor that defaults aim at.
 const fullReplication = 3
 
-// votersDefault carries the number of configured voters among the shared defaults.
+// votersDefault is the entry of SharedDefaults that holds the number of configured voters.
 const votersDefault = "voters"
 
-// ReplicaLimitDefault carries a broker's limit of replicas among the shared defaults, where
-// releases that do not know it store it too. It is no key, since each broker has its own value.
+// ReplicaLimitDefault is the entry of SharedDefaults that holds a broker's replica limit. Older releases
+// keep it there without knowing it. It is not a config key, since each broker has its own value.
 const ReplicaLimitDefault = "replica-limit"
 
 // leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
@@ -56,7 +56,7 @@ func (b *Broker) SharedDefaults() map[string]string {
 type TopicDefaults struct {
 	Partitions  int32
 	Replication int
-	Voters      int // configured ones
+	Voters      int // the number of configured voters
 	Tiered      bool
 	// TieredCompacted takes the place of Tiered for compacted topics.
 	TieredCompacted bool
@@ -105,7 +105,7 @@ func DefaultMinISR(replicas int) int32 {
 
 // Election holds the settings of a topic that elections depend on.
 type Election struct {
-	MinInsyncReplicas     int32 // 0: no level sets it
+	MinInsyncReplicas     int32 // 0 if min.insync.replicas is set nowhere
 	UncleanLeaderElection bool
 }
 

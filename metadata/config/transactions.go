@@ -9,7 +9,7 @@ type Transactions struct {
 	IDExpiration      time.Duration
 	ExpiryCheckEvery  time.Duration
 
-	// __transaction_state is created with the remaining ones.
+	// The settings with which __transaction_state is created.
 	Partitions  int32
 	Replication int16
 	// ReplicationSet is false if Replication is the default, which is capped at the

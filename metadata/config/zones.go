@@ -11,10 +11,10 @@ const (
 	zoneListeners = "client.zone.listeners"
 )
 
-// NoZone is the zone in the id of a client that wants to see the true leaders.
+// NoZone is the zone that a client names in its client id to be told the real partition leaders.
 const NoZone = "none"
 
-// Zones tells the zones of the clients that do not name one in their id.
+// Zones assigns a zone to each client that does not name one in its client id.
 type Zones struct {
 	Networks  []ZoneNetwork     // client.zone.networks
 	Listeners map[string]string // client.zone.listeners: the zone by listener name
@@ -37,7 +37,7 @@ func zoneKeys() []Key {
 	}
 }
 
-// zones runs after listeners.
+// zones reads the client.zone.* keys. It must run after parseListeners.
 func zones(b *Broker, v values) error {
 	for _, entry := range v.list(zoneNetworks) {
 		zone, text, err := zoneEntry(zoneNetworks, entry, "ZONE=CIDR, such as us-east-1a=10.0.0.0/20")

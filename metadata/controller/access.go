@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// changeAccess proposes the rows that change something. The first such row raises the level.
+// changeAccess proposes the rows that change an ACL, credential or quota. It raises the metadata level if needed.
 func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error) {
 	tables := c.img.Access()
 	result := request.AccessChanged{Changed: make([]bool, len(r.Rows))}

@@ -12,18 +12,17 @@ import (
 	"strandline/metadata/request"
 )
 
-// session is how the controller knows that an unfenced broker lives. It is
-// this tenure's knowledge and in no image.
+// session tracks the heartbeats of an unfenced broker. It is kept in memory, for one controller epoch.
 type session struct {
 	epoch cluster.BrokerEpoch
 	last  time.Time
-	heard bool // in this tenure
+	heard bool // a heartbeat has arrived in this controller epoch
 	// stopping keeps a heartbeat that arrives late from undoing a controlled shutdown.
 	stopping     bool
 	condition    cluster.Condition
 	unreached    []cluster.BrokerID
-	reported     time.Time // when those two arrived; unlike last, a pause of this node does not move it
-	unfitSince   time.Time // see sidelineUnfit
+	reported     time.Time // when the last heartbeat arrived; unlike last, not adjusted for pauses of this node
+	unfitSince   time.Time // since when the broker counts as unfit; see evictUnfitBrokers
 	replicaLimit int       // 0: none was reported
 }
 
@@ -34,7 +33,7 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	}
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
-		unclean := !clean && (known || moves.Hosted(c.img, r.Broker) > 0) // then it lacks data that it should have
+		unclean := !clean && (known || moves.Hosted(c.img, r.Broker) > 0) // an unknown broker that has replicas has lost their data
 		if err := c.endIncarnation(old, r); err != nil {
 			return c.answer(nil, err)
 		}
@@ -99,7 +98,7 @@ func (c *Controller) checkRegistration(r request.RegisterBroker, old *image.Brok
 	return nil
 }
 
-// alive tells whether an incarnation was heard in this tenure, not too long ago.
+// alive reports whether the broker has sent this controller a heartbeat within the session timeout.
 func (c *Controller) alive(b *image.Broker) bool {
 	s := c.sessions[b.ID]
 	return s != nil && s.epoch == b.Epoch && s.heard && c.now.Sub(s.last) < c.cfg.Broker.SessionTimeout
@@ -129,11 +128,11 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 		c.sessions[b.ID] = s
 	}
 	if !s.heard && !b.Fenced {
-		c.dirty = true // it can be elected now
+		c.dirty = true // the broker can be elected now
 	}
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
 	s.condition, s.unreached, s.reported, s.replicaLimit = r.Condition, r.Unreached, c.now, r.ReplicaLimit
-	if caughtUp { // its dynamic settings are current
+	if caughtUp { // the broker's dynamic settings are current
 		if err := c.cordon(b, r.Cordoned); err != nil {
 			return nil, err
 		}
@@ -189,14 +188,13 @@ func (c *Controller) setBroker(old *image.Broker, want image.Broker) error {
 func (c *Controller) fence(b *image.Broker) {
 	want := *b
 	want.Fenced = true
-	_ = c.setBroker(b, want) // the records follow from the image; commit has logged it if not
+	_ = c.setBroker(b, want) // fails only on a bug, which appendCommand logs
 	delete(c.sessions, b.ID)
 }
 
-// expireSessions fences the brokers that were silent for too long. Where more
-// than a third of several brokers are silent together, the controller may be
-// the one that is cut off, and waits for one more session. One silent broker beside
-// one that is heard is no such sign.
+// expireSessions fences the brokers that were silent for too long. Where more than a third of
+// several brokers are silent together, the controller may be the one that is cut off, and waits
+// for one more session. A single silent broker among several is fenced without that wait.
 func (c *Controller) expireSessions() {
 	timeout := c.cfg.Broker.SessionTimeout
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {

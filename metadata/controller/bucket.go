@@ -39,8 +39,8 @@ func usesBucket(overrides map[string]string) bool {
 	return overrides[config.WritePathKey] == config.WritePathBucket
 }
 
-// checkMayUseBucket refuses a topic that cannot become a bucket topic. whyNoStore is
-// the request's NoTier.
+// checkMayUseBucket refuses a topic that cannot become a bucket topic. whyNoStore, if set,
+// says why there is no usable object store.
 func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore string) error {
 	if internal {
 		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot have write.path=bucket.", name)

@@ -48,8 +48,8 @@ func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 	return nil
 }
 
-// checkStaysTiered refuses to take the tier from a topic that stays compacted in it. It
-// lets an import be cancelled as long as the replicas have every record.
+// checkStaysTiered refuses to disable tiering for a topic that is compacted in the tier and
+// stays compacted. It lets an import be cancelled as long as the replicas have every record.
 func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string, starts localStarts) error {
 	if now := c.settings(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() || !tierCompacted(t.Configs, t.TieredByDefault) {
 		return nil

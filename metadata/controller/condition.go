@@ -8,9 +8,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// sidelineUnfit treats an unfit broker like one that shuts down. It leaves every ISR in
-// which another replica can lead, and stays unfenced for the rest. Its first heartbeat
-// after the fault ends that.
+// sidelineUnfit treats a broker with a hung disk or broken links like one in controlled
+// shutdown. The broker leaves every ISR in which another replica can lead, and stays
+// unfenced for its other partitions. Its first healthy heartbeat ends that.
 //
 // Moving partitions helps only if another broker is better off. The waits let the
 // reports of a fault that has hit all brokers, or has just ended, arrive first.
@@ -40,13 +40,13 @@ func (c *Controller) sidelineUnfit() {
 			c.log.Warn("broker sidelined, it gives up each partition that has another in-sync replica", "broker", b.ID, "reason", reason)
 			want := *b
 			want.ShuttingDown = true
-			_ = c.setBroker(b, want) // as in fence
+			_ = c.setBroker(b, want) // fails only on a bug, which appendCommand logs
 		}
 	}
 }
 
-// conditionOf returns what a broker with a session has reported, or Unfit if most other
-// brokers cannot reach it. One such broker is not enough, since the fault may be its own.
+// conditionOf returns the health that a broker with a session has reported, or Unfit if most other
+// brokers cannot reach it. One broker's complaint is not enough, since the fault may be its own.
 func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
 	others, cutOff := 0, 0
 	for _, b := range c.img.Brokers() {

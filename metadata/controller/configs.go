@@ -18,7 +18,7 @@ const (
 	minISRKey         = "min.insync.replicas"
 	uncleanElectedKey = "unclean.leader.election.enable"
 
-	groupIDMax = 1<<15 - 1 // as much as its records can hold
+	groupIDMax = 1<<15 - 1 // the longest id that a group's records can hold
 )
 
 func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error) {
@@ -158,7 +158,7 @@ func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Lay
 	}))
 }
 
-// refused gives an error of config its outcome.
+// refused turns an error of package config into a refusal of the given kind.
 func refused(kind error, err error) error {
 	if err == nil {
 		return nil
@@ -331,7 +331,7 @@ func merged(a, b map[string]string) map[string]string {
 	return m
 }
 
-// edit appends words to a list, or takes them out.
+// edit applies an APPEND or SUBTRACT operation to a comma-separated list.
 func edit(current string, op request.ConfigOp) string {
 	var list []string
 	for w := range strings.SplitSeq(current, ",") {

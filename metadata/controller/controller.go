@@ -14,14 +14,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// TickInterval is how often Tick wants to be called.
+// TickInterval is how often the node must call Tick.
 const TickInterval = 100 * time.Millisecond
 
 // limits bound the size of one call's output and of one command. Tests make them
 // small.
 type limits struct {
-	recordsBytes int // of a command's records
-	changesBytes int // of one PartitionsChanged record, so that commands fill well
+	recordsBytes int // bounds the records of one command
+	changesBytes int // bounds one PartitionsChanged record, so that records pack well into commands
 	// reconcileBytes bounds the records that one call proposes for unfinished
 	// work. The next call continues.
 	reconcileBytes int
@@ -33,9 +33,8 @@ var defaultLimits = limits{
 
 // Catalog reads the committed catalog.
 type Catalog interface {
-	// Partition gives a partition's summary (catalog.NewSummary where nothing
-	// was ever said of it) and a reader of its segments. Both may be ahead of
-	// the image that Committed was last told of.
+	// Partition returns a partition's summary (catalog.NewSummary if it is unknown) and a
+	// reader of its segments. Both may be ahead of the image last passed to OnCommitted.
 	Partition(tp cluster.TopicPartition) (catalog.Summary, catalog.Reader, error)
 	// Deleted gives the tombstone of a deleted topic.
 	Deleted(topic cluster.TopicID) (catalog.DeletedTopic, bool, error)
@@ -45,12 +44,12 @@ type Catalog interface {
 type Config struct {
 	Node   cluster.BrokerID
 	Broker config.Broker // this node's static configuration
-	// ClusterID names the cluster where the image has none yet.
+	// ClusterID becomes the cluster's id if the image has none yet.
 	ClusterID string
 	Catalog   Catalog
-	Rand      *rand.Rand             // replica placement; nil: seeded by chance
+	Rand      *rand.Rand             // breaks ties in replica placement; nil: randomly seeded
 	NewID     func() cluster.TopicID // nil: cluster.NewTopicID
-	Logger    *slog.Logger           // nil: none
+	Logger    *slog.Logger           // nil discards the log
 	// Wall is the clock for the times in records, which may jump. Sessions use the time
 	// that each call is given. Nil uses that for both.
 	Wall func() time.Time
@@ -65,11 +64,11 @@ type Output struct {
 	// are none. It is nil if no request caused the output.
 	Reply func(img *image.Image) (request.Result, error)
 	// Plan, if set, plans moves. That can take seconds, so the node calls it on another
-	// goroutine and gives the result to Planned. askSizes may return nil.
+	// goroutine and gives the result to SetPlan. askSizes may return nil.
 	Plan func(askSizes func() request.Sizes) *Plan
 }
 
-// Controller holds one node's controller. See the package comment.
+// Controller turns requests and ticks into metadata commands. It is not safe for concurrent use.
 type Controller struct {
 	cfg    Config
 	limits limits
@@ -77,9 +76,9 @@ type Controller struct {
 	active bool
 	epoch  cluster.ControllerEpoch
 
-	img      *image.Image // committed, and everything in flight on top
+	img      *image.Image // the committed image with all in-flight commands applied
 	inflight []command.Command
-	sequence uint64 // of the last command of this tenure
+	sequence uint64 // sequence number of the last command in this controller epoch
 
 	partitions map[cluster.TopicPartition]*overlay
 	sessions   map[cluster.BrokerID]*session
@@ -91,7 +90,7 @@ type Controller struct {
 	stranded   int                            // partitions that need an operator's election
 	mover      mover
 
-	out  Output // of the call in progress
+	out  Output // collects the output of the call in progress
 	now  time.Time
 	wall time.Time // for the times in records
 }
@@ -111,7 +110,7 @@ func New(cfg Config) *Controller {
 	return &Controller{cfg: cfg, limits: defaultLimits, log: log, img: image.Empty()}
 }
 
-// Start begins a tenure on the committed image. The output holds
+// Start begins a controller epoch on the committed image. The output holds
 // ControllerStarted, and the cluster's first records where it has none.
 func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now time.Time) Output {
 	c.begin(now)
@@ -140,18 +139,17 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	return c.end(nil)
 }
 
-// Stop ends the tenure. Until the next Start every request is answered
+// Stop deactivates the controller. Until the next Start every request is answered
 // request.ErrNotController.
 func (c *Controller) Stop() {
 	c.active, c.inflight, c.partitions, c.sessions = false, nil, nil, nil
 }
 
-// Active tells whether a tenure runs.
+// Active reports whether the controller has been started and not stopped.
 func (c *Controller) Active() bool { return c.active }
 
-// Reset forgets everything in flight. Where not even the start of the tenure
-// has been committed, it ends the tenure, and the node calls Start again if it
-// still leads.
+// Reset drops all in-flight commands. If even ControllerStarted is not committed, it stops
+// the controller, and the node calls Start again if it still leads.
 func (c *Controller) Reset(img *image.Image, now time.Time) {
 	if !c.active {
 		return
@@ -195,7 +193,7 @@ func (c *Controller) Committed(img *image.Image, now time.Time) Output {
 	case len(c.inflight) == 0:
 		c.img = img
 	case registered:
-		// Only a commit tells the broker's epoch: build anew on the image.
+		// A broker epoch is known only after its commit, so apply the in-flight commands to the new image again.
 		c.img = img
 		for _, cmd := range c.inflight {
 			next, _, err := c.img.Apply(image.Position{}, cmd)
@@ -278,8 +276,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	return c.answer(c.segmentRequest(req))
 }
 
-// Tick fences brokers whose session is over, sidelines unfit ones, continues unfinished
-// work, balances leaders and moves replicas. The output has no Reply.
+// Tick fences brokers whose session is over, takes partitions from unfit ones, continues
+// unfinished work, balances leaders and moves replicas. The output has no Reply.
 func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}
@@ -327,8 +325,8 @@ func (c *Controller) answer(result request.Result, err error) Output {
 	return c.end(func(*image.Image) (request.Result, error) { return result, err })
 }
 
-// propose puts records in flight, in order, in as many commands as they need. A
-// record never spans two; see command.RecordsMaxBytes.
+// propose packs records, in order, into as many commands as they need. A record never
+// spans two commands; see command.RecordsMaxBytes.
 func (c *Controller) propose(records []command.Record) error {
 	if notes := c.img.Settle(records); len(notes) > 0 {
 		records = append(notes, records...)
@@ -357,7 +355,7 @@ func (c *Controller) commit(sequence uint64, records []command.Record) error {
 	}
 	img, _, err := c.img.Apply(image.Position{}, cmd)
 	if err != nil {
-		// The rules above made records that do not follow from the image.
+		// This is a bug: the controller has made records that its own image refuses.
 		c.log.Error("the controller contradicts its image", "error", err)
 		return fmt.Errorf("%w: %w", request.ErrInvalidRequest, err)
 	}
@@ -367,7 +365,7 @@ func (c *Controller) commit(sequence uint64, records []command.Record) error {
 	return nil
 }
 
-// layers are the levels of configuration that hold for a topic here.
+// layers returns the levels of configuration that apply to a topic on this node.
 func (c *Controller) layers(topic map[string]string, tieredByDefault bool) config.Layers {
 	return config.Layers{
 		Topic: topic, Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker),

@@ -6,8 +6,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// seedDecoys returns the record that stores the seed of made-up credentials, if the tables
-// have users and the cluster has no seed yet.
+// seedDecoys returns the record that stores the seed of the decoy SCRAM credentials for
+// unknown users, if the tables have users and the cluster has no seed yet.
 func (c *Controller) seedDecoys(tables access.Tables) []command.Record {
 	if tables.Credentials.Len() == 0 || c.img.DecoySeed() != "" {
 		return nil

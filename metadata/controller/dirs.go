@@ -80,7 +80,7 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 	pass.brokers[b.ID] = &ended
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
-			unknown := gone && p.Dir(b.ID).IsZero() // it may have been in the directory that is gone
+			unknown := gone && p.Dir(b.ID).IsZero() // the replica may have been in the directory that is gone
 			unknown = unknown || slices.Contains(next.Incomplete, cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
 			empty := missing[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]
 			if !slices.Contains(p.Replicas, b.ID) || !unknown && !empty {
@@ -101,7 +101,7 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 	return pass.propose()
 }
 
-// distrust makes a replica count as replaced until it is in the ISR again.
+// distrust treats a replica as being on a new, empty disk until it is in the ISR again.
 func (d *draft) distrust(id cluster.BrokerID) {
 	others := slices.DeleteFunc(slices.Clone(d.OutOfSync), func(c command.Copy) bool { return c.Broker == id })
 	d.OutOfSync = slices.Concat(others, []command.Copy{{Broker: id, Dir: cluster.LostDirectory}})

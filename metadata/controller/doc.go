@@ -9,18 +9,17 @@
 //
 // # How it is driven
 //
-// When the node becomes quorum leader, it calls Start with the committed image
-// and proposes the result. It then calls Handle for each request, Tick every
-// TickInterval, and Committed for each newly committed image. Each call returns
-// an Output. The node proposes its commands in order, then calls its Reply with
-// the resulting image to get the response.
+// When the node becomes quorum leader, it calls Start with the committed image and proposes
+// the result. It then calls Handle for each request, Tick every TickInterval, and
+// OnCommitted for each newly committed image. Each call returns an Output. The node proposes
+// its commands in order, then calls its Reply with the resulting image to get the response.
 //
 // If a proposal fails or a command is refused, the node calls Reset with the
 // committed image. Reset drops all in-flight commands, and their requests fail
 // with request.ErrOutcomeUnknown. The node calls Stop when it loses leadership.
 //
-// A partition changes through a draft (draft.go): the request edits it, settle
-// (election.go) applies the rules, and a pass (pass.go) collects the records.
+// A request edits a partitionDraft (draft.go). applyElectionRules (election.go) then
+// chooses its leader and ISR, and a changeSet (change_set.go) collects the records.
 //
 // # Invariants
 //

@@ -10,9 +10,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// draft is a partition on its way to the next state. A request edits it, settle applies
-// the rules, and change gives the record. Its slices are shared with the image, so they
-// are replaced and never written to.
+// draft is a working copy of a partition's state. A request edits it, applyElectionRules
+// completes it, and toChange returns the record. Its slices are shared with the image, so
+// they are replaced and never written to.
 type draft struct {
 	image.Partition
 	old      *image.Partition
@@ -29,7 +29,7 @@ type draft struct {
 	forced bool
 }
 
-// minISR returns how many of that many replicas must be in sync.
+// minISR returns the effective min.insync.replicas of a partition with the given number of replicas.
 func minISR(img *image.Image, settings config.Election, replicas int) int32 {
 	byDefault := int32(1)
 	if img.Clustered() {
@@ -40,26 +40,26 @@ func minISR(img *image.Image, settings config.Election, replicas int) int32 {
 
 func (d *draft) minISR(replicas int) int { return int(minISR(d.pass.c.img, d.settings, replicas)) }
 
-// offline reports a replica that has failed, alone or with its directory.
+// offline reports whether b's replica, or its log directory, has failed.
 func (d *draft) offline(b *image.Broker) bool {
 	dir := d.Dir(b.ID)
 	return dir == cluster.LostDirectory || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
 }
 
-// available reports a replica that may be in the ISR.
+// available reports whether a replica may be in the ISR.
 func (d *draft) available(id cluster.BrokerID) bool {
 	b := d.pass.brokers[id]
 	return b != nil && b.Active() && !d.offline(b)
 }
 
-// electable reports an available replica whose broker this controller has heard from.
-// After all brokers were killed, the image still shows the dead as unfenced. Electing
-// one would replace the record of the true last leader.
+// electable reports whether a replica is available and its broker has sent this controller
+// a heartbeat. After all brokers were killed, the image still shows the dead as unfenced.
+// Electing one would replace the record of the true last leader.
 func (d *draft) electable(id cluster.BrokerID) bool {
 	return d.available(id) && (!d.pass.clustered || d.pass.c.Heard(id))
 }
 
-// leaving reports a working replica whose broker is in controlled shutdown.
+// leaving reports whether a replica works and its broker is in controlled shutdown.
 func (d *draft) leaving(id cluster.BrokerID) bool {
 	b := d.pass.brokers[id]
 	return b != nil && !b.Fenced && b.ShuttingDown && !d.offline(b)
@@ -78,7 +78,7 @@ func (d *draft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
 	return d.Dir(id)
 }
 
-// replaced reports a replica that no longer has the directory in which it was in sync.
+// replaced reports whether a replica no longer has the directory in which it was in sync.
 // A lone broker has no followers to harm, and goes on with what it has.
 func (d *draft) replaced(id cluster.BrokerID) bool {
 	b := d.pass.brokers[id]
@@ -92,7 +92,7 @@ func (d *draft) replaced(id cluster.BrokerID) bool {
 	return dir != d.syncedDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
 }
 
-// lost reports a replica that may have lost records since it was in sync.
+// lost reports whether a replica may have lost records since it was in sync.
 func (d *draft) lost(id cluster.BrokerID) bool {
 	b := d.pass.brokers[id]
 	return d.replaced(id) || b.Fenced && b.Unclean || d.offline(b) || slices.Contains(d.emptied, id)
@@ -107,7 +107,7 @@ func (d *draft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
 	d.Dirs = dirs
 }
 
-// outOfSync lists the replicas outside the ISR, in the order of byRecency.
+// outOfSync lists the replicas outside the ISR, those with the most recent logs first.
 func (d *draft) outOfSync() []cluster.BrokerID { return without(d.byRecency(), d.ISR) }
 
 // byRecency lists the replicas, those with the most recent logs first.
@@ -134,13 +134,12 @@ func (d *draft) recordDirs() {
 		case len(dirs) == 1:
 			d.setDir(id, dirs[0])
 		default:
-			d.setDir(id, cluster.DirectoryID{}) // until the broker reports it
+			d.setDir(id, cluster.DirectoryID{}) // the directory is unknown until the broker reports it
 		}
 	}
 }
 
-// change raises the epochs of a settled draft and returns its record, or false if
-// nothing has changed.
+// change raises the epochs of a finished draft and returns its record, or false if nothing has changed.
 func (d *draft) change() (command.PartitionChange, bool) {
 	old := d.old
 	sameLayout := d.MinISR == old.MinISR && slices.Equal(d.Replicas, old.Replicas) && slices.Equal(d.Dirs, old.Dirs) &&

@@ -68,14 +68,14 @@ func (d *draft) lastLeader() cluster.BrokerID {
 }
 
 // elect chooses from the ISR, then the ELR, then the last leader, and then, if the topic
-// allows it, from the rest.
+// allows unclean elections, from the other replicas.
 func (d *draft) elect() {
 	if d.Leader = d.successor(d.ISR); d.Leader != cluster.NoBroker {
 		return
 	}
 	elr, last := d.eligible(), d.lastLeader()
 	for _, id := range d.outOfSync() {
-		// Members of the ISR that are yet to be heard from have more than any but the last leader.
+		// ISR members that have not sent a heartbeat yet have more records than any ELR member but the last leader.
 		if slices.Contains(elr, id) && d.electable(id) && (len(d.ISR) == 0 || id == last) {
 			d.Leader, d.ISR = id, []cluster.BrokerID{id}
 			return
@@ -92,8 +92,8 @@ func (d *draft) elect() {
 
 func (d *draft) uncleanAllowed() bool { return d.settings.UncleanLeaderElection && !d.topic.Internal }
 
-// successor picks a leader among in-sync replicas: the preferred one, else the one that
-// has won the fewest elections in this pass. That spreads a failed broker's partitions.
+// successor picks a leader among in-sync replicas: the preferred one, else the one that has
+// won the fewest elections in this change set. That spreads a failed broker's partitions.
 func (d *draft) successor(isr []cluster.BrokerID) cluster.BrokerID {
 	candidates := filter(d.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(isr, id) && d.electable(id) })
 	if len(candidates) == 0 {
@@ -133,12 +133,12 @@ func (d *draft) electUnclean() bool {
 	return at >= 0
 }
 
-// impose makes one replica's log the partition's, whatever the others have.
+// impose makes a replica the leader and the only ISR member, in an unclean election.
 func (d *draft) impose(id cluster.BrokerID) {
 	d.Leader, d.ISR, d.uncleanly = id, []cluster.BrokerID{id}, true
 }
 
-// countWiped is a planted bug: a replica on a new disk takes the place of the old one.
+// countWiped is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old one.
 func (d *draft) countWiped() {
 	for _, id := range d.outOfSync() {
 		if d.available(id) && d.replaced(id) {

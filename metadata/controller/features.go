@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// updateFeatures finalises levels, all or none.
+// updateFeatures finalises the requested feature levels, all or none.
 func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	var records []command.Record
 	finalized, level := c.img.ShownFeatures(), c.img.Level()
@@ -38,7 +38,7 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	return c.raiseLevel(level, version)
 }
 
-// raiseLevel finalises a level from TransactionsLevel on, which locks earlier builds out.
+// raiseLevel raises the metadata level to TransactionsLevel or higher, which locks earlier releases out.
 func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) error {
 	if level <= c.img.Level() {
 		return nil
@@ -74,7 +74,7 @@ func (c *Controller) allowTierLevel(level cluster.FeatureLevel) error {
 	return c.raiseLevel(level, version)
 }
 
-// refusal says why a level cannot be finalised; empty: it can.
+// refusal returns why a feature level cannot be finalised, or "" if it can.
 func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) string {
 	if u.Type < request.FeatureUpgrade || u.Type > request.FeatureUnsafeDowngrade {
 		return "The controller does not support the given upgrade type."
@@ -108,8 +108,8 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 	return ""
 }
 
-// levelRefusal allows the raises that features make. Only a join sets the
-// level of a cluster, because the directories must be marked first.
+// levelRefusal returns why the metadata level cannot change to want, or "". Only a join
+// may set image.ClusterLevel, because the directories must be marked first.
 func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 	switch {
 	case want < now:

@@ -54,7 +54,7 @@ func (f *fleet) store(cmd command.Command, d *image.Delta) {
 	}
 }
 
-// newController starts a tenure from the stored entries alone.
+// newController starts a controller epoch from the stored entries alone.
 func (f *fleet) newController() {
 	img, err := image.Load(func(yield func(image.Entry, error) bool) {
 		for key, value := range f.stored {

@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// changeISRs takes leaders' proposals, each on its own, in as few commands as possible.
+// changeISRs validates each leader's ISR proposal on its own, and packs them into few commands.
 func (c *Controller) changeISRs(r request.ChangeISRs) (request.ISRsChanged, error) {
 	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
 	if err := c.settled(); err != nil {
@@ -28,8 +28,8 @@ func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
 	return result.States[0], result.Errs[0]
 }
 
-// changeISR takes one proposal. It raises the partition epoch even for an unchanged
-// ISR, which is how a leader voids a proposal whose outcome it does not know.
+// changeISR applies one leader's ISR proposal. It raises the partition epoch even for an
+// unchanged ISR, which is how a leader voids a proposal whose outcome it does not know.
 func (p *pass) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
 	if _, err := p.c.checkBroker(r.Broker, r.BrokerEpoch); err != nil {
 		return state, err
@@ -68,7 +68,7 @@ func (d *draft) checkProposal(r request.ChangeISR) error {
 	}
 	for n, id := range r.ISR {
 		switch {
-		case slices.Contains(d.ISR, id): // a restart would have removed it and raised the partition epoch
+		case slices.Contains(d.ISR, id): // a member's restart would have raised the partition epoch
 		case !d.available(id):
 			return request.Refuse(request.ErrIneligibleReplica, "broker %d is fenced, shutting down or not registered, or its replica is offline", id)
 		case n >= len(r.Epochs) || r.Epochs[n] != d.pass.brokers[id].Epoch:

@@ -76,7 +76,7 @@ func (c *Controller) balanceLeaders() {
 	}
 }
 
-// preferLeaders elects preferred replicas until the pass is full. It returns how many.
+// preferLeaders elects preferred replicas until full returns true. It returns the number of elections.
 func (p *pass) preferLeaders(full func() bool) (moved int) {
 	for t := range p.c.img.Topics() {
 		for n, part := range t.Partitions {

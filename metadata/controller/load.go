@@ -11,12 +11,12 @@ import (
 	"strandline/metadata/request"
 )
 
-// load counts what brokers and log directories hold. It includes its own choices, so it
-// serves one request.
+// load counts the replicas of each broker and log directory, including those that it has
+// placed itself. Each request needs a new one.
 type load struct {
 	img     *image.Image
 	rand    *rand.Rand
-	added   map[cluster.DirectoryID]int // replicas that it has placed in each directory
+	added   map[cluster.DirectoryID]int // replicas that this request has placed in each directory
 	planned *placement.Planner          // nil until a replica is placed
 	limits  func() moves.Limits
 	counted placement.Room // nil until a replica is added
@@ -26,8 +26,8 @@ func (c *Controller) newLoad() *load {
 	return &load{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits, added: map[cluster.DirectoryID]int{}}
 }
 
-// replicaLimits returns the limits in this tenure's heartbeats. The registrations stand in
-// for the brokers that are down or not heard yet.
+// replicaLimits returns the replica limits that brokers have reported in heartbeats to
+// this controller. For any other broker, the limit in its registration applies.
 func (c *Controller) replicaLimits() moves.Limits {
 	limits := moves.Limits{}
 	for id, s := range c.sessions {
@@ -36,7 +36,7 @@ func (c *Controller) replicaLimits() moves.Limits {
 	return limits
 }
 
-// room counts the image's replicas at its first call.
+// room returns each broker's replica count and limit. The first call computes them.
 func (l *load) room() placement.Room {
 	if l.counted == nil {
 		l.counted = moves.Room(l.img, l.limits())
@@ -59,7 +59,7 @@ func (l *load) noRoom(wanted int, short []cluster.BrokerID) error {
 	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s", wanted, l.room().Explain(short))
 }
 
-// planner counts the image's partitions at its first call.
+// planner returns the planner of new replicas. The first call builds it from the image.
 func (l *load) planner() *placement.Planner {
 	if l.planned == nil {
 		l.planned = moves.Planner(l.img, l.room(), l.rand)

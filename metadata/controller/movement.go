@@ -13,13 +13,13 @@ import (
 	"strandline/metadata/request"
 )
 
-// rebalance changes the goal. The next tick acts on it; see mover.go.
+// rebalance starts or cancels a rebalance in the metadata. The next tick moves replicas; see mover.go.
 func (c *Controller) rebalance(r request.Rebalance) error {
 	m := c.img.Movement()
 	switch {
 	case r.Cancel && m.Rebalancing:
 		m.Rebalancing, m.Balanced = false, nil
-		for _, b := range c.img.Brokers() { // or the automatic mode would start it again
+		for _, b := range c.img.Brokers() { // otherwise auto.rebalance.enable would restart the rebalance
 			m.Balanced = append(m.Balanced, b.ID)
 		}
 		return c.setGoal(m, 0, nil, "rebalance cancelled")
@@ -50,27 +50,27 @@ func (c *Controller) drain(r request.Drain) error {
 	return c.setGoal(m, r.Rate, r.Sizes, "drain started", "broker", id)
 }
 
-// known reports a node that is registered or still has replicas.
+// known reports whether a node is registered or still has replicas.
 func (c *Controller) known(id cluster.BrokerID) bool {
 	_, broker := c.img.Broker(id)
 	_, node := c.img.Node(id)
 	return broker || node || moves.Hosted(c.img, id) > 0
 }
 
-// setGoal stores an operator's goal. A rate of 0 keeps that of the running moves.
+// setGoal stores an operator's change to rebalances and drains. A rate of 0 keeps the current rate.
 func (c *Controller) setGoal(m request.Movement, rate int64, sizes request.Sizes, event string, attrs ...any) error {
 	m.Rate = cmp.Or(rate, m.Rate)
 	if err := c.setMovement(m, nil); err != nil {
 		return err
 	}
 	c.log.Info(event, attrs...)
-	c.dirty = true // an internal topic may have room to grow
+	c.dirty = true // an internal topic may now be able to add replicas
 	c.noteOutages()
 	c.mover.restart(sizes)
 	return nil
 }
 
-// setMovement proposes the state together with the partitions' changes, in one command (N11).
+// setMovement proposes the movement state together with the partitions' changes, in one command (N11).
 func (c *Controller) setMovement(m request.Movement, changes []command.Record) error {
 	if m.Equal(c.img.Movement()) {
 		return c.propose(changes)
@@ -105,7 +105,7 @@ func (c *Controller) cordon(b *image.Broker, dirs []cluster.DirectoryID) error {
 	}
 	slices.SortFunc(m.Cordoned, func(a, b cluster.DirectoryID) int { return bytes.Compare(a[:], b[:]) })
 	c.log.Info("cordoned log directories changed", "broker", b.ID, "cordoned", len(dirs))
-	c.dirty = true // as in setGoal
+	c.dirty = true // an internal topic may now be able to add replicas
 	return c.setMovement(m, nil)
 }
 

@@ -18,14 +18,14 @@ const (
 	brokerPatience = 30 * time.Second
 	// replanEvery is the pause between plans that find nothing to move.
 	replanEvery = time.Second
-	// askAgain is how long a plan serves that was made without the partitions' sizes.
+	// askAgain is how long a plan that was made without the partitions' sizes stays in use.
 	askAgain = 10 * time.Second
 )
 
-// mover is this tenure's knowledge about rebalances and drains. The goal is in the image.
+// mover is the controller's in-memory state of rebalances and drains. Their goal is in the image.
 type mover struct {
-	plan    *Plan // nil: one is needed
-	ordered *Plan // being made
+	plan    *Plan // nil if a new plan is needed
+	ordered *Plan // the plan that is being computed, if any
 	sizes   request.Sizes
 	down    map[cluster.BrokerID]outage
 	// recovered is when a broker last came back.
@@ -34,7 +34,7 @@ type mover struct {
 
 type outage struct {
 	since time.Time
-	// accepted says that an operator has set a goal during it, so nothing waits for its end.
+	// accepted says that an operator changed a rebalance or drain during the outage, so moves do not wait for it.
 	accepted bool
 }
 
@@ -43,17 +43,17 @@ type Plan struct {
 	members     []placement.Member
 	rebalancing bool
 	made        time.Time
-	// quiet says that the planned image had none of the controller's moves. It still has
-	// those that the same tick takes back.
+	// quiet says that the image had none of the controller's moves when the plan was made.
+	// Moves that the same tick cancels still count as running.
 	quiet bool
 
 	moves []placement.Move
 	stuck []placement.Stuck
-	room  placement.Room // before the moves
+	room  placement.Room // the brokers' capacity before the moves
 	sizes request.Sizes
 	// empty says that the plan has never had a move.
 	empty bool
-	// early says that replicas were still catching up when it was made.
+	// early says that replicas were still catching up when the plan was made.
 	early bool
 	// idle says that there is no rebalance, and that the leaving brokers have no replicas.
 	idle bool
@@ -95,7 +95,7 @@ func (c *Controller) noteOutages() {
 	}
 }
 
-// leaving returns the drained brokers, and those that the automatic mode counts as gone.
+// leaving returns the drained brokers, and those down for auto.rebalance.replace.after.ms.
 func (c *Controller) leaving(auto config.AutoRebalance) []cluster.BrokerID {
 	var gone []cluster.BrokerID
 	for _, b := range c.img.Brokers() {
@@ -106,7 +106,7 @@ func (c *Controller) leaving(auto config.AutoRebalance) []cluster.BrokerID {
 	return union(c.img.Movement().Drained, gone)
 }
 
-// expected reports a broker that is down, and that moves still wait for.
+// expected reports whether a broker is down and moves still wait for its return.
 func (c *Controller) expected(id cluster.BrokerID) bool {
 	o, down := c.mover.down[id]
 	return down && !o.accepted && c.now.Sub(o.since) < brokerPatience
@@ -122,7 +122,7 @@ func (c *Controller) heldBy(leaving []cluster.BrokerID) (cluster.BrokerID, bool)
 	return cluster.NoBroker, false
 }
 
-// moveReplicas takes one step towards the goal.
+// moveReplicas does one tick's work on rebalances and drains: it plans, starts and cancels moves.
 func (c *Controller) moveReplicas() {
 	if !c.img.Clustered() {
 		return
@@ -163,7 +163,7 @@ func (c *Controller) openBrokers() (ids []cluster.BrokerID) {
 	return ids
 }
 
-// replan orders a plan if the brokers have changed, or if the last one is used up or lacks sizes.
+// replan requests a new plan if the brokers have changed, or if the last one is used up or lacks sizes.
 func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	v, members := &c.mover, moves.Members(c.img, leaving)
 	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {
@@ -189,8 +189,8 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	}
 }
 
-// fill plans the moves. No operator has sent sizes to a new controller or in the automatic
-// mode, so it asks for them.
+// fill plans the moves. It calls askSizes if no operator has sent partition sizes, as on a
+// new controller or in an automatic rebalance.
 func (p *Plan) fill(img *image.Image, leaving []cluster.BrokerID, askSizes func() request.Sizes) {
 	if !p.rebalancing && !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }) {
 		p.idle, p.empty = true, true

@@ -12,8 +12,8 @@ import (
 const (
 	// copiesMax bounds the partitions that one broker copies at a time.
 	copiesMax = 4
-	// A partition below smallBytes counts as a fraction of one, 1/smallPerCopy. Its move takes
-	// a few round trips and hardly any bandwidth.
+	// A partition below smallPartitionBytes counts as 1/smallPartitionsPerCopy of a copy. Its
+	// move takes a few round trips and hardly any bandwidth.
 	smallBytes   = 1 << 20
 	smallPerCopy = 64
 	// movingMax bounds all running moves, those that wait included.
@@ -30,8 +30,8 @@ type step struct {
 	request.Movement
 	c         *Controller
 	leaving   []cluster.BrokerID
-	replacing bool                     // the automatic mode replaces brokers that are gone
-	copying   map[cluster.BrokerID]int // in small partitions
+	replacing bool                     // auto.rebalance.replace.after.ms is in force
+	copying   map[cluster.BrokerID]int // each broker's running copies, weighted by copyWeight
 	lazy      *pass
 }
 
@@ -49,12 +49,12 @@ func (s *step) propose() {
 	if s.lazy != nil {
 		changes = s.lazy.pack.records()
 	}
-	if s.c.setMovement(s.Movement, changes) != nil { // commit has logged it
+	if s.c.setMovement(s.Movement, changes) != nil { // appendCommand has logged the error
 		s.c.mover.plan = nil
 	}
 }
 
-// review forgets the moves that have ended, and takes back those that should not go on.
+// review forgets the moves that have ended, and cancels those that are unwanted or cannot complete.
 func (s *step) review() {
 	var running []request.Move
 	s.copying = map[cluster.BrokerID]int{}
@@ -98,7 +98,7 @@ func (s *step) wanted(d *draft) bool {
 	})
 }
 
-// hopeless reports a move to a broker that stays down or must be left, or to a failed directory.
+// hopeless reports whether a move's target broker stays down or is leaving, or its directory has failed.
 func (s *step) hopeless(d *draft) bool {
 	return slices.ContainsFunc(d.Adding, func(id cluster.BrokerID) bool {
 		return slices.Contains(s.leaving, id) || !d.available(id) && !s.c.expected(id)
@@ -111,11 +111,11 @@ func (d *draft) takeBack(from []cluster.BrokerID) bool {
 	if counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0 || d.cancelReassignment() != nil {
 		return false
 	}
-	d.setReplicas(union(filter(from, d.isReplica), d.Replicas)) // the earlier preferred leader
+	d.setReplicas(union(filter(from, d.isReplica), d.Replicas)) // restores the earlier preferred leader
 	return true
 }
 
-// begin starts the planned moves that have room, and returns those that must wait.
+// begin starts planned moves within the concurrency limits, and returns those that must wait.
 func (s *step) begin(planned []placement.Move) []placement.Move {
 	head := planned[:min(len(planned), stepMovesMax)]
 	var waiting []placement.Move
@@ -129,7 +129,7 @@ func (s *step) begin(planned []placement.Move) []placement.Move {
 	return rest
 }
 
-// try reports whether a move has begun, or no longer fits its partition or its brokers.
+// try returns false if a move must wait, and true if it has started or is obsolete.
 func (s *step) try(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
 		b, _ := s.c.img.Broker(id)
@@ -145,11 +145,11 @@ func (s *step) try(move placement.Move) bool {
 	tp := cluster.TopicPartition{Topic: d.topic.ID, Partition: move.Index}
 	entry := request.Move{Partition: tp, From: move.Replicas, To: move.Target}
 	switch at := slices.IndexFunc(s.Moving, func(m request.Move) bool { return m.Partition == tp }); {
-	case at < 0 && d.Reassigning(): // a client's
+	case at < 0 && d.Reassigning(): // a client has started this reassignment
 		return true
 	case at < 0 && len(s.Moving) >= movingMax:
 		return false
-	case s.pass().load.take(move.Topic, without(move.Target, d.Replicas)) != nil: // filled since the plan
+	case s.pass().load.take(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
 		return true
 	case at >= 0:
 		entry.From, s.Moving = s.Moving[at].From, slices.Concat(s.Moving[:at], s.Moving[at+1:])
@@ -163,7 +163,7 @@ func (s *step) try(move placement.Move) bool {
 	return true
 }
 
-// finish ends the work once a plan has found nothing to move.
+// finish ends the rebalance or drain once a plan has found nothing to move.
 func (s *step) finish(plan *Plan) {
 	c := s.c
 	if plan.idle {

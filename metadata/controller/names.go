@@ -39,8 +39,8 @@ func ValidateTopicName(name string) error {
 	return nil
 }
 
-// collisionVariantsMax bounds how many names are looked up one by one; beyond
-// it all topics are looked at.
+// collisionVariantsMax bounds the '.' and '_' variants of a topic name that are looked up
+// one by one. Beyond it, all topics are scanned.
 const collisionVariantsMax = 1 << 8
 
 // collides finds a topic whose name differs from name only in '.' and '_':

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// registerNode records a member of the quorum. The first one raises the level.
-// Registrations from level 1 do not hold that back: the only node of level 1 is this one.
+// registerNode records a member of the quorum. The first node raises the metadata level.
+// Broker registrations from level 1 do not prevent that, since they can only be this node's.
 func (c *Controller) registerNode(n request.Node) error {
 	n.Roles = slices.Clone(n.Roles)
 	record := command.NodeRegistered{Node: n}

@@ -18,10 +18,10 @@ type pass struct {
 	layers    config.Layers
 	defaults  config.TopicDefaults
 	load      *load
-	won       map[cluster.BrokerID]int // elections
+	won       map[cluster.BrokerID]int
 
 	pack    packer
-	changed map[cluster.TopicPartition]*image.Partition // not in the image yet
+	changed map[cluster.TopicPartition]*image.Partition // new partition states that are not in the image yet
 	rated   []*image.Topic                              // topics with a reassignment rate, in which a reassignment has ended
 }
 
@@ -43,7 +43,7 @@ func (p *pass) settings(t *image.Topic) config.Election {
 	return config.EffectiveElection(layers)
 }
 
-// draft starts from a partition as the pass has left it so far.
+// draft returns a working copy of a partition, including the changes already in this set.
 func (p *pass) draft(t *image.Topic, number int32) *draft {
 	old := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: number}]
 	if old == nil {
@@ -64,7 +64,7 @@ func (p *pass) named(topic string, number int32) (*draft, error) {
 	return p.draft(t, number), nil
 }
 
-// add settles a draft and takes its change.
+// add applies the election rules to a draft, and adds the resulting change to the set.
 func (p *pass) add(d *draft) {
 	d.settle()
 	change, ok := d.change()
@@ -80,7 +80,7 @@ func (p *pass) add(d *draft) {
 	}
 }
 
-// propose ends the pass.
+// propose proposes the collected changes. The set must not be used afterwards.
 func (p *pass) propose() error { return p.c.propose(append(p.pack.records(), p.spentRates()...)) }
 
 // reconcile proposes every change that partitions need because of the state of
@@ -128,7 +128,7 @@ func (c *Controller) settled() error {
 	return nil
 }
 
-// quiet tells cheaply that a partition needs nothing.
+// quiet is a cheap check that reconciliation can skip a partition.
 func (p *pass) quiet(part *image.Partition, settings config.Election) bool {
 	if part.Leader == cluster.NoBroker || len(part.ISR) < len(part.Replicas) || part.Reassigning() ||
 		p.clustered && part.MinISR != minISR(p.c.img, settings, len(part.Replicas)) {

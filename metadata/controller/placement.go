@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// assigned takes the replicas that a client named. replication is how many
-// there must be; -1: as many as in the first partition.
+// assigned builds new partitions from a client's manual assignment. Each must have
+// replication replicas; -1 means as many as the first partition.
 func (c *Controller) assigned(
 	topic string, lists [][]cluster.BrokerID, first int32, replication int, load *load,
 ) ([]command.NewPartition, error) {
@@ -42,8 +42,7 @@ func (c *Controller) assigned(
 	return parts, load.take(topic, slices.Concat(lists...))
 }
 
-// newPartition starts a partition with its active replicas in sync. False where
-// none is active.
+// newPartition starts a partition with its active replicas in sync. It returns false if none is active.
 func (c *Controller) newPartition(replicas []cluster.BrokerID, load *load) (command.NewPartition, bool) {
 	p := command.NewPartition{Replicas: replicas}
 	for _, id := range replicas {
@@ -137,7 +136,7 @@ func (c *Controller) brokerCounts() (started, expected int) {
 	return started, expected
 }
 
-// awaited reports a broker that belongs to the cluster and has yet to finish its first start.
+// awaited reports whether a broker belongs to the cluster and has yet to finish its first start.
 func (c *Controller) awaited(id cluster.BrokerID) bool {
 	if _, registered := c.img.Broker(id); registered {
 		since, joining := c.joining[id]

@@ -51,8 +51,8 @@ func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error 
 	return nil
 }
 
-// moveTo sets the target. A replica that an earlier target added is dropped at once,
-// unless elections count on it.
+// moveTo sets the target replicas of a reassignment. A replica that an earlier target
+// added is dropped at once, unless it is in the ISR or the ELR, or was the last leader.
 func (d *draft) moveTo(target []cluster.BrokerID) {
 	origin := without(d.Replicas, d.Adding)
 	d.Removing = without(union(origin, d.ISR, d.ELR, d.LastKnownELR), target)
@@ -73,7 +73,7 @@ func (d *draft) setReplicas(replicas []cluster.BrokerID) {
 	d.ISR = filter(d.ISR, d.isReplica)
 }
 
-// cancelReassignment returns to the origin, unless only added replicas have the records.
+// cancelReassignment restores the original replicas, unless only added replicas have the records.
 func (d *draft) cancelReassignment() error {
 	if !d.Reassigning() {
 		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
@@ -120,7 +120,7 @@ func (d *draft) completeReassignment() {
 	}
 }
 
-// shouldGrow reports a partition of an internal topic that has too few replicas.
+// shouldGrow reports whether a partition belongs to an internal topic and has too few replicas.
 func (p *pass) shouldGrow(t *image.Topic, part *image.Partition) bool {
 	return p.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < p.defaults.InternalReplication(t.Name)
 }

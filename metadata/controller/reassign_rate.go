@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// noteRate remembers the topic of a changed draft, if its reassignment has ended under a rate.
+// noteRate remembers a topic with reassignment.throttled.rate if the draft ends a reassignment.
 func (p *pass) noteRate(d *draft) {
 	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
 	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.rated, d.topic) {
@@ -17,8 +17,8 @@ func (p *pass) noteRate(d *draft) {
 	}
 }
 
-// spentRates deletes the rate of each topic whose last reassignment the pass has ended.
-// The client that set the rate may be gone by then.
+// spentRates deletes reassignment.throttled.rate from each topic whose last reassignment
+// ends in this change set. The client that set the rate may be gone by then.
 func (p *pass) spentRates() (records []command.Record) {
 	for _, t := range p.rated {
 		moving := false

@@ -80,7 +80,7 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified 
 	return append(records, partitionRecords(t.ID, have, c.withMinISR(parts, t.Configs))...), err
 }
 
-// checkRecoveryWindow refuses a deleted topic whose objects may be going.
+// checkRecoveryWindow refuses a deleted topic past the recovery window, whose objects may be deleted.
 func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
 	d, deleted, err := c.cfg.Catalog.Deleted(id)
 	if deleted && c.wall.Sub(time.UnixMilli(d.DeletedMs)) >= c.cfg.Broker.TierRecoveryWindow {
@@ -99,7 +99,7 @@ func (c *Controller) easeHolds(r request.EaseHolds) error {
 	return c.proposeHolds(records)
 }
 
-// proposeHolds proposes changes of holds, and the changes of leaders that follow.
+// proposeHolds proposes changes of recovered topics' holds, and the leader changes that follow.
 func (c *Controller) proposeHolds(records []command.Record) error {
 	err := c.propose(records)
 	c.dirty = true

@@ -126,9 +126,9 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	return err
 }
 
-// retiredBy returns the events that have a reset retire some objects too. No event adds a
-// dead segment, so each object becomes live first, with a made-up range that continues the
-// tier. The topic is offline meanwhile, and a repeated request still ends with the reset.
+// retiredBy returns the events that add objects to the catalog so that the following reset retires
+// them. No event adds a dead segment, so each object becomes live first, with a made-up range that
+// continues the tier. The topic is offline meanwhile, and a repeated request still ends with the reset.
 func retiredBy(reset catalog.ResetEvent, remote *overlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
 	sum := remote.summary
 	if reset.Generation <= sum.Generation || sum.Importing() {

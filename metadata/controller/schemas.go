@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// holdsSchemas is false for a topic that a client made under that name, in an earlier release.
+// holdsSchemas reports whether t is the schema registry's topic, and not a client's older topic of that name.
 func holdsSchemas(t *image.Topic) bool { return t.Internal && t.Name == cluster.SchemasTopic }
 
 // checkSchemasConfigs refuses the changes under which the registry's topic could lose a record.

@@ -15,7 +15,7 @@ import (
 type overlay struct {
 	summary  catalog.Summary
 	reader   *catalog.Overlay
-	sequence uint64 // of the last command that changes it
+	sequence uint64 // sequence number of the last command that changes the partition
 }
 
 func (c *Controller) segmentRequest(req request.Request) (request.Result, error) {
@@ -67,8 +67,8 @@ func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
 	return nil
 }
 
-// segmentEvent judges events in order, up to the first refusal. Those that change anything
-// are put in flight, in as few commands as possible.
+// segmentEvent validates catalog events in order, up to the first refusal. It proposes
+// those that change anything, in as few commands as possible.
 func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.Event) (catalog.Summary, error) {
 	ctx := catalog.Context{NowMs: c.wall.UnixMilli()}
 	if _, p, ok := c.img.Partition(tp); ok {
@@ -124,8 +124,8 @@ func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
 	return &overlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
 }
 
-// proposeTopics proposes changes of topics. It first raises the level if they need it,
-// and proposes the changes of the catalog before the rest.
+// proposeTopics proposes changes of topics. It first raises the level if they need it, and
+// proposes the changes of the catalog before the other records.
 func (c *Controller) proposeTopics(records []command.Record) error {
 	if err := c.allowBucketTopics(records); err != nil {
 		return err

@@ -67,9 +67,9 @@ func (s localStarts) of(tp cluster.TopicPartition, p *image.Partition, id cluste
 	return start, reported && slices.Contains(p.ISR, id)
 }
 
-// switchTierOff returns the deletion of remote.log.delete.on.disable, or nil. The log then
-// starts at the first record that any replica has on disk, and not below the floor. This is
-// decided only here, so no later election can delete more. An import is only cancelled.
+// switchTierOff returns the event that deletes remote data for remote.log.delete.on.disable, or nil.
+// The log then starts at the first record that any replica has on disk, and not below the floor.
+// This is decided only here, so no later election can delete more. An import is only cancelled.
 func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *overlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary
 	if sum.Importing() {

@@ -32,7 +32,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	}
 	var records []command.Record
 	load := c.newLoad()
-	unified := map[string]string{} // names of this request, '.' as '_'
+	unified := map[string]string{} // this request's topic names, keyed with '.' replaced by '_'
 	for n, nt := range r.Topics {
 		out := &result.Topics[n]
 		out.Name = nt.Name
@@ -59,13 +59,13 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	for n, nt := range r.Topics {
 		if result.Topics[n].Err == nil {
 			c.warn(nt.Name, nt.Configs)
-			c.dirty = c.dirty || c.img.Clustered() && cluster.InternalTopic(nt.Name) // it may have to grow
+			c.dirty = c.dirty || c.img.Clustered() && cluster.InternalTopic(nt.Name) // an internal topic may need more replicas
 		}
 	}
 	return result, nil
 }
 
-// warn says once which overrides of a topic have no effect here.
+// warn logs the overrides of a topic that have no effect in Strandline.
 func (c *Controller) warn(topic string, overrides map[string]string) {
 	for _, w := range config.TopicWarnings(overrides) {
 		c.log.Warn("topic config without effect", "topic", topic, "key", w.Key, "reason", w.Text)

@@ -5,7 +5,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// unregisterBroker forgets a broker and its node. One that runs would go on without
+// unregisterBroker forgets a broker and its node. A running broker would go on without
 // leading anything, so it has to be stopped first.
 func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	var records []command.Record
@@ -34,7 +34,7 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 		return err
 	}
 	c.log.Info("broker unregistered", "broker", r.Broker)
-	c.dirty = true // elections stop waiting for it
+	c.dirty = true // elections stop waiting for this broker
 	c.reconcile()
 	return nil
 }

@@ -19,9 +19,8 @@ func (i *Image) AccessObstacle() string {
 	return i.obstacle("Users, ACLs and quotas need", AccessLevel)
 }
 
-// The seed of made-up credentials is stored as a setting of a broker id that no node can have.
-// Every release applies and keeps such a record. No request can name that id, and no backup
-// reads it.
+// The seed of the decoy SCRAM credentials is stored as a setting of a broker id that no node can have.
+// Every release applies and keeps such a record. No request can name that id, and no backup reads it.
 const (
 	decoyOwner cluster.BrokerID = -2
 	decoyKey                    = "scram.decoy.seed"

@@ -16,17 +16,15 @@ import (
 // TierKey is the topic config that turns the tier on or off for a topic.
 const TierKey = "remote.storage.enable"
 
-// Position is where in the Raft log a command lies. A controller that applies
-// its own commands before they are ordered leaves both zero: neither is checked
-// then, and a broker registered so has no broker epoch yet.
+// Position is a command's place in the Raft log. It is zero when a controller applies its own uncommitted
+// command. Index and term are then not checked, and a broker that it registers has no epoch yet.
 type Position struct {
 	Index uint64
 	Term  uint64
 }
 
-// RefusedError tells that a command does not follow from the image: its
-// controller epoch is not the tenure's, its sequence has a gap, or it expects
-// another state. It is skipped, on every node alike.
+// RefusedError tells that a command does not follow from the image: its controller epoch is not the
+// current one, its sequence has a gap, or it expects another state. It is skipped, on every node alike.
 type RefusedError struct{ Reason string }
 
 func (e *RefusedError) Error() string { return "metadata command refused: " + e.Reason }
@@ -44,16 +42,14 @@ func (i *Image) Skip(index uint64) *Image {
 
 // pending is a topic, or a topic's new partitions, that is not visible yet.
 type pending struct {
-	topic      *Topic // nil: a visible topic grows
+	topic      *Topic // nil if partitions are being added to an existing topic
 	total      int32
-	first      int32 // number of partitions[0]
+	first      int32 // the partition number of partitions[0]
 	partitions []*Partition
 }
 
-// Apply gives the image after a command. Records of the catalog are skipped
-// here; state applies them in the same batch and drops both where one refuses
-// them. Where the command is refused the image stays as it is, apart from its
-// index: see Skip.
+// Apply returns the image after a command. It skips catalog records, which package state applies
+// in the same atomic batch. A refused command changes only the image's index: see SkipEntry.
 func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
 	b := &builder{from: i, to: *i, at: at, touched: map[cluster.TopicID]*touched{}}
 	b.to.pending = maps.Clone(i.pending)
@@ -180,7 +176,7 @@ func (b *builder) record(r command.Record) error {
 		}
 		b.to.meta.NextProducerID = r.Next
 	case command.SegmentChanged, command.DeletedTopicForgotten:
-		// The catalog's.
+		// Package state applies these records to the catalog.
 	default:
 		return fmt.Errorf("record %T is not known to the image", r)
 	}
@@ -252,7 +248,7 @@ func (b *builder) brokerState(r command.BrokerState) error {
 	}
 	n := *old
 	n.Fenced, n.ShuttingDown, n.OfflineDirs = r.Fenced, r.ShuttingDown, r.OfflineDirs
-	n.Unclean = n.Unclean && n.Fenced // once it is unfenced, its past is dealt with
+	n.Unclean = n.Unclean && n.Fenced // by the time of unfencing, the controller has handled the unclean stop
 	b.setBroker(&n)
 	return nil
 }
@@ -411,8 +407,8 @@ func (b *builder) dirsAssigned(r command.DirsAssigned) error {
 	return nil
 }
 
-// moved follows a replica into another directory. A replica that leaves a missing or
-// failed directory was made anew, so its entry keeps naming the old one.
+// moved updates a replica's entry in copies after a move to another log directory. A replica that
+// leaves a missing or failed directory was made anew, so its entry keeps naming the old one.
 func (b *builder) moved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
 	at := slices.Index(copies, from)
 	broker, ok := b.to.Broker(from.Broker)

@@ -12,7 +12,7 @@ import (
 // Delta is the difference between two images.
 type Delta struct {
 	From, To *Image
-	Topics   []TopicChange // by name
+	Topics   []TopicChange // sorted by name
 	Brokers  []BrokerChange
 	// Configs lists the brokers whose overrides changed; NoBroker stands for
 	// the overrides of all brokers.
@@ -24,7 +24,7 @@ type Delta struct {
 	// Meta says that features, nodes, the controller or the movement changed.
 	Meta bool
 
-	// pending lists the topics whose unfinished part changed.
+	// pending lists the topics whose not yet visible partitions or definition changed.
 	pending map[cluster.TopicID]bool
 }
 
@@ -34,7 +34,7 @@ type TopicChange struct {
 	Old, New *Topic
 	// Partitions are the numbers of the created or changed partitions.
 	Partitions []int32
-	// Configs says that the overrides changed, or Tiered with them, or the hold.
+	// Configs says that the topic's overrides, its Tiered flag or its recovery hold changed.
 	Configs bool
 }
 
@@ -57,8 +57,7 @@ func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 && len(d.Access) == 0 && !d.Meta
 }
 
-// Diff compares two images, of which to is the later one or any other. It costs
-// two lookups for each topic, unless no topic has changed.
+// Diff compares any two images. It costs two lookups for each topic, unless no topic has changed.
 func Diff(from, to *Image) *Delta {
 	ids := map[cluster.TopicID]bool{}
 	if from.byID != to.byID {

@@ -38,7 +38,7 @@ type Entry struct{ Key, Value []byte }
 // Versions of values. Only records of level 2 or higher set the fields that need extendedVersion.
 const (
 	entryVersion    = 1
-	extendedVersion = 2 // of brokers, partitions, held topics, and the first entry during a recovery
+	extendedVersion = 2 // for brokers, partitions, topics with a hold, and the Meta entry during a recovery
 )
 
 const (
@@ -208,7 +208,7 @@ func knownVersion(key []byte, version byte) bool {
 	return version == entryVersion || version == extendedVersion && extensible
 }
 
-// loading is a topic of which some entries were seen.
+// loading collects a topic's entries while the image is loaded.
 type loading struct {
 	topic *Topic
 	total int32

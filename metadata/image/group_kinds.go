@@ -9,8 +9,8 @@ import (
 // share groups and Streams groups. The first such group raises the level.
 const GroupKindsLevel = BucketLevel
 
-// groupKindLevels apply unless an operator lowers them. Stored values are relative to
-// them, so they never change.
+// groupKindLevels are the default levels of share.version and streams.version. Stored
+// values are relative to them, so they must never change.
 var groupKindLevels = map[string]cluster.FeatureLevel{ShareFeature: 2, StreamsFeature: 1}
 
 // GroupKindsObstacle says why there can be no share or Streams group yet, or "".
@@ -18,7 +18,7 @@ func (i *Image) GroupKindsObstacle() string {
 	return i.obstacle("Share groups and Streams groups need", GroupKindsLevel)
 }
 
-// FeatureLevel returns the level of one feature, whether or not it has an obstacle.
+// FeatureLevel returns the level of one feature, even if some node does not support it yet.
 func (i *Image) FeatureLevel(name string) cluster.FeatureLevel { return LevelIn(i.meta.Features, name) }
 
 // SetFeature returns the record that sets any feature but VersionFeature and

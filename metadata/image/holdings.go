@@ -6,21 +6,21 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Holding counts what a broker holds, with the replicas that are being added or removed.
+// Holding counts a broker's replicas, including those that are being added or removed.
 type Holding struct {
 	Replicas  int
-	Internal  int // of Replicas, those of internal topics
-	Preferred int // of Replicas, those that are their partition's first
+	Internal  int // replicas of internal topics
+	Preferred int // replicas that are their partition's preferred leader
 }
 
-// holdings follows from the visible partitions. Each command updates it, so that a creation or a
-// move costs the same however many partitions exist. It has no entries of zero.
+// holdings counts the visible replicas by broker and by log directory. Each command updates it, so
+// that a creation or a move costs the same however many partitions exist. It has no entries of zero.
 type holdings struct {
 	brokers map[cluster.BrokerID]Holding
 	dirs    map[cluster.DirectoryID]int
 }
 
-// Holding returns what a broker holds, registered or not.
+// Holding returns the replica counts of a broker, which need not be registered.
 func (i *Image) Holding(id cluster.BrokerID) Holding { return i.holdings.brokers[id] }
 
 // ReplicasIn counts the replicas that are placed in a log directory.
@@ -58,7 +58,7 @@ func setCount[K, V comparable](m *map[K]V, key K, count V) {
 	}
 }
 
-// after returns the holdings after the changes, and leaves h as it is.
+// after returns the totals after the changes, and leaves h as it is.
 func (h holdings) after(changes []TopicChange) holdings {
 	if len(changes) == 0 {
 		return h

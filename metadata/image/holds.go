@@ -5,7 +5,7 @@ import (
 	"strandline/metadata/command"
 )
 
-// RecoveryLevel is the level of VersionFeature that has holds. The first recovery raises the level.
+// RecoveryLevel is the metadata level that a recovery from the object store needs. The first recovery raises it.
 const RecoveryLevel cluster.FeatureLevel = 4
 
 // RecoveryObstacle says why nothing can be recovered from the object store yet, or "".
@@ -19,7 +19,7 @@ func (i *Image) RecoveryPending() bool {
 	return i.Recovering() || i.RestWaits() || len(i.Held(cluster.HoldOffline))+len(i.Held(cluster.HoldDeletion)) > 0
 }
 
-// Held returns the names of the topics with a hold.
+// Held returns the names of the topics that a recovery has put under the given hold.
 func (i *Image) Held(hold cluster.Hold) (names []string) {
 	for t := range i.Topics() {
 		if t.Hold == hold {

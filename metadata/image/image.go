@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// Names of features that the image finalises. VersionFeature is ours: it rules
-// the formats of records, snapshots and objects.
+// Names of features that the image finalises. VersionFeature is Strandline's metadata
+// level: it determines the formats of records, snapshots and objects.
 const (
 	VersionFeature     = "strandline.version"
 	GroupFeature       = "group.version"
@@ -31,8 +31,8 @@ type Image struct {
 	byName  *iradix.Tree[*Topic]
 	byID    *iradix.Tree[*Topic]
 	pending map[cluster.TopicID]*pending
-	brokers []*Broker      // by id
-	nodes   []request.Node // by id
+	brokers []*Broker      // sorted by id
+	nodes   []request.Node // sorted by id
 	configs map[cluster.BrokerID]map[string]string
 	groups  *iradix.Tree[map[string]string] // overrides by group id
 	access  access.Tables
@@ -42,14 +42,14 @@ type Image struct {
 	movement request.Movement
 }
 
-// Meta is the part of an image that is about no single thing.
+// Meta holds the cluster-wide values of an image.
 type Meta struct {
-	Index           uint64 // of the last applied Raft entry
+	Index           uint64 // index of the last applied Raft entry
 	ClusterID       string
 	Controller      cluster.BrokerID
 	ControllerEpoch cluster.ControllerEpoch
 	Sequence        uint64
-	TimeMs          int64 // of the last applied command
+	TimeMs          int64 // timestamp of the last applied command
 	NextProducerID  cluster.ProducerID
 	Features        map[string]cluster.FeatureLevel
 	Recovering      bool
@@ -115,13 +115,12 @@ type Broker struct {
 	OfflineDirs []cluster.DirectoryID
 	Features    map[string]request.FeatureRange
 	Fenced      bool
-	// ShuttingDown says that the broker leads only partitions that no other replica can
-	// take over. It is stopping, or the controller has sidelined it as unfit.
+	// ShuttingDown says that the broker leads only partitions that no other replica can take
+	// over. It is stopping, or the controller has found it unfit to lead.
 	ShuttingDown bool
-	// Unclean says that the incarnation before did not stop in order; it ends
-	// when the broker is unfenced.
+	// Unclean says that the broker's previous incarnation did not shut down cleanly. Unfencing clears it.
 	Unclean bool
-	// Defaults are the topic defaults in its configuration; nil if it registered at level 1.
+	// Defaults are the topic defaults in the broker's configuration; nil if it registered at level 1.
 	Defaults map[string]string
 }
 
@@ -145,14 +144,14 @@ func (i *Image) Index() uint64 { return i.meta.Index }
 // ClusterID is the cluster's id, "" before the first command.
 func (i *Image) ClusterID() string { return i.meta.ClusterID }
 
-// Meta gives the rest of the image's own values.
+// Meta returns the image's cluster-wide values.
 func (i *Image) Meta() Meta { return i.meta }
 
 // Controller is the node that leads the metadata quorum, as far as the image
 // knows.
 func (i *Image) Controller() cluster.BrokerID { return i.meta.Controller }
 
-// ControllerEpoch is the tenure of the last controller.
+// ControllerEpoch returns the epoch of the latest controller.
 func (i *Image) ControllerEpoch() cluster.ControllerEpoch { return i.meta.ControllerEpoch }
 
 // NextProducerID is the first producer id that no block holds yet.
@@ -264,7 +263,7 @@ func (b *Broker) Listener(name string) (request.Listener, bool) {
 	return request.Listener{}, false
 }
 
-// Dir is the log directory of the replica on a broker; zero: not said.
+// Dir is the log directory of the replica on a broker; zero if unknown.
 func (p *Partition) Dir(id cluster.BrokerID) cluster.DirectoryID {
 	for n, r := range p.Replicas {
 		if r == id && n < len(p.Dirs) {
@@ -298,9 +297,9 @@ func FirstFeatures() []Feature {
 		{VersionFeature, 1},
 		{ELRFeature, 1},
 		{GroupFeature, 1},
-		{TransactionFeature, 0}, // version 2; see SetTransactionVersion
-		{ShareFeature, 0},       // version 2; see SetFeature
-		{StreamsFeature, 0},     // version 1
+		{TransactionFeature, 0}, // 0 encodes version 2; see SetTransactionVersion
+		{ShareFeature, 0},       // 0 encodes version 2; see SetFeature
+		{StreamsFeature, 0},     // 0 encodes version 1
 	}
 }
 

@@ -16,9 +16,9 @@ const CompactionLevel cluster.FeatureLevel = 4
 // feature of level 0, which every release keeps and none shows.
 const FoundedAtLevel4 = "strandline.founded.at.4"
 
-// UploadsMayOverlap reports whether an upload may be announced ahead of its turn. The first
-// such upload raises the level to CompactionLevel. An upgraded cluster would then lose its
-// way back, so it waits until the level has risen for another reason.
+// UploadsMayOverlap reports whether an upload may start before the previous one is
+// published. The first such upload raises the level to CompactionLevel. An upgraded cluster
+// could then not be downgraded, so it waits until the level has risen for another reason.
 func (i *Image) UploadsMayOverlap() bool {
 	_, founded := i.meta.Features[FoundedAtLevel4]
 	return i.Level() >= CompactionLevel || founded && i.CompactionObstacle() == ""

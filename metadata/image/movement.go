@@ -29,8 +29,8 @@ func (p *Partition) Target() []cluster.BrokerID {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id cluster.BrokerID) bool { return slices.Contains(p.Removing, id) })
 }
 
-// OwnMove finds a running reassignment that the controller has started. One that a client
-// has given another target is the client's.
+// OwnMove finds a running reassignment that the controller has started, unless a client
+// has since given it another target.
 func (i *Image) OwnMove(tp cluster.TopicPartition) (request.Move, bool) {
 	for _, m := range i.movement.Moving {
 		if m.Partition == tp {

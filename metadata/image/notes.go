@@ -17,10 +17,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// Notes are facts that matter only after a loss. They are stored as the configs of ids
-// that no broker can have. Every release keeps those and none shows them, so notes need no level.
+// Notes are facts that only a recovery needs. They are stored as the configs of broker ids that no
+// broker can have. Every release keeps those and none shows them, so notes need no metadata level.
 const (
-	// restNotes has restKey and a key for each Mark, while RestWaits.
+	// restNotes holds unrecoveredKey and a key for each Exclusion, while there is unrecovered state.
 	restNotes cluster.BrokerID = -10
 	// deletedNotes has a DeletedTopic in JSON under each topic id.
 	deletedNotes cluster.BrokerID = -11
@@ -29,14 +29,15 @@ const (
 
 	restKey     = "rest"
 	schemaIDKey = "id"
-	// deletedNotesMax bounds the map that each deletion writes again.
+	// deletedNotesMax bounds the remembered deleted topics, whose whole map each deletion rewrites.
 	deletedNotesMax = 5000
 	noteBytesMax    = 4 << 10
 	// recordBytes leaves room for one more note in a record.
 	recordBytes = command.RecordsMaxBytes / 2
 )
 
-// Mark identifies something of a lost cluster. All but FilterMark are hashes, because names may be long.
+// Mark identifies a topic, group, user or setting that the recovery of a lost cluster must
+// leave out. All but FilterExclusion are hashes, because names may be long.
 type Mark string
 
 func markOf(parts ...string) Mark {
@@ -44,16 +45,16 @@ func markOf(parts ...string) Mark {
 	return Mark(base64.RawURLEncoding.EncodeToString(sum[:12]))
 }
 
-// TopicMark identifies a topic.
+// TopicMark excludes a topic from a recovery.
 func TopicMark(id cluster.TopicID) Mark { return markOf("topic", string(id[:])) }
 
-// GroupMark identifies a group with all its offsets.
+// GroupMark excludes a group and all its offsets from a recovery.
 func GroupMark(id string) Mark { return markOf("group", id) }
 
-// UserMark identifies all credentials of a user.
+// UserMark excludes all credentials of a user from a recovery.
 func UserMark(name string) Mark { return markOf("user", name) }
 
-// RowMark identifies an ACL, a quota, or the user of a credential.
+// RowMark excludes an ACL, a quota, or the user of a credential from a recovery.
 func RowMark(r access.Row) Mark {
 	if name, ok := r.User(); ok {
 		return UserMark(name)
@@ -63,7 +64,7 @@ func RowMark(r access.Row) Mark {
 
 const filterPrefix = "acls "
 
-// FilterMark identifies all ACLs that a filter selects.
+// FilterMark excludes all ACLs that a filter selects from a recovery.
 func FilterMark(f access.Filter) Mark {
 	text, _ := json.Marshal(f) // the type always encodes
 	return Mark(filterPrefix + string(text))
@@ -75,18 +76,18 @@ func (m Mark) Filter() (f access.Filter, ok bool) {
 	return f, ok && json.Unmarshal([]byte(text), &f) == nil
 }
 
-// ConfigMark identifies a config of a group, or with "" one of all brokers.
+// ConfigMark excludes a group's config key from a recovery, or a cluster-wide one if group is "".
 func ConfigMark(group, key string) Mark { return markOf("config", group, key) }
 
-// RestWaits reports whether this cluster has recovered chosen topics of a lost one, and
-// has neither recovered nor given up the rest.
+// RestWaits reports whether this cluster has recovered chosen topics of a lost cluster,
+// and has neither recovered nor given up that cluster's other state.
 func (i *Image) RestWaits() bool {
 	_, waits := i.configs[restNotes][restKey]
 	return waits
 }
 
-// Settled returns, in order, what the recovery of the rest must leave out: the topics that
-// were recovered, and the groups and settings that were deleted here since the rest began to wait.
+// Settled returns, in order, what a later recovery of the unrecovered state must leave out: the
+// topics already recovered, and the groups and settings deleted here since the partial recovery.
 func (i *Image) Settled() (marks []Mark) {
 	for _, key := range slices.Sorted(maps.Keys(i.configs[restNotes])) {
 		if key != restKey {
@@ -104,7 +105,7 @@ func (i *Image) SetRestWaits(waits bool) []command.Record {
 	case waits:
 		return noteRecords(restNotes, []command.ConfigChange{{Key: restKey}})
 	}
-	// The marks may take several commands, so the rest stops waiting first.
+	// Deleting the exclusions may take several commands, so the flag is cleared first.
 	changes := []command.ConfigChange{{Key: restKey, Delete: true}}
 	for _, m := range i.Settled() {
 		changes = append(changes, command.ConfigChange{Key: string(m), Delete: true})
@@ -112,7 +113,8 @@ func (i *Image) SetRestWaits(waits bool) []command.Record {
 	return noteRecords(restNotes, changes)
 }
 
-// Settle returns the notes that must precede some records while RestWaits.
+// Settle returns the records that keep a later recovery from undoing the given records. They
+// must be proposed first, and there are none without unrecovered state.
 func (i *Image) Settle(records []command.Record) []command.Record {
 	if !i.RestWaits() {
 		return nil
@@ -124,7 +126,7 @@ func (i *Image) Settle(records []command.Record) []command.Record {
 	return i.Note(marks...)
 }
 
-// Note returns the records that add marks to Settled. There are none unless RestWaits.
+// Note returns the records that add to RecoveryExclusions, or none without unrecovered state.
 func (i *Image) Note(marks ...Mark) []command.Record {
 	var changes []command.ConfigChange
 	for _, m := range marks {
@@ -145,7 +147,7 @@ func settledBy(record command.Record) (marks []Mark) {
 	}
 	switch r := record.(type) {
 	case command.TopicHeld:
-		// An offline topic cannot be deleted, and one that is only begun must be planned again.
+		// An offline topic needs no exclusion: it cannot be deleted, and its unfinished recovery must be planned again.
 		if r.Hold != cluster.HoldOffline {
 			marks = append(marks, TopicMark(r.Topic))
 		}
@@ -172,17 +174,17 @@ type DeletedTopic struct {
 	Replication     int               `json:"replication"`
 	TieredByDefault bool              `json:"tieredByDefault,omitempty"`
 	Configs         map[string]string `json:"configs,omitempty"`
-	// LeaderEpoch is the highest of its partitions. The topic's queues may have seen it.
+	// LeaderEpoch is the highest leader epoch of the topic's partitions. Share groups may have seen it.
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch,omitempty"`
 }
 
-// ExistsOrMayReturn reports whether a topic exists, or is noted for an undelete.
+// ExistsOrMayReturn reports whether a topic exists, or was deleted and may still be recovered.
 func (i *Image) ExistsOrMayReturn(id cluster.TopicID) bool {
 	_, exists := i.TopicByID(id)
 	return exists || i.configs[deletedNotes][cluster.UUID(id).String()] != ""
 }
 
-// DeletedTopics yields the noted topics that do not exist again, in a stable order.
+// DeletedTopics yields the remembered deleted topics that have not been recovered, in a stable order.
 func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	return func(yield func(cluster.TopicID, DeletedTopic) bool) {
 		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedNotes])) {
@@ -198,8 +200,8 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	}
 }
 
-// NoteDeletions returns the notes that must precede the deletion of some topics. They
-// also drop the notes of topics that are back, or past the recovery window.
+// NoteDeletions returns the records that save topics' settings, and must precede their deletion.
+// They also drop the saved settings of topics that are recovered, or past the recovery window.
 func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.Record {
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
@@ -234,7 +236,7 @@ func (i *Image) NoteSchemaID(id int) []command.Record {
 	return noteRecords(schemaNotes, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
 }
 
-// BrokerConfigsChanged reports whether Configs lists more than notes.
+// BrokerConfigsChanged reports whether real broker configs changed, and not only notes for a recovery.
 func (d *Delta) BrokerConfigsChanged() bool {
 	return slices.ContainsFunc(d.Configs, func(id cluster.BrokerID) bool { return id >= cluster.NoBroker })
 }

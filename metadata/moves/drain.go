@@ -14,7 +14,7 @@ import (
 func Hosted(img *image.Image, id cluster.BrokerID) int32 { return int32(img.Holding(id).Replicas) }
 
 // CheckRoom refuses a drain if the other brokers cannot hold the replicas. Partitions that
-// cannot move yet need their place too.
+// cannot move yet need capacity too.
 func CheckRoom(img *image.Image, id cluster.BrokerID, known Limits) error {
 	leaving := append(slices.Clone(img.Movement().Drained), id)
 	all := Partitions(img, leaving, nil)

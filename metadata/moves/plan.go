@@ -32,7 +32,7 @@ func Members(img *image.Image, leaving []cluster.BrokerID) (members []placement.
 	return members
 }
 
-// Partitions describes all partitions.
+// Partitions returns all partitions as input for the planner, and pins those that must not move.
 func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Sizes) []placement.Placed {
 	all := make([]placement.Placed, 0, img.PartitionCount())
 	for t := range img.Topics() {

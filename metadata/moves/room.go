@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/placement"
 )
 
-// Limits holds limits of replicas that are known from elsewhere than the image. They are
-// newer, and a broker that registered while it was alone has none in the image.
+// Limits holds brokers' replica limits that override those in the image. They are newer,
+// and a broker that registered while it was alone has no limit in the image.
 type Limits map[cluster.BrokerID]int
 
 // Of returns a broker's limit of replicas, or 0 if it has none.

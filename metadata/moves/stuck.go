@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// addStuck names the least remedy for each replica that no broker can take.
+// addStuck adds a reason, with the smallest remedy, for each replica that no broker can take.
 func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) {
 	toStart := brokersToStart(img, leaving, stuck, room)
 	for _, s := range stuck {
@@ -77,7 +77,7 @@ func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placem
 	return toStart
 }
 
-// unusable says why the brokers without a replica of the partition take none.
+// unusable says why the other brokers cannot take a stuck replica.
 func unusable(img *image.Image, s placement.Stuck) string {
 	var text strings.Builder
 	for _, m := range Members(img, img.Movement().Drained) {

@@ -24,7 +24,7 @@ func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck
 	return w.list()
 }
 
-// waits has each obstacle once.
+// waits lists why moves wait, with one entry for each distinct reason.
 type waits []wait
 
 type wait struct {

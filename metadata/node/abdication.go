@@ -10,13 +10,13 @@ import (
 	"strandline/internal/cluster"
 )
 
-// slowBarriersMax is how many barriers in a row may take a quarter of a session. Beyond
-// that, heartbeats are answered too late for the leases.
+// slowBarriersMax is how many Raft barriers in a row may take a quarter of the session
+// timeout. Beyond that, heartbeats are answered too late to renew the brokers' leases.
 const slowBarriersMax = 3
 
-// watchOwnOffice makes a controller that cannot do its job nominate a successor. Raft
-// would keep it: its heartbeats need no disk, and only connections that it has dialled.
-// A nomination needs no more than that, whereas Raft's own hand-over needs the disk.
+// watchOwnOffice nominates a successor when this controller's disk fails or other nodes cannot
+// reach it. Raft would keep it as leader, since Raft's heartbeats need only outgoing connections
+// and no disk. The same holds for a nomination, whereas Raft's leadership transfer needs the disk.
 func (n *Node) watchOwnOffice(ctx context.Context) {
 	session := n.cfg.Broker.SessionTimeout
 	every := min(max(session/16, probeEvery), probeMax/2)
@@ -54,16 +54,16 @@ func (n *Node) watchOwnOffice(ctx context.Context) {
 // succession is what a controller knows when it considers giving up its role. It is pure.
 type succession struct {
 	own    outlook
-	others []outlook // with Reached
+	others []outlook // the other nodes' views, with Reached filled in
 	voters map[cluster.BrokerID]string
-	// failing says that the controller's disk is at fault. desperate says that it has hung
-	// for so long that an ailing voter is not just a later victim of the same pause.
+	// diskFailing says that the controller's disk hangs or is too slow. longHang says that it has
+	// hung for a whole session, so a voter with a slow disk is not just entering the same stall.
 	failing, desperate bool
 }
 
-// heir returns the voter that would be a better controller, if any. Without a failing
-// disk, more nodes must reach it than reach the controller. The role therefore comes to
-// rest, whichever links are broken.
+// heir returns the voter that would be a better controller, if any. Unless the
+// controller's disk fails, more nodes must reach that voter than reach the controller. So
+// the role cannot move in circles, whichever links are broken.
 func (s succession) heir() (cluster.BrokerID, bool) {
 	able := slices.DeleteFunc(slices.Clone(s.others), func(o outlook) bool {
 		return !s.couldLead(o) || !s.failing && 1+s.reaching(o.Node) <= s.reaching(s.own.Node)

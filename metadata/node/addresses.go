@@ -10,12 +10,12 @@ import (
 	"strandline/internal/peer"
 )
 
-// serverID is the name that Raft has for a node with a metadata directory.
+// serverID returns the Raft server id of a node: its node id and the id of its metadata directory.
 func serverID(id cluster.BrokerID, dir cluster.DirectoryID) string {
 	return fmt.Sprintf("%d-%s", id, dir)
 }
 
-// serverNode is the node of a server id.
+// serverNode returns the node id in a Raft server id.
 func serverNode(id string) cluster.BrokerID {
 	number, _, _ := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(number, 10, 32)
@@ -25,7 +25,7 @@ func serverNode(id string) cluster.BrokerID {
 	return cluster.BrokerID(n)
 }
 
-// serverDirectory is the directory of a server id.
+// serverDirectory returns the metadata directory id in a Raft server id.
 func serverDirectory(id string) cluster.DirectoryID {
 	_, text, _ := strings.Cut(id, "-")
 	dir, _ := cluster.ParseUUID(text) // zero stands for unknown
@@ -58,7 +58,7 @@ func (n *Node) addresses(id cluster.BrokerID) (all []string) {
 	return all
 }
 
-// reach notes where a member of this cluster has answered.
+// reach remembers the address at which a member of this cluster last answered.
 func (n *Node) reach(e peer.Endpoint) {
 	n.members.mu.Lock()
 	defer n.members.mu.Unlock()

@@ -16,27 +16,27 @@ import (
 
 const joinMethod = "quorum.join"
 
-// stage is how far a node has come in joining.
+// stage is how far a node has come in joining the cluster.
 type stage string
 
 const (
-	applying  stage = "applying"  // it has no metadata and only asks
-	following stage = "following" // it runs Raft and wants the log
-	caughtUp  stage = "caughtUp"  // it may be given a vote
+	applying  stage = "applying"  // the node has no metadata, and asks whether it may join
+	following stage = "following" // the node runs Raft and wants the log
+	caughtUp  stage = "caughtUp"  // the node has the log and may become a voter
 )
 
 type joinRequest struct {
 	Card  card  `json:"card"`
 	Stage stage `json:"stage"`
-	// History and Voters are those of the node's metadata. Older releases send neither.
+	// History and Voters come from the joining node's metadata. Older releases send neither.
 	History state.History      `json:"history"`
 	Voters  []cluster.BrokerID `json:"voters"`
 }
 
 type joinReply struct {
 	Card    card   `json:"card"`
-	Refusal string `json:"refusal,omitempty"` // final; a call's error is worth another attempt
-	// Diverged tells the node to stop until it is told to rejoin.
+	Refusal string `json:"refusal,omitempty"` // a permanent refusal; a call that fails may be retried
+	// Diverged makes the joining node stop until an operator tells it to rejoin.
 	Diverged bool `json:"diverged,omitempty"`
 }
 
@@ -53,8 +53,8 @@ func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) 
 	return joinReply{Card: n.card()}, err
 }
 
-// presiding fails unless this node is the active controller, so that its image has
-// all that earlier ones decided.
+// presiding fails unless this node is the active controller, whose image has every
+// decision of earlier controllers.
 func (n *Node) presiding() error {
 	if n.members.running.Load() && n.members.ctx.Err() == nil {
 		if t, _ := n.quorum.Tenure(); t.Leader && uint64(n.Image().ControllerEpoch()) == t.Term {
@@ -94,7 +94,7 @@ func (n *Node) inTurn(ctx context.Context, change func(context.Context) error) e
 	}
 }
 
-// admit is the controller's side of joining.
+// admit handles a join request on the controller: it checks the node and adds it to the quorum.
 func (n *Node) admit(ctx context.Context, req *joinRequest) error {
 	if err := n.presiding(); err != nil {
 		return err
@@ -127,8 +127,8 @@ func (n *Node) admit(ctx context.Context, req *joinRequest) error {
 	})
 }
 
-// examine checks that a process can follow the log, can be reached, and is the only
-// one with its id.
+// examine checks that a joining process supports the metadata level, is reachable, and has
+// a node id that no other process uses.
 func (n *Node) examine(ctx context.Context, self, c *card) error {
 	m, img, id := &n.members, n.Image(), c.Node.ID
 	if level := max(img.Level(), image.ClusterLevel); c.Node.MaxLevel < level {
@@ -163,8 +163,8 @@ func (n *Node) examine(ctx context.Context, self, c *card) error {
 	return nil
 }
 
-// callBack looks for a process at the address that its node had, and then at the one
-// that it names.
+// callBack connects back to a joining node, first at its former address and then at the
+// one that it advertises. It fails if another process answers with that node id.
 func (n *Node) callBack(ctx context.Context, c *card, former string) error {
 	id := c.Node.ID
 	places := []string{former, c.Node.Address}
@@ -210,7 +210,7 @@ func (n *Node) examineNew(ctx context.Context, self *card, req *joinRequest) err
 	return hookError(ctx, n.cfg.CheckJoin(ctx, c.Node))
 }
 
-// enrol records a node and makes it a member, in the order of D7.
+// enrol registers a node and adds it to Raft as an observer, in the order of D7.
 func (n *Node) enrol(ctx context.Context, self, c *card) error {
 	if !n.Image().Clustered() {
 		if err := n.markDirectories(); err != nil {
@@ -233,7 +233,7 @@ func (n *Node) enrol(ctx context.Context, self, c *card) error {
 	return n.quorum.AddObserver(c.server())
 }
 
-// record registers a node unless the image has it so already.
+// record registers a node unless the image has the same registration already.
 func (n *Node) record(ctx context.Context, r request.Node) error {
 	if old, _ := n.Image().Node(r.ID); reflect.DeepEqual(old, r) {
 		return nil
@@ -242,8 +242,8 @@ func (n *Node) record(ctx context.Context, r request.Node) error {
 	return err
 }
 
-// markDirectories locks older builds out. The metadata directory comes first, so one
-// that is unmarked beside marked logs is an old copy.
+// markDirectories gives all directories the cluster format, which older releases refuse. The
+// metadata directory comes first, so an unmarked one beside marked log directories is an old copy.
 func (n *Node) markDirectories() error {
 	if err := n.dir.markClustered(); err != nil || n.cfg.Logs == nil {
 		return err

@@ -15,7 +15,7 @@ import (
 // before the call.
 type barriers struct {
 	q      *quorum.Quorum
-	wanted chan struct{} // cap 1
+	wanted chan struct{} // capacity 1
 	// slow counts the latest barriers, in a row, that took slowAfter or longer.
 	slow      atomic.Int32
 	slowAfter time.Duration
@@ -24,7 +24,7 @@ type barriers struct {
 	pending *barrier
 }
 
-// barrier is one such entry.
+// barrier is one empty Raft entry whose commit callers wait for.
 type barrier struct {
 	done chan struct{}
 	term uint64 // Raft's term after the commit, 0 after a failure

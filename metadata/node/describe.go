@@ -13,8 +13,8 @@ import (
 
 const describeMethod = "quorum.describe"
 
-// Quorum describes the metadata quorum as this node knows it. Only the leader knows
-// how far the others are.
+// Quorum describes the metadata quorum as this node knows it. Only the leader knows the
+// other members' progress.
 func (n *Node) Quorum() (watch.Quorum, error) {
 	s, now := n.quorum.Status(), n.cfg.Now()
 	q := watch.Quorum{Leader: serverNode(s.Leader), Epoch: int64(s.Term), Committed: s.Committed}

@@ -20,7 +20,7 @@ const (
 	metaName  = "meta.properties"
 	lockName  = ".lock"
 	formatKey = "strandline.format"
-	// A directory has loneFormat until a second node joins.
+	// A directory has singleNodeFormat until a second node joins.
 	loneFormat    = 1
 	clusterFormat = 2
 	formatVersion = clusterFormat // the newest
@@ -37,11 +37,11 @@ var (
 	ErrDiverged = errors.New("metadata has diverged")
 )
 
-// DirError refuses metadata.log.dir. The process exits 3 on it.
+// DirError says why metadata.log.dir cannot be used. The process then exits with status 3.
 type DirError struct {
 	Dir    string
-	Reason string // a sentence
-	Remedy string // a sentence, may be empty
+	Reason string // a sentence for the operator
+	Remedy string // what the operator can do; may be empty
 	Cause  error  // disk.ErrLocked, ErrForeign, ErrNewerFormat, ErrWiped, ErrDiverged, or another
 }
 
@@ -117,7 +117,7 @@ type directory struct {
 	fs    disk.FS
 	path  string
 	lock  io.Closer
-	fresh bool // without meta.properties
+	fresh bool // the directory has no meta.properties yet
 	properties
 }
 
@@ -125,8 +125,7 @@ type directory struct {
 // existing one nothing changes but the lock file (D1).
 func openDirectory(fs disk.FS, dir string, node cluster.BrokerID) (*directory, error) {
 	d := &directory{fs: fs, path: path.Clean(dir)}
-	// Before the lock, so that a foreign directory gets no file of ours, and
-	// again under it.
+	// Check before locking, so that a foreign directory gets no lock file. Check again under the lock.
 	if err := d.check(node); err != nil {
 		return nil, err
 	}
@@ -196,7 +195,7 @@ func (d *directory) kafka() (string, bool) {
 	return "", false
 }
 
-// checkFresh refuses a directory that has our data but not our name on it.
+// checkFresh refuses a directory that has metadata but no meta.properties.
 func (d *directory) checkFresh() error {
 	for _, name := range storeNames {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
@@ -219,8 +218,8 @@ func (d *directory) wiped(logDirs []string) *DirError {
 	return e
 }
 
-// orElsewhere puts the likeliest remedy first where metadata and logs do not belong
-// together and the path is relative.
+// orElsewhere adds a hint to an error about metadata that does not match the logs: a
+// relative metadata.log.dir depends on the working directory.
 func (d *directory) orElsewhere(e *DirError) *DirError {
 	if path.IsAbs(d.path) {
 		return e

@@ -14,13 +14,13 @@ import (
 // arrive while it is busy are merged into one delta; so its memory is bounded by
 // the number of partitions, and the state never waits for a subscriber.
 type dispatcher struct {
-	wake chan struct{} // cap 1
+	wake chan struct{} // capacity 1
 	stop chan struct{}
 	done chan struct{}
 
 	mu         sync.Mutex
 	image      *image.Image
-	delta      *image.Delta             // leads to image from the one before
+	delta      *image.Delta             // from the previous image to the current one
 	topics     map[cluster.TopicID]bool // changed since the last delivery
 	partitions map[cluster.TopicPartition]bool
 	images     []*imageSubscriber
@@ -29,7 +29,7 @@ type dispatcher struct {
 
 type imageSubscriber struct {
 	fn   func(*image.Image, *image.Delta)
-	last *image.Image // nil: never called
+	last *image.Image // the last image delivered; nil before the first call
 	subscription
 }
 
@@ -38,7 +38,7 @@ type catalogSubscriber struct {
 	subscription
 }
 
-// subscription makes cancel wait for a running call.
+// subscription guards a subscriber's callback, so that cancel waits for a running call.
 type subscription struct {
 	mu       sync.Mutex
 	canceled bool
@@ -68,7 +68,7 @@ func startDispatcher(img *image.Image) *dispatcher {
 	return d
 }
 
-// changed takes a change from the state; it does not block.
+// changed queues a change of the state for the subscribers. It does not block.
 func (d *dispatcher) changed(c state.Change) {
 	d.mu.Lock()
 	d.image, d.delta = c.Image, c.Delta
@@ -109,7 +109,7 @@ func (d *dispatcher) deliver() {
 	d.topics, d.partitions = map[cluster.TopicID]bool{}, map[cluster.TopicPartition]bool{}
 	d.mu.Unlock()
 
-	diffs := map[*image.Image]*image.Delta{} // by From
+	diffs := map[*image.Image]*image.Delta{} // keyed by the image that the delta starts from
 	if delta != nil {
 		diffs[delta.From] = delta
 	}
@@ -129,7 +129,7 @@ func (d *dispatcher) deliver() {
 			diffs[s.last] = c
 		}
 		if c.Empty() && !first {
-			continue // the index alone: the next delta covers it
+			continue // only the index changed, which the next delta covers
 		}
 		s.call(func() { s.fn(img, c) })
 		s.last = img

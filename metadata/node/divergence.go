@@ -77,7 +77,7 @@ func (n *Node) compare(id cluster.BrokerID, h state.History) error {
 
 // part ends the Raft streams to a node with a different history, and describes the problem.
 func (n *Node) part(id cluster.BrokerID) error {
-	n.members.streams.drop(id) // they were opened before the histories parted
+	n.members.streams.drop(id) // these connections were opened before the histories diverged
 	err := fmt.Errorf("the metadata of node %d and node %d have diverged, as after a restore from backups, so they do not vote together; "+
 		"start all voters, and the nodes in the minority then stop and name the remedy; "+
 		"if no majority agrees, restore all nodes again and start the newest backup first", min(n.id, id), max(n.id, id))
@@ -85,14 +85,14 @@ func (n *Node) part(id cluster.BrokerID) error {
 	return err
 }
 
-// errOutvoted is the controller's verdict on a node that has to give its metadata up.
+// errOutvoted means that a node must discard its metadata, because most voters have another history.
 var errOutvoted = errors.New("the node's metadata has diverged from that of most voters")
 
-// judge compares a node that announces itself with this controller. The controller may
-// be the one that has diverged, so only a majority of the voters overrules the node.
+// judge compares a joining node's history with this controller's. The controller may be
+// the one that has diverged, so only a majority of the voters overrules the node.
 func (n *Node) judge(req *joinRequest) error {
 	id, own := req.Card.Node.ID, n.state.History()
-	// own must be of this node's tenure, so presiding is asked after it was read.
+	// own must have been read while this node was the active controller, so that is checked afterwards.
 	if !own.Differs(req.History) && (!req.History.Overruns(own, n.quorum.LastIndex()) || n.presiding() != nil) {
 		return nil
 	}
@@ -115,9 +115,9 @@ func (n *Node) judge(req *joinRequest) error {
 	return err
 }
 
-// outvoted reports whether the agreeing voters overrule a node that knows the voters in
-// theirs. Either side may be a backup from before the cluster grew, so a controller with
-// no more voters than the node also needs a majority of the node's.
+// outvoted reports whether the voters that agree with the controller overrule a node whose
+// own voter list is theirs. Either side may be a backup from before the cluster grew. So a
+// controller with no more voters than the node also needs a majority of the node's voters.
 func outvoted(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID) bool {
 	shared := slices.DeleteFunc(slices.Clone(theirs), func(id cluster.BrokerID) bool { return !slices.Contains(agreeing, id) })
 	return 2*len(agreeing) > voters && (voters > len(theirs) || 2*len(shared) > len(theirs))
@@ -143,7 +143,7 @@ func (n *Node) contest(ctx context.Context) {
 	}
 }
 
-// introduce adds this node's card and history to a request.
+// introduce adds this node's info, history and voters to a join request.
 func (n *Node) introduce(req joinRequest) joinRequest {
 	if req.Card = n.card(); req.Card.Running {
 		req.History, req.Voters = n.state.History(), n.roster().voterIDs()
@@ -151,14 +151,14 @@ func (n *Node) introduce(req joinRequest) joinRequest {
 	return req
 }
 
-// condemn records the controller's verdict, and returns the refusal.
+// condemn records on disk that the controller found this metadata diverged, and returns the error.
 func (d *directory) condemn(controller cluster.BrokerID) error {
 	reason := fmt.Sprintf("its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups", controller)
 	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedName), []byte(reason+"\n"))
 	return errors.Join(d.diverged(reason), err)
 }
 
-// checkVerdict refuses a directory that has been condemned.
+// checkVerdict refuses a directory that is marked as diverged.
 func (d *directory) checkVerdict() error {
 	reason, err := disk.ReadFile(d.fs, path.Join(d.path, divergedName))
 	if err != nil {
@@ -172,7 +172,7 @@ func (n *Node) finishRejoin(ctx context.Context) error {
 	if !n.dir.rejoins() {
 		return nil
 	}
-	// Logs that are ahead of the cluster have diverged too, even without a verdict.
+	// Logs that are ahead of the cluster have diverged too, even without the marker file.
 	if logs := n.cfg.Logs; logs != nil && (n.dir.checkVerdict() != nil || logs.SeenIndex() > n.Image().Index()) {
 		if err := logs.Adopt(ctx); err != nil {
 			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)

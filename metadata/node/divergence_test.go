@@ -276,8 +276,8 @@ func TestRestoredNodesStartInAnyOrder(t *testing.T) {
 					all[i].requireRejoin(errs[i])
 				}
 				create(t, c.Node, "after")
-				// Two older backups can elect a leader for a term that the newest has used.
-				// Every node then refuses the second start of that tenure.
+				// Two older backups can elect a leader for a term that the newest has used. Every node
+				// then refuses the second start of that controller epoch.
 				requireOneImage(t, all...)
 			})
 		})

@@ -16,7 +16,7 @@
 //	meta.properties   Kafka's: version, cluster.id, node.id, directory.id; and
 //	                  strandline.format
 //	rejoin            made by an operator: fetch the metadata from the cluster again
-//	diverged          the controller's verdict; refuses every start until a rejoin
+//	diverged          marks diverged metadata; every start fails until a rejoin
 //	state/            package state
 //	raft/ snapshots/  package quorum
 //
@@ -46,18 +46,17 @@
 //
 // # Joining
 //
-// A node greets the others (survey.go) and judges their answers (view.go). It then
-// applies to the controller, follows the log, and reports that it has caught up
+// A node probes the others (probe.go) and evaluates their answers (probe_round.go). It
+// then applies to the controller, follows the log, and reports that it has caught up
 // (join.go). One goroutine repeats that report until Close. The controller checks and
-// records the node (admit.go) and changes the voters (roster.go, voters.go).
+// records the node (admit.go) and changes the voters (raft_members.go, voters.go).
 //
 // # Failover
 //
-// Submit forwards to the quorum's leader (forward.go). It repeats a request only if
-// that was not carried out, or if twice is as good as once. Every node watches the
-// others' processes (liveness.go). The controller fences the dead, and the voters
-// replace a dead or stopping controller (succession.go). A controller that cannot do
-// its job nominates a successor (abdication.go). See docs/decisions/0011 and 0023.
+// Submit forwards to the quorum's leader (forward.go). It repeats a request only if that was not carried
+// out, or if it is idempotent. Every node watches the others' processes (liveness.go). The controller
+// fences dead brokers, and the voters replace a dead or stopping controller (succession.go). A
+// controller that cannot do its job nominates a successor (resign.go). See docs/decisions/0011 and 0023.
 //
 // Errors: *DirError from Open, Start and Config.Fatal; *ConfigError from Start; from
 // Submit the sentinels of package request.

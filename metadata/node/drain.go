@@ -12,10 +12,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// ballot sorts the seats for a hand-over of votes. Its methods are pure.
+// ballot groups the Raft members for moving votes off drained nodes. Its methods are pure.
 type ballot struct {
 	leaving roster // drained voters
-	staying roster // the other voters
+	staying roster // voters that are not drained
 	heirs   roster // observers that can take a vote; those that an operator has demoted come last
 }
 
@@ -50,15 +50,15 @@ func (b ballot) votersAfter(now int) (int, bool) {
 
 const noHeir = "No other node can take the vote of node %d. Start a node that has the controller role; it joins as an observer."
 
-// drain refuses the drain of a voter that has no heir, and passes the rest to the
-// controller. It runs in turn.
+// drain refuses to drain a voter that no observer can replace, and submits any other drain
+// to the controller. The caller holds the membership lock.
 func (n *Node) drain(ctx context.Context, req request.Drain) error {
 	img, r := n.Image(), n.roster()
 	m := img.Movement()
 	req.Voters = 0
 	if voters := r.voterIDs(); !req.Cancel && !m.IsDrained(req.Broker) && slices.Contains(voters, req.Broker) {
 		now := len(voters)
-		if len(r.ballot(m.Drained).leaving) > 0 { // an earlier hand-over is unfinished
+		if len(r.ballot(m.Drained).leaving) > 0 { // an earlier drain has not transferred its vote yet
 			now = int(m.Voters)
 		}
 		after, ok := r.ballot(append(slices.Clone(m.Drained), req.Broker)).votersAfter(now)
@@ -75,7 +75,7 @@ func (n *Node) drain(ctx context.Context, req request.Drain) error {
 	return err
 }
 
-// describeMoves adds the votes to the controller's answer.
+// describeMoves answers DescribeMoves, and adds which drained nodes are still voters and why.
 func (n *Node) describeMoves(ctx context.Context) (request.Result, error) {
 	result, err := n.loop.submit(ctx, request.DescribeMoves{}, n.gone)
 	status, ok := result.(request.MovesStatus)
@@ -122,8 +122,8 @@ func (n *Node) passVotes(ctx context.Context) {
 	}
 }
 
-// passVote promotes an heir and then demotes a drained voter. A running node keeps its
-// vote until it has no replicas, so an early cancel changes no voter. It runs in turn.
+// passVote promotes an observer and then demotes a drained voter. A running node keeps its vote until
+// it has no replicas, so an early cancel changes no voter. The caller holds the membership lock.
 func (n *Node) passVote(ctx context.Context) error {
 	img, r := n.Image(), n.roster()
 	b := r.ballot(img.Movement().Drained)

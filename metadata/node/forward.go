@@ -14,8 +14,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// Methods of the controller. Each has its own connections, so other requests never
-// delay a heartbeat.
+// The controller's RPC methods. Each has its own connections, so other requests never delay a heartbeat.
 const (
 	methodSubmit    = "controller.submit"
 	methodHeartbeat = "controller.heartbeat"
@@ -23,7 +22,7 @@ const (
 )
 
 const (
-	// Pauses between attempts. A new controller ends a pause early.
+	// Backoff between attempts to forward a request. A new controller ends a pause early.
 	forwardRetryFirst = 2 * time.Millisecond
 	forwardRetryMost  = 250 * time.Millisecond
 	// deposedGrace is how long a replaced controller may still take to answer.
@@ -37,8 +36,8 @@ var (
 	errNodeStopped = request.Refuse(request.ErrNotController, "the node has stopped")
 )
 
-// forwarded is a request on its way to the controller. Without one, it asks only
-// for the index.
+// forwarded is a request on its way to the controller. An empty Request asks only for the
+// controller's applied index.
 type forwarded struct {
 	Request json.RawMessage `json:"request,omitempty"`
 }
@@ -46,13 +45,13 @@ type forwarded struct {
 type forwardedReply struct {
 	NotActive bool            `json:"notActive,omitempty"`
 	Reply     json.RawMessage `json:"reply,omitempty"`
-	Index     uint64          `json:"index,omitempty"` // of an image that shows the outcome
+	Index     uint64          `json:"index,omitempty"` // Raft index of an image that includes the request's effect
 }
 
 // Submit implements watch.Watch on any node. It waits for a controller until ctx
 // ends, and returns once the local image shows the outcome (D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	var unknown error // of an earlier attempt
+	var unknown error // the ErrOutcomeUnknown of an earlier attempt, if any
 	for failures := 0; ; failures++ {
 		leader, changed := n.Controller()
 		result, err := n.attempt(ctx, leader, req)
@@ -94,7 +93,7 @@ func (n *Node) Controller() (cluster.BrokerID, <-chan struct{}) {
 	return serverNode(n.quorum.Leader()), changed
 }
 
-// repeatable reports whether carrying req out twice is as good as once.
+// repeatable reports whether carrying req out twice has the same effect as once.
 func repeatable(req request.Request) bool {
 	switch req := req.(type) {
 	case request.ChangeAccess:
@@ -106,7 +105,7 @@ func repeatable(req request.Request) bool {
 	return false
 }
 
-// attempt asks one node, once.
+// attempt sends req to the given leader, which may be this node. It does not retry.
 func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request.Request) (request.Result, error) {
 	if leader == n.id {
 		if _, ok := req.(request.Heartbeat); ok && !n.quorum.Lone() { // this node's disk may hang
@@ -169,7 +168,7 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	return answer, nil
 }
 
-// untilSucceeded returns a context that ends when awaitSuccessor returns.
+// untilSucceeded returns a context that ends soon after another controller replaces leader.
 func (n *Node) untilSucceeded(ctx context.Context, leader cluster.BrokerID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -179,7 +178,7 @@ func (n *Node) untilSucceeded(ctx context.Context, leader cluster.BrokerID) (con
 	return ctx, cancel
 }
 
-// awaitSuccessor returns when waiting for leader's answer has become pointless.
+// awaitSuccessor returns soon after another controller replaces leader, or when ctx or this node ends.
 func (n *Node) awaitSuccessor(ctx context.Context, leader cluster.BrokerID) {
 	var grace <-chan time.Time
 	for {
@@ -210,7 +209,7 @@ func (n *Node) control(ctx context.Context, req request.Request) (request.Result
 	return n.loop.submit(ctx, req, n.gone)
 }
 
-// serveForwarded begins to take the requests of other nodes, and to watch them.
+// serveForwarded registers the handlers of forwarded requests, and starts to monitor the other nodes.
 func (n *Node) serveForwarded() {
 	if n.cfg.Mesh == nil {
 		return

@@ -14,19 +14,19 @@ import (
 const (
 	// joinMax bounds one request to join, and one wait to catch up.
 	joinMax = 30 * time.Second
-	// announceEvery is how often a member repeats its announcement.
+	// announceEvery is how often a member repeats its join request to the controller.
 	announceEvery = 2 * time.Second
-	// assembleMax bounds how long a founder waits for the other voters to get their votes.
+	// assembleMax bounds how long a cluster's first node waits for the other voters to join.
 	assembleMax = 15 * time.Second
 )
 
-// look surveys the other nodes, and refuses a node that must not be among them.
+// look probes the other nodes. It fails if this node's id is in use, or they are another cluster.
 func (n *Node) look(ctx context.Context) (*view, error) {
 	v := n.survey(ctx)
 	if s, ok := v.twin(); ok {
 		return v, duplicate(n.id, s.at.Address)
 	}
-	// A lone broker is outnumbered by any stranger, since it would serve at once.
+	// A lone broker would serve at once, so one node of another cluster is enough to refuse its start.
 	if text, outnumbered := v.stranger(); outnumbered || text != "" && !n.dir.clustered() {
 		e := n.dir.refuse(ErrForeign, "it belongs to cluster.id %s, but %s", v.self.ClusterID, text)
 		e.Remedy = "two clusters cannot merge: correct controller.quorum.voters, or give this node empty directories to join the other"
@@ -35,8 +35,8 @@ func (n *Node) look(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// findCluster is one attempt of a node without metadata. On success the directory is
-// named: as a lone voter's if this node founds the cluster, else as a member's.
+// findCluster makes one attempt to found or join a cluster, for a node without metadata. On success
+// it writes meta.properties: in the single-node format for a founder, else in the cluster format.
 func (n *Node) findCluster(ctx context.Context) error {
 	v, err := n.look(ctx)
 	if err == nil {
@@ -78,7 +78,7 @@ func (n *Node) apply(ctx context.Context, controller peer.Endpoint) (err error) 
 	return n.dir.name(n.id, reply.Card.ClusterID, clusterFormat)
 }
 
-// hookError makes an error of Config.CheckJoin final, unless it may pass.
+// hookError makes an error of Config.CheckJoin permanent, unless a retry may help.
 func hookError(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, ErrNotYet) || ctx.Err() != nil {
 		return err
@@ -128,8 +128,8 @@ func (n *Node) announce(ctx context.Context, at stage, look func(context.Context
 	return n.tell(ctx, controller, at, n.quorum.LeaderChanged())
 }
 
-// tell sends one announcement. It gives up when the controller changes, since the old
-// one may be frozen.
+// tell sends one join request to the controller. It gives up when the controller changes,
+// since the old one may be frozen.
 func (n *Node) tell(ctx context.Context, controller peer.Endpoint, at stage, changed <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -171,7 +171,7 @@ func (n *Node) enter(ctx context.Context) error {
 	})
 }
 
-// stay repeats the announcement until the node closes. A new controller thereby
+// stay repeats this node's join request until the node closes. A new controller thereby
 // finishes the changes of membership that its predecessor began.
 func (n *Node) stay() {
 	ctx := n.members.ctx

@@ -14,25 +14,25 @@ import (
 	"strandline/metadata/request"
 )
 
-// streamPresence carries the 16 bytes of the accepting node's incarnation id, and
-// then echoes single bytes. The kernel closes it when the process ends.
+// streamPresence names the stream that shows whether a node's process runs: the kernel closes it when
+// the process ends. It carries the accepting node's incarnation id (16 bytes), then echoes single bytes.
 const streamPresence = "presence"
 
 const (
-	probeEvery     = 25 * time.Millisecond // while refusals add up
-	probeIdleEvery = time.Second           // once a node is down or unreachable
-	probeMax       = 2 * time.Second       // of one attempt
+	probeEvery     = 25 * time.Millisecond // probe interval while counting refused connections
+	probeIdleEvery = time.Second           // probe interval once a node is down or unreachable
+	probeMax       = 2 * time.Second       // bounds one attempt to connect
 )
 
-// liveness notices the end of other nodes' processes. It keeps a connection to each,
-// so a new controller has the evidence from its first moment.
+// liveness detects that another node's process has ended. Every node keeps a connection to
+// every other, so a new controller knows at once which nodes are dead.
 type liveness struct {
 	n           *Node
 	incarnation cluster.IncarnationID
 	ctx         context.Context // ends when the node closes or fails
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
-	deaths      broadcast // a process has ended
+	deaths      broadcast // fires when another node's process has ended
 	echoes      broadcast // a node has answered a ping
 	visits      broadcast // a node has connected, so it may be back
 
@@ -124,7 +124,7 @@ func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
 		})
 		if isRefusal(err) {
 			for _, other := range v.n.others() {
-				v.awaitsEcho(other.Node, time.Now()) // see evidence.ended
+				v.awaitsEcho(other.Node, time.Now()) // livenessEvidence.incarnationEnded needs a fresh echo from each node
 			}
 		}
 		if died {
@@ -206,7 +206,7 @@ func (v *liveness) ended(b *image.Broker) bool {
 	return e.ended(b.Incarnation, others, max(len(voters)/2, min(len(others), 1)))
 }
 
-// arrived notes the requests that prove a broker alive.
+// arrived records the time of a heartbeat or registration, which proves its broker alive.
 func (v *liveness) arrived(req request.Request) {
 	heard := func(e *evidence) { e.heard = time.Now() }
 	switch r := req.(type) {
@@ -217,8 +217,8 @@ func (v *liveness) arrived(req request.Request) {
 	}
 }
 
-// rollCallMax is how long a new controller waits for the live brokers before it
-// fences the dead. It elects only brokers that it has heard.
+// rollCallMax is how long a new controller waits for the live brokers' heartbeats before
+// it fences dead brokers. Only a broker that has sent one can be elected.
 const rollCallMax = 100 * time.Millisecond
 
 // fenceDead fences the brokers whose process has ended.

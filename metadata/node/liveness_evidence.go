@@ -19,25 +19,25 @@ const (
 	unseenRefusedFor = time.Second
 )
 
-// evidence is what one node has observed of another's process. It is pure.
+// evidence is what this node has observed of whether another node's process runs. It is pure.
 type evidence struct {
-	running  cluster.IncarnationID // the last one that answered
-	replaced cluster.IncarnationID // the one before it, which has therefore ended
+	running  cluster.IncarnationID // the last incarnation that answered
+	replaced cluster.IncarnationID // the previous incarnation, which has therefore ended
 	closed   time.Time             // when the last connection ended
 	open     bool                  // a connection is open
-	opened   time.Time             // since when
-	heard    time.Time             // when its last registration or heartbeat arrived
+	opened   time.Time             // when the open connection was made
+	heard    time.Time             // when the node's last registration or heartbeat arrived
 
 	pinged time.Time // when the unanswered ping was sent; zero: there is none
-	echoed time.Time // when the last answered one was sent
+	echoed time.Time // when the last answered ping was sent
 
-	refusals     int // in a row
+	refusals     int // refused connections in a row
 	firstRefusal time.Time
 	lastRefusal  time.Time
 	downSince    time.Time // zero: not known to be down
 }
 
-// connected records an answer. It reports whether the node has restarted.
+// connected records a successful connection. It reports whether the node has restarted.
 func (e *evidence) connected(run cluster.IncarnationID) (restarted bool) {
 	if restarted = e.seen() && run != e.running; restarted {
 		e.replaced = e.running

@@ -19,33 +19,33 @@ import (
 )
 
 const (
-	// inFlightMax bounds the items in flight beyond which no request is taken.
+	// inFlightMax is the number of in-flight items at which the loop stops accepting requests.
 	inFlightMax = 1024
-	// queueItems is room for those and for the items of one more call.
+	// queueItems holds inFlightMax items, plus those that one more request adds.
 	queueItems = 4 * inFlightMax
 )
 
-// call is a request with its way back.
+// call is a request to the controller, with the channel for its reply.
 type call struct {
 	req   request.Request
-	reply chan outcome // cap 1
+	reply chan outcome // capacity 1
 }
 
 type outcome struct {
 	result request.Result
 	err    error
-	// unconfirmed is the term of an answer that no commit has backed, else 0.
+	// unconfirmed is the Raft term in which leadership must still be confirmed, or 0 if that is not needed.
 	unconfirmed uint64
 }
 
-// item is a proposal in flight, or a reply that waits for those before it.
+// item is a Raft proposal in flight, or a reply that waits for earlier proposals.
 type item struct {
 	generation uint64
 	proposal   *quorum.Proposal // nil: nothing to wait for
-	first      bool             // of its request
+	first      bool             // this is the first command of its request
 	reply      func(*image.Image) (request.Result, error)
 	call       *call
-	err        error // of the proposal, or the refusal at apply
+	err        error // why the proposal failed, or why the state refused it
 }
 
 // loop drives the controller on one goroutine (D4).
@@ -57,25 +57,25 @@ type loop struct {
 	log   *slog.Logger
 
 	live     *liveness
-	yielding atomic.Bool // the role is being handed over
+	yielding atomic.Bool // the controller's role is passing to another voter
 	barriers *barriers
 	requests chan *call
-	queue    chan *item // to wait
-	done     chan *item // from wait
+	queue    chan *item // items for awaitProposals
+	done     chan *item // items that awaitProposals has completed
 	began    chan begin
 	planned  chan *controller.Plan
 	stop     chan struct{}
 	stopped  chan struct{}
-	led      chan struct{} // closed once a tenure has started
+	led      chan struct{} // closed once this node has become the active controller
 	ledOnce  sync.Once
 	wg       sync.WaitGroup
-	// foundIndex is the image index before the first tenure. It is set before led is closed.
+	// indexBeforeStart is the image index before this process first led. It is set before activated is closed.
 	foundIndex uint64
 	foundOnce  sync.Once
 	// missesHeartbeats is Controller.MissesHeartbeats as of the last tick.
 	missesHeartbeats atomic.Bool
 
-	// The rest belongs to run.
+	// Only the goroutine of run uses the fields below.
 	generation  uint64
 	inFlight    int
 	tenure      quorum.Tenure
@@ -83,7 +83,7 @@ type loop struct {
 	activeSince time.Time
 }
 
-// begin says that everything committed before a tenure is applied.
+// begin reports whether all commands of earlier controllers are applied.
 type begin struct {
 	count uint64
 	err   error
@@ -159,7 +159,7 @@ func (l *loop) run() {
 	}
 }
 
-// handle takes a request. A nil request changes nothing, and only gets confirmed.
+// handle passes a request to the controller. A nil request only confirms this node's leadership.
 func (l *loop) handle(c *call) {
 	switch {
 	case !l.ctrl.Active() || l.yielding.Load():
@@ -169,7 +169,7 @@ func (l *loop) handle(c *call) {
 	default:
 		l.emit(l.ctrl.Handle(c.req, l.now()), c)
 		if _, ok := c.req.(request.Heartbeat); ok {
-			l.fenceDead() // the roll call may be complete
+			l.fenceDead() // every live broker may have sent its first heartbeat now
 		}
 	}
 }
@@ -187,7 +187,7 @@ func (l *loop) drain() {
 	close(l.queue)
 }
 
-// follow takes a change of leadership.
+// follow stops the controller, and begins to start it again if this node leads Raft.
 func (l *loop) follow(t quorum.Tenure) {
 	l.tenure = t
 	l.ctrl.Stop()
@@ -199,7 +199,7 @@ func (l *loop) follow(t quorum.Tenure) {
 	}
 }
 
-// prepare waits for the commands of earlier tenures, off this goroutine.
+// prepare waits, on another goroutine, until the commands of earlier controllers are applied.
 func (l *loop) prepare() {
 	if l.beginning {
 		return // the tick tries again
@@ -212,7 +212,7 @@ func (l *loop) prepare() {
 func (l *loop) start(b begin) {
 	l.beginning = false
 	if b.err != nil || b.count != l.tenure.Count || !l.tenure.Leader {
-		return // a later tenure, or the tick, tries again
+		return // the next leadership change or tick tries again
 	}
 	l.log.Info("this node is the active controller", "epoch", l.tenure.Term)
 	l.foundOnce.Do(func() { l.foundIndex = l.state.Image().Index() })
@@ -234,7 +234,7 @@ func (l *loop) tick() {
 	}
 }
 
-// emit puts an output in flight.
+// emit proposes an output's commands to Raft, and queues its reply behind them.
 func (l *loop) emit(out controller.Output, c *call) {
 	if out.Plan != nil {
 		l.wg.Go(func() {
@@ -248,8 +248,8 @@ func (l *loop) emit(out controller.Output, c *call) {
 	for n, cmd := range out.Commands {
 		data, err := command.Encode(cmd)
 		if err != nil {
-			// The controller bounds its commands; this one and all after it
-			// cannot follow.
+			// The controller bounds the size of commands, so this is unexpected. Later commands depend
+			// on this one, and are dropped with it.
 			l.log.Error("a metadata command cannot be encoded", "err", err)
 			last.err = err
 			l.fail()
@@ -269,7 +269,7 @@ func (l *loop) emit(out controller.Output, c *call) {
 	case l.inFlight == 0:
 		l.answer(last)
 	default:
-		l.push(last) // D3
+		l.push(last) // the reply waits for the commands in flight (D3)
 	}
 }
 
@@ -296,7 +296,7 @@ func (l *loop) push(it *item) {
 	l.queue <- it
 }
 
-// finish takes an item that is no longer in flight.
+// finish handles an item whose proposal has committed or failed, and answers its request.
 func (l *loop) finish(it *item) {
 	l.inFlight--
 	current := it.generation == l.generation
@@ -322,7 +322,7 @@ func (l *loop) finish(it *item) {
 // errForgotten voids an answer that relied on commands which failed.
 var errForgotten = errors.New("an earlier change failed")
 
-// fail forgets everything in flight.
+// fail drops all in-flight commands, and resets the controller to the committed image.
 func (l *loop) fail() {
 	l.generation++
 	l.ctrl.Reset(l.state.Image(), l.now())
@@ -348,7 +348,7 @@ func (l *loop) answer(it *item) {
 	it.call.reply <- o
 }
 
-// submit asks and waits. gone is closed where the node has failed.
+// submit passes a request to the loop and waits for the reply. gone is closed if the node fails.
 func (l *loop) submit(ctx context.Context, req request.Request, gone <-chan struct{}) (request.Result, error) {
 	c := &call{req: req, reply: make(chan outcome, 1)}
 	select {

@@ -26,27 +26,27 @@ const (
 type members struct {
 	began   time.Time
 	streams *streams
-	news    chan struct{}   // cap 1: a caller's card has changed
+	news    chan struct{}   // capacity 1; signals that another node's info has changed
 	ctx     context.Context // ends when the node closes or fails
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	founded bool // by this process, for several voters
+	founded bool // this process founded a cluster that is to have several voters
 
 	running  atomic.Bool // state, quorum and loop may be used
-	joinable atomic.Bool // see Node.Assemble
+	joinable atomic.Bool // other nodes may join; set by Node.AllowJoins
 	waiting  atomic.Pointer[string]
 
-	// turn is held, by filling it, during a change of the membership. It guards the
-	// fields below it.
+	// turn is a channel used as a lock during a change of the Raft membership. It guards
+	// applicants and replacedVoters.
 	turn chan struct{}
-	// applicants are the servers that have caught up, with whether they claim a vote.
+	// applicants are the servers that have caught up, with whether each is configured as a voter.
 	applicants map[string]bool
 	// heirs are the nodes whose old directory this controller removed from the voters.
 	heirs map[cluster.BrokerID]bool
 
 	mu      sync.Mutex
 	self    card
-	heard   map[cluster.BrokerID]card   // from the nodes that greeted this one
+	heard   map[cluster.BrokerID]card   // from the nodes that have probed this one
 	reached map[cluster.BrokerID]string // address that last worked
 	checked map[cluster.BrokerID]string // process that this controller last admitted
 	said    map[string]time.Time
@@ -68,7 +68,7 @@ func (n *Node) reachable() bool {
 	return n.cfg.Mesh != nil && len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
 }
 
-// present sets the identity that connections open with.
+// present sets the cluster id and directory id that this node sends when a connection opens.
 func (n *Node) present(clusterID string, dir cluster.DirectoryID) {
 	if n.cfg.Mesh != nil {
 		self := n.cfg.Mesh.Self()
@@ -77,7 +77,7 @@ func (n *Node) present(clusterID string, dir cluster.DirectoryID) {
 	}
 }
 
-// serveMembers fills in this node's card and begins to answer other nodes.
+// serveMembers fills in this node's info and begins to answer other nodes.
 func (n *Node) serveMembers() {
 	b := n.cfg.Broker
 	if n.cfg.Bound != nil {

@@ -16,12 +16,12 @@ var storeNames = []string{"raft", "state", "snapshots"}
 
 func (d *directory) clustered() bool { return d.format >= clusterFormat }
 
-// found names the directory as the first of a new cluster.
+// found writes meta.properties with a new cluster id.
 func (d *directory) found(node cluster.BrokerID) error {
 	return d.name(node, cluster.NewUUID().String(), loneFormat)
 }
 
-// name gives the directory a new id.
+// name writes meta.properties with a new directory id.
 func (d *directory) name(node cluster.BrokerID, clusterID string, format int) error {
 	p := properties{version: "1", nodeID: node, clusterID: clusterID, directoryID: cluster.NewDirectoryID(), format: format}
 	if err := d.write(p); err != nil {

@@ -32,14 +32,14 @@ type Config struct {
 	Bound func() config.Broker
 	// Logs is nil on a node without log directories.
 	Logs Logs
-	// LogDirs are named in refusals.
+	// LogDirs are the log directories' paths, for error messages.
 	LogDirs []string
 	Logger  *slog.Logger
 	Now     func() time.Time // nil: time.Now
-	// Fatal is called once on a fatal error. Nil ends the process with status 1.
-	// Where it returns, the node answers nothing more (D5).
+	// Fatal is called once on a fatal error. Nil ends the process with status 1. If it
+	// returns, the node answers nothing more (D5).
 	Fatal func(err error)
-	// Limits bound the Raft log; quorum.DefaultLimits where zero.
+	// Limits bound the Raft log. The zero value means quorum.DefaultLimits.
 	Limits quorum.Limits
 	// Disks returns the condition of this node's disks. Nil: always fit.
 	Disks func() cluster.Condition
@@ -61,7 +61,7 @@ type Node struct {
 	id   cluster.BrokerID
 	log  *slog.Logger
 	dir  *directory
-	gone chan struct{} // closed by fail
+	gone chan struct{} // closed after a fatal error
 
 	failOnce sync.Once
 	failErr  error
@@ -71,11 +71,11 @@ type Node struct {
 	loop     *loop
 	dispatch *dispatcher
 	members  members
-	moved    broadcast // the applied index
+	moved    broadcast // fires when the applied index advances
 
 	live       *liveness
-	retiring   atomic.Bool   // see HandOver
-	detached   chan struct{} // closed by Detach
+	retiring   atomic.Bool   // set by HandOver: this node must not become the controller
+	detached   chan struct{} // closed by StopForwarding
 	detachOnce sync.Once
 
 	closeOnce sync.Once
@@ -120,8 +120,8 @@ func (n *Node) unreadable(err error) error {
 	return n.orRejoin(e)
 }
 
-// applied takes changes from the state. The first ones, of a restore at start,
-// come before there is a dispatcher, which starts from the image after them.
+// applied passes the state's changes to the dispatcher. A restore at startup comes before
+// the dispatcher exists, and is already in its first image.
 func (n *Node) applied(c state.Change) {
 	if n.dispatch != nil {
 		n.dispatch.changed(c)
@@ -139,7 +139,7 @@ func (n *Node) fatal() func(error) {
 			n.failErr = err
 			close(n.gone)
 			n.members.cancel()
-			_ = n.members.streams.Close() // the others must not hear a failed leader
+			_ = n.members.streams.Close() // a failed leader must stop sending Raft heartbeats
 			n.cfg.Fatal(err)
 		})
 	}
@@ -178,9 +178,8 @@ func (c nodeCatalog) SubscribeCatalog(fn func(tp cluster.TopicPartition)) (cance
 	return c.dispatch.subscribeCatalog(fn)
 }
 
-// Close ends the node in order: requests in flight are answered first. Of a
-// node that has failed it closes no store. A second Close answers the
-// same.
+// Close answers the requests in flight and stops the node. After a fatal error it leaves
+// the stores open. A second Close returns the same result.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.shut() })
 	return n.closeErr
@@ -210,7 +209,7 @@ func (n *Node) shut() error {
 		}()
 		select {
 		case <-stopped:
-		case <-n.gone: // closing the rest would wait for the failed part
+		case <-n.gone: // closing the stores would wait forever for the one that failed
 			return n.abandon()
 		}
 	}

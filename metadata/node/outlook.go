@@ -17,7 +17,7 @@ const lostRecently = time.Second
 type outlookQuery struct {
 	// After delays the answer until the node has applied this index.
 	After uint64 `json:"after,omitempty"`
-	// Dial asks for outlook.Reached, and bounds each attempt to connect.
+	// Dial asks for quorumView.Reached, and bounds each attempt to connect.
 	Dial time.Duration `json:"dial,omitempty"`
 }
 
@@ -27,12 +27,12 @@ type outlook struct {
 	Leader     cluster.BrokerID `json:"leader"`
 	Term       uint64           `json:"term"`
 	LastIndex  uint64           `json:"lastIndex"`
-	LeaderLost bool             `json:"leaderLost"` // its connection to Leader has closed
+	LeaderLost bool             `json:"leaderLost"` // the answering node's connection to Leader has closed
 	Retiring   bool             `json:"retiring"`
 	// Unfenced is the asking broker's incarnation, if the image shows it active.
 	Unfenced  cluster.IncarnationID `json:"unfenced"`
-	Condition cluster.Condition     `json:"condition,omitempty"` // of its disks
-	// Reached are the nodes that have just accepted a connection from it.
+	Condition cluster.Condition     `json:"condition,omitempty"` // health of the answering node's disks
+	// Reached are the nodes that have just accepted a connection from the answering node.
 	Reached []cluster.BrokerID `json:"reached,omitempty"`
 }
 
@@ -57,8 +57,8 @@ func (n *Node) answerOutlook(ctx context.Context, from peer.Identity, q outlookQ
 	return o, err
 }
 
-// canvass asks the other nodes that wanted selects, and returns the answers that
-// arrive before ctx ends.
+// canvass asks the nodes that wanted selects for their quorum views, and returns those
+// that arrive before ctx ends.
 func (n *Node) canvass(ctx context.Context, q outlookQuery, wanted func(cluster.BrokerID) bool) (answers []outlook) {
 	if n.cfg.Mesh == nil {
 		return nil
@@ -93,9 +93,8 @@ func (n *Node) AwaitSpread(ctx context.Context) {
 	})
 }
 
-// Witnesses finds the nodes that cannot have taken over this broker's partitions.
-// The vouching ones know no controller and see this broker active. The others have
-// been down since the given time.
+// Witnesses finds the nodes that cannot have taken over this broker's partitions. Those in vouching
+// know no controller and see this broker active. Those in down have been down since the given time.
 func (n *Node) Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) {
 	answers := n.canvass(ctx, outlookQuery{}, func(cluster.BrokerID) bool { return true })
 	down = map[cluster.BrokerID]time.Time{}

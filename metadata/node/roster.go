@@ -11,14 +11,14 @@ type seat struct {
 	server string
 	node   cluster.BrokerID
 	voter  bool
-	live   bool // it answers
-	// current says that it has caught up and keeps up.
+	live   bool // the server answers Raft's requests
+	// current says that the server has recently had every committed entry.
 	current bool
-	// former says that its node has registered another directory, or was unregistered.
+	// former says that the server's node has registered another directory, or was unregistered.
 	former  bool
-	demoted bool // request.Node.Demoted
-	able    bool // it has the controller role
-	// entitled says that it gets a vote without an operator's request.
+	demoted bool // an operator has removed the node from the voters
+	able    bool
+	// entitled says that the server becomes a voter without an operator's request.
 	entitled bool
 }
 
@@ -67,8 +67,8 @@ func (r roster) survives(leaving seat) bool {
 
 func (s seat) couldVote() bool { return !s.voter && !s.former && !s.demoted && s.able && s.current }
 
-// next returns the change that is due. configured is the number of voters in the
-// controller's configuration.
+// next returns the next change of the membership. configured is the number of voters in
+// the controller's configuration.
 func (r roster) next(configured int) (move, seat) {
 	voters := r.voterIDs()
 	var candidates []seat

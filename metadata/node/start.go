@@ -13,13 +13,13 @@ import (
 	"strandline/metadata/state"
 )
 
-// Logs is the port to this node's log directories.
+// Logs is the interface to this node's log directories.
 type Logs interface {
-	// Clustered reports whether any of them has the format of a cluster.
+	// Clustered reports whether any log directory has the cluster format.
 	Clustered() bool
-	// MarkClustered gives all of them that format, durably.
+	// MarkClustered durably gives every log directory the cluster format.
 	MarkClustered() error
-	// SeenIndex is the highest metadata index that they refer to.
+	// SeenIndex is the highest metadata index that the log directories refer to.
 	SeenIndex() uint64
 	// Adopt fits logs that were written under diverged metadata to the current image.
 	// It may call Submit.
@@ -85,7 +85,7 @@ func (n *Node) awaitLead(ctx context.Context) error {
 	}
 }
 
-// prepare leaves the directory named and the stores open, with Raft safe to start.
+// prepare ensures that meta.properties exists and the stores are open, so that Raft is safe to start.
 func (n *Node) prepare(ctx context.Context, logsID string) error {
 	d := n.dir
 	rejoins := len(n.cfg.Broker.Peers()) > 0 && d.rejoins()
@@ -114,7 +114,7 @@ func (n *Node) prepare(ctx context.Context, logsID string) error {
 			return err
 		}
 	}
-	// A founder has no logs that an older build could want back.
+	// A new cluster's first node has no logs that a downgrade would need, so it is marked at once.
 	n.members.founded = !d.clustered() && n.state.Applied() == 0 && logsID == "" && len(n.cfg.Broker.Voters) > 1
 	if d.clustered() || n.members.founded {
 		return n.markDirectories()
@@ -122,7 +122,7 @@ func (n *Node) prepare(ctx context.Context, logsID string) error {
 	return nil
 }
 
-// begin gives a node without metadata a cluster.
+// begin founds or joins a cluster, for a node without metadata.
 func (n *Node) begin(ctx context.Context) (err error) {
 	if len(n.cfg.Broker.Peers()) == 0 && n.dir.fresh {
 		err = n.dir.found(n.id)
@@ -144,8 +144,8 @@ func (n *Node) bootstrap() error {
 	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID(n.id, n.dir.directoryID), Voter: true}})
 }
 
-// resume opens a named directory. It returns false if the node stopped while it joined,
-// before it had a log: it then joins again under a new directory id.
+// resume opens a directory that has meta.properties. It returns false if the node stopped
+// while it joined, before it had a log: it then joins again under a new directory id.
 func (n *Node) resume(ctx context.Context, logsID string) (bool, error) {
 	if err := n.dir.checkVerdict(); err != nil {
 		return false, err
@@ -189,7 +189,7 @@ func (n *Node) checkAge() error {
 	return nil
 }
 
-// checkCompany looks at the other nodes before Raft starts, so that a cloned or foreign
+// checkCompany probes the other nodes before Raft starts, so that a cloned or foreign
 // directory never takes part.
 func (n *Node) checkCompany(ctx context.Context) error {
 	if !n.reachable() {
@@ -218,7 +218,7 @@ func (n *Node) checkCompany(ctx context.Context) error {
 
 func (n *Node) wiped() error { return n.dir.orElsewhere(n.orRejoin(n.dir.wiped(n.cfg.LogDirs))) }
 
-// orRejoin gives the remedy that a member of a cluster has for lost metadata.
+// orRejoin sets the error's remedy to a rejoin, if this node is a member of a cluster.
 func (n *Node) orRejoin(e *DirError) *DirError {
 	if n.dir.clustered() || n.cfg.Logs != nil && n.cfg.Logs.Clustered() {
 		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinName)
@@ -226,7 +226,6 @@ func (n *Node) orRejoin(e *DirError) *DirError {
 	return e
 }
 
-// open opens state and quorum.
 func (n *Node) open() (err error) {
 	n.state, err = state.Open(state.Config{
 		FS: n.cfg.FS, Dir: path.Join(n.dir.path, "state"), Logger: n.log, Fatal: n.fatal(), Applied: n.applied,

@@ -14,7 +14,7 @@ import (
 
 const (
 	raftStream = "raft"
-	// dialMax bounds the attempt at one address.
+	// dialMax bounds the attempt to connect to one address.
 	dialMax = 2 * time.Second
 )
 
@@ -29,11 +29,11 @@ type streams struct {
 	dialled map[*stream]cluster.BrokerID
 }
 
-// stream is a connection that closes with its layer.
+// stream is a Raft connection that is closed when its stream layer closes.
 type stream struct {
 	net.Conn
 	layer   *streams
-	history state.History // of the dialled node
+	history state.History // the metadata history of the node that was dialled
 	release func() bool
 }
 

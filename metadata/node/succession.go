@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// canvassMax bounds the wait for the voters' outlooks before an early election.
+	// canvassMax bounds the wait for the voters' quorum views before an early election.
 	canvassMax = 100 * time.Millisecond
-	// successorSearchMax bounds it before a hand-over, which is in no hurry.
+	// successorSearchMax bounds the search for a successor before a planned hand-over.
 	successorSearchMax = 500 * time.Millisecond
 	// leaderlessMax is how long a stopping node waits for an election.
 	leaderlessMax = 1500 * time.Millisecond
@@ -56,9 +56,9 @@ func (n *Node) hastenElection(ctx context.Context, dead cluster.BrokerID) {
 	}
 }
 
-// nominee returns the voter that own's node should nominate, if any. A majority must
-// have lost the same leader, so one broken link deposes no leader. The longest log
-// stands, and only the runner-up nominates it, so the vote does not split.
+// nominee returns the voter that own's node should nominate, if any. A majority must have
+// lost the same leader, so one broken link deposes no leader. The voter with the longest
+// log is the candidate, and only the runner-up nominates it, so the vote does not split.
 func nominee(own outlook, others []outlook, voters int) (cluster.BrokerID, bool) {
 	bereft := slices.DeleteFunc(append(slices.Clone(others), own), func(o outlook) bool {
 		return !o.LeaderLost || o.Leader != own.Leader || o.Term != own.Term
@@ -100,8 +100,8 @@ func (n *Node) HandOver(ctx context.Context) {
 	n.awaitSuccessor(settling, n.id) // the successor may need this node's vote
 }
 
-// Detach fails the requests that wait for another node, now and from now on. A
-// stopping node calls it so that a missing quorum cannot delay its parts.
+// Detach fails the requests that wait for another node, now and from now on. A stopping
+// node calls it so that a missing quorum cannot delay its shutdown.
 func (n *Node) Detach() { n.detachOnce.Do(func() { close(n.detached) }) }
 
 // AwaitQuorumLoss returns once a controller can no longer be expected, or ctx ends.

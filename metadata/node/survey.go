@@ -15,9 +15,9 @@ import (
 
 const (
 	helloMethod = "quorum.hello"
-	// helloMax is how long a silent node delays a survey.
+	// helloMax bounds the wait for a node's answer to a probe.
 	helloMax = time.Second
-	// heardMax bounds the cards that a node keeps.
+	// heardMax bounds how many other nodes' infos a node keeps.
 	heardMax = 1024
 )
 
@@ -32,7 +32,7 @@ type card struct {
 	Returning bool `json:"returning"`
 	// Leader is the active controller. Its address is empty if none is known.
 	Leader peer.Endpoint `json:"leader"`
-	// Founder is the process that an empty voter allows to found the cluster.
+	// Founder is the id of the process that this voter, while it has no metadata, allows to found the cluster.
 	Founder string `json:"founder"`
 
 	Voters      []cluster.BrokerID `json:"voters"` // as configured, sorted
@@ -49,9 +49,9 @@ func (c *card) claimsVote() bool { return slices.Contains(c.Voters, c.Node.ID) }
 
 func (c *card) server() string { return serverID(c.Node.ID, c.Node.Directory) }
 
-// sighting is what one address answered.
+// sighting is the node info or the error that a probe of one address returned.
 type sighting struct {
-	// at names the node that is expected there, or NoBroker for a bootstrap server.
+	// at is the probed address with the node expected there, which is NoBroker for a bootstrap server.
 	at   peer.Endpoint
 	card card
 	err  error
@@ -65,7 +65,7 @@ func (s *sighting) foreign() (peer.Identity, bool) {
 	return peer.Identity{}, false
 }
 
-// card describes this process now.
+// card returns the current node info of this process.
 func (n *Node) card() card {
 	m := &n.members
 	m.mu.Lock()
@@ -82,7 +82,7 @@ func (n *Node) card() card {
 	return c
 }
 
-// serveHello exchanges cards.
+// serveHello stores the caller's node info and answers with this node's.
 func (n *Node) serveHello(_ context.Context, _ peer.Identity, c card) (card, error) {
 	if c.Node.ID == n.id {
 		return n.card(), nil
@@ -108,7 +108,7 @@ func (n *Node) serveHello(_ context.Context, _ peer.Identity, c card) (card, err
 	return n.card(), nil
 }
 
-// hello asks the process at an address for its card.
+// hello sends this node's info to an address, and returns that of the process there.
 func (n *Node) hello(ctx context.Context, address string) (card, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloMax)
 	defer cancel()
@@ -137,7 +137,7 @@ func (n *Node) places() (all []peer.Endpoint) {
 	return all
 }
 
-// survey greets every place at once.
+// survey exchanges node info with every known address in parallel.
 func (n *Node) survey(ctx context.Context) *view {
 	places := n.places()
 	v := &view{sightings: make([]sighting, len(places))}

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// skewMax is the largest difference between two wall clocks that passes.
+	// skewMax is the largest accepted difference between two nodes' wall clocks.
 	skewMax = 5 * time.Minute
 	// tieMax is how long a new node waits for a third one to settle a disagreement.
 	tieMax = 3 * time.Second
 )
 
-// ConfigError says that a node's configuration does not fit the other nodes. The
-// process exits 2 on it.
+// ConfigError says that a node's configuration does not fit the other nodes. The process
+// then exits with status 2.
 type ConfigError struct{ Message string }
 
 func (e *ConfigError) Error() string { return e.Message }
@@ -29,14 +29,14 @@ func misfit(format string, args ...any) error {
 	return &ConfigError{Message: fmt.Sprintf(format, args...)}
 }
 
-// view is the result of one survey. Its methods are pure.
+// view holds the results of probing every known address once. Its methods are pure.
 type view struct {
 	self      card
 	sightings []sighting
-	callers   []card // nodes that greeted this one lately
+	callers   []card // nodes that have recently probed this one
 }
 
-// others returns one card for each other node that answered, followed by more.
+// others returns the info of each other node that answered or is in more, without duplicates.
 func (v *view) others(more ...card) (cards []card) {
 	add := func(c card) {
 		if c.Node.ID != v.self.Node.ID && !slices.ContainsFunc(cards, func(o card) bool { return o.Node.ID == c.Node.ID }) {
@@ -54,8 +54,8 @@ func (v *view) others(more ...card) (cards []card) {
 	return cards
 }
 
-// twin finds another process with this node's id at this node's address. One at a
-// different address is the intruder, and finds that out itself.
+// twin finds another process with this node's id at this node's address. A duplicate at a
+// different address detects the conflict itself.
 func (v *view) twin() (sighting, bool) {
 	for _, s := range v.sightings {
 		if id := v.self.Node.ID; s.err == nil && s.at.Node == id && s.card.Node.ID == id && s.card.Process != v.self.Process {
@@ -115,7 +115,7 @@ func clocksDiffer(self, other *card) string {
 
 func listenersDiffer(self, other *card) string {
 	if len(self.Listeners) == 0 || len(other.Listeners) == 0 {
-		return "" // not two brokers
+		return "" // at least one of the nodes is not a broker
 	}
 	for _, pair := range [][2]*card{{other, self}, {self, other}} {
 		if from, to := pair[0], pair[1]; !slices.Contains(to.Listeners, from.InterBroker) {
@@ -129,8 +129,8 @@ func missingListener(from, to cluster.BrokerID, name string) string {
 	return fmt.Sprintf("node %d replicates over listener %s, which node %d does not have; set the same inter.broker.listener.name on every broker and add it to listeners", from, name, to)
 }
 
-// dispute decides whether this node has to give way in a disagreement. It does if
-// it is in the minority. In a tie both sides wait, and then the newcomer gives way.
+// dispute decides whether this node must exit because its settings differ from other nodes'. It must
+// if it is in the minority. In a tie both sides wait, and then the node that started last exits.
 func (v *view) dispute(others []card, differ difference) error {
 	with, against, newest, text := 1, 0, true, ""
 	for i := range others {
@@ -194,7 +194,7 @@ func (v *view) controller() (leader peer.Endpoint, ok bool) {
 	return leader, ok
 }
 
-// voter returns the card of a node that answered at its own address.
+// voter returns the info of a node that answered at its own address.
 func (v *view) voter(id cluster.BrokerID) card {
 	for _, s := range v.sightings {
 		if s.err == nil && s.at.Node == id && s.card.Node.ID == id {
@@ -205,7 +205,7 @@ func (v *view) voter(id cluster.BrokerID) card {
 }
 
 // founder returns the process that this node allows to found the cluster: the lowest
-// voter's, if that has the same voters and no node in sight has a cluster.
+// voter's, if that has the same voters and no node that answered has a cluster.
 func (v *view) founder() string {
 	if v.self.ClusterID != "" || !v.self.claimsVote() || len(v.members()) > 0 {
 		return ""

@@ -16,7 +16,7 @@ import (
 // contactMax is how long after its last answer a server counts as live.
 const contactMax = time.Second
 
-// roster describes the membership. No seat is entitled yet; see reconcile.
+// roster returns the state of each Raft server. It leaves autoPromote for reconcileMembers to set.
 func (n *Node) roster() (r roster) {
 	servers, _ := n.quorum.Servers() // reads memory and does not fail
 	img := n.Image()
@@ -33,8 +33,8 @@ func (n *Node) roster() (r roster) {
 	return r
 }
 
-// reconcile makes the changes of membership that are due, each committed before the
-// next. caller has just reported that it has caught up. It runs in turn.
+// reconcile makes the changes of membership that are due, each committed before the next.
+// caller has just reported that it has caught up. The caller holds the membership lock.
 func (n *Node) reconcile(caller string) error {
 	m := &n.members
 	for {
@@ -58,7 +58,7 @@ func (n *Node) reconcile(caller string) error {
 	}
 }
 
-// move commits one change of the membership. It runs in turn.
+// move commits one change of the membership. The caller holds the membership lock.
 func (n *Node) move(what move, s seat) error {
 	if err := n.presiding(); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	return n.move(demote, s)
 }
 
-// unregister forgets a stopped broker, and also its seat if it is an observer.
+// unregister forgets a stopped broker, and removes it from Raft if it is an observer.
 func (n *Node) unregister(ctx context.Context, req request.UnregisterBroker) error {
 	id := req.Broker
 	seats := slices.DeleteFunc(n.roster(), func(s seat) bool { return s.node != id })
@@ -198,7 +198,7 @@ func (n *Node) mayUnregister(id cluster.BrokerID, seats roster) error {
 	_, broker := n.Image().Broker(id)
 	_, live := seats.find(func(s seat) bool { return s.live })
 	switch {
-	case broker || !n.Image().Clustered(): // the controller's rules decide
+	case broker || !n.Image().Clustered(): // the controller validates the request itself
 	case len(seats.voterIDs()) > 0:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is a voter. Remove it from the voters first.", id)
 	case live:

@@ -1,8 +1,7 @@
 // Package placement chooses the brokers of a partition's replicas. The controller uses
 // it for new partitions, and the command line to change a replication factor.
 //
-// A broker at its limit of replicas gets none (see Room). One order ranks the others.
-// The best broker has, in this order:
+// A broker at its limit of replicas gets none (see Capacity). The best broker has, in this order:
 //
 //  1. the fewest other replicas of the partition in its rack. Brokers without a rack
 //     count as one rack.
@@ -10,8 +9,8 @@
 //  3. the fewest replicas of the topic.
 //  4. the fewest replicas of all topics.
 //
-// Preferred leaders are evened out in the same way: in the topic first, then in the
-// cluster. Ties fall by chance, so that a broker does not always have the same followers.
+// Preferred leaders are evened out in the same way: in the topic first, then in the cluster.
+// Ties are broken at random, so that a broker does not always have the same followers.
 //
 // Rebalance and Drain plan the moves of existing replicas, by the same order.
 //

@@ -13,13 +13,13 @@ type flow struct {
 	why     Reason
 	brokers []int
 	allows  func(p *part, from, to int) bool
-	holds   [][]*part // by broker, in the order of preference
+	holds   [][]*part // each broker's partitions, the best to move first
 	// blocked remembers the pairs of brokers between which nothing could pass. That may
-	// change, so the caller repeats with a new flow until nothing improves.
+	// change, so the caller repeats with a new balancer until nothing improves.
 	blocked []bool
 }
 
-// hop passes one partition on.
+// hop moves one partition's replica or leadership from one broker to another.
 type hop struct {
 	p        *part
 	from, to int
@@ -46,8 +46,8 @@ func isEven(count, brokers []int) bool {
 	return len(brokers) == 0 || count[slices.MaxFunc(brokers, by)]-count[slices.MinFunc(brokers, by)] <= 1
 }
 
-// even lowers the highest counts until none can pass to a broker with two fewer. ties
-// orders the brokers of one count.
+// even moves partitions off the brokers with the highest counts, until none can go to a
+// broker with at least two fewer. ties orders brokers with equal counts.
 func (f *flow) even(count, ties []int) {
 	order, settled := slices.Clone(f.brokers), map[int]bool{}
 	for len(settled) < len(order) && !isEven(count, order) {
@@ -64,7 +64,7 @@ func (f *flow) even(count, ties []int) {
 	}
 }
 
-// push passes one partition from a broker to the nearest one that wants it.
+// push moves one partition off a broker, along the shortest chain to a broker that wants accepts.
 func (f *flow) push(from int, order []int, wants func(b int) bool) bool {
 	reached := map[int]hop{from: {}}
 	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
@@ -112,7 +112,7 @@ func (f *flow) find(from, to int, chain map[int]hop) (hop, bool) {
 	return hop{}, false
 }
 
-// apply carries a hop out, and returns a function that takes it back.
+// apply carries a transfer out, and returns a function that undoes it.
 func (f *flow) apply(h hop) (undo func()) {
 	pass := func(from, to int) {
 		f.l.move(h.p, from, to, f.why)

@@ -8,12 +8,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// layout is a cluster while it is planned. Brokers are indexes into members.
+// layout is the assignment of replicas while a rebalance is planned. Brokers are indexes into members.
 type layout struct {
 	members []Member
 	racks   []int
 	open    []int // the brokers that may take replicas
-	leading []int // those that may lead
+	leading []int // the brokers that may lead
 	parts   []*part
 	topics  []*topicLoad
 	total   counts
@@ -22,12 +22,12 @@ type layout struct {
 	room Room
 }
 
-// counts holds a number for each broker.
+// counts holds the number of replicas and of preferred leaders for each broker.
 type counts struct{ replicas, leaders []int }
 
 type topicLoad struct {
 	counts
-	parts []*part // that may move, smallest first
+	parts []*part // the partitions that may move, smallest first
 }
 
 type part struct {
@@ -107,7 +107,7 @@ func (l *layout) move(p *part, from, to int, why Reason) {
 	l.steps++
 }
 
-// hold counts a replica that the plan adds to a broker, or no longer adds.
+// hold adds n to a broker's used capacity, for a replica that the plan adds or no longer adds.
 func (l *layout) hold(p *part, b, n int) {
 	if id := l.members[b].ID; !slices.Contains(p.Replicas, id) {
 		l.room.Add(p.Topic, n, id)
@@ -133,7 +133,7 @@ func (l *layout) inRack(p *part, b int) (n int) {
 	return n
 }
 
-// mayMove reports whether a replica suits a broker, and the broker has room for it.
+// mayMove reports whether a move keeps the spread over racks, and the target has capacity.
 func (l *layout) mayMove(p *part, from, to int) bool {
 	id := l.members[to].ID
 	return l.suits(p, from, to) && (l.room.Left(p.Topic, id) > 0 || slices.Contains(p.Replicas, id))
@@ -144,7 +144,7 @@ func (l *layout) suits(p *part, from, to int) bool {
 	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.inRack(p, to) < l.inRack(p, from))
 }
 
-// best returns the open broker that suits a replica most, or -1.
+// best returns the best broker to move a replica to, or -1.
 func (l *layout) best(p *part, from int) int {
 	best := -1
 	others := func(b int) int { // the partition's other replicas in the rack

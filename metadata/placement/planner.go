@@ -15,19 +15,19 @@ type Broker struct {
 	Running bool
 }
 
-// share is what a broker holds of one topic, or of all.
+// share counts a broker's replicas and preferred leaders, of one topic or of all.
 type share struct{ replicas, leaders int }
 
-// member is a broker with its share of all topics.
+// member is a broker with its load over all topics.
 type member struct {
 	Broker
 	share
-	index  int // into a topic's shares
+	index  int // the broker's position in each topic's list of loads
 	closed bool
 }
 
-// Planner places replicas where there are fewest. It counts its own choices, so it
-// serves one plan. It is not safe for concurrent use.
+// Planner places replicas on the brokers that have fewest. It counts its own choices, so
+// each plan needs a new Planner. It is not safe for concurrent use.
 type Planner struct {
 	rand    *rand.Rand
 	members []*member
@@ -37,7 +37,7 @@ type Planner struct {
 	lookUp  func(topic string) [][]cluster.BrokerID
 }
 
-// New returns a planner for empty brokers. Count adds what they already hold.
+// New returns a planner for empty brokers. CountPartition adds what they already hold.
 func New(brokers []Broker, ties *rand.Rand) *Planner {
 	pl := &Planner{rand: ties, byID: map[cluster.BrokerID]*member{}, topics: map[string][]share{}}
 	for i, b := range brokers {
@@ -54,13 +54,13 @@ func (pl *Planner) Count(topic string, replicas []cluster.BrokerID) {
 	pl.add(shares, share{replicas: 1}, replicas...)
 }
 
-// CountBroker and LookUpTopics together replace Count, for a plan that concerns few of many
-// topics. CountBroker adds a broker's replicas and preferred leaders of all topics.
+// CountBroker adds a broker's replicas and preferred leaders of all topics. Together with
+// SetTopicLookup it replaces CountPartition, for a plan that concerns few of many topics.
 func (pl *Planner) CountBroker(id cluster.BrokerID, replicas, leaders int) {
 	pl.byID[id].share = share{replicas, leaders}
 }
 
-// LookUpTopics names a function that returns the replicas of a topic's existing partitions.
+// LookUpTopics sets the function that returns the replicas of a topic's existing partitions.
 func (pl *Planner) LookUpTopics(lookUp func(topic string) [][]cluster.BrokerID) { pl.lookUp = lookUp }
 
 // Within keeps the planner within the brokers' limits. It adds its choices to room.
@@ -96,7 +96,7 @@ func (pl *Planner) shares(topic string) []share {
 	return shares
 }
 
-// add skips brokers that the planner does not know.
+// add adds n to each broker's load, for the topic and in total. It skips unknown brokers.
 func (pl *Planner) add(topic []share, n share, brokers ...cluster.BrokerID) {
 	for _, id := range brokers {
 		if m := pl.byID[id]; m != nil {
@@ -155,7 +155,7 @@ func (pl *Planner) Place(topic string, partitions, factor int) [][]cluster.Broke
 	return nil
 }
 
-// Lacking returns the brokers that have no room for a replica of each of so many partitions.
+// Lacking returns the brokers that cannot take one replica of each new partition.
 func (pl *Planner) Lacking(topic string, partitions int) (short []cluster.BrokerID) {
 	for _, m := range pl.members {
 		if pl.room.Left(topic, m.ID) < partitions {
@@ -170,7 +170,7 @@ func complete(lists [][]cluster.BrokerID, factor int) bool {
 	return !slices.ContainsFunc(lists, func(l []cluster.BrokerID) bool { return len(l) < factor })
 }
 
-// hold counts replicas that the planner adds or takes back.
+// hold adds n replicas to each broker's used capacity. A negative n releases them.
 func (pl *Planner) hold(topic string, n int, brokers ...cluster.BrokerID) {
 	pl.add(pl.shares(topic), share{replicas: n}, brokers...)
 	pl.room.Add(topic, n, brokers...)
@@ -198,8 +198,8 @@ func (pl *Planner) placeByRoom(topic string, lists [][]cluster.BrokerID, factor 
 	}
 }
 
-// withRoom puts first in a cost how much a broker lacks of room for wanted replicas. It
-// returns false if the broker is full.
+// withRoom makes a broker's lack of capacity for wanted replicas the most significant part
+// of its cost. It returns false if the broker is full.
 func (pl *Planner) withRoom(c cost, topic string, m *member, wanted int) (cost, bool) {
 	left := pl.room.Left(topic, m.ID)
 	return cost{max(wanted-left, 0), c[0], c[1], c[2], c[3]}, left > 0
@@ -258,7 +258,7 @@ func (pl *Planner) Resize(partitions []*Partition, factor int) {
 	for n, p := range partitions {
 		grown[n] = pl.Grow(p.Topic, p.Replicas, factor)
 	}
-	if !complete(grown, factor) { // as in placeByRoom
+	if !complete(grown, factor) { // an even spread has filled the small brokers too early
 		for n, p := range partitions {
 			pl.hold(p.Topic, -1, grown[n][len(p.Replicas):]...)
 		}

@@ -9,9 +9,9 @@ import (
 // Member is a broker as a rebalance sees it.
 type Member struct {
 	Broker
-	// Cordoned: it keeps its replicas and may lead them, but gets no others.
+	// Cordoned says that the broker keeps its replicas and may lead them, but gets no new ones.
 	Cordoned bool
-	// Leaving: all its replicas must move.
+	// Leaving says that all replicas must move off the broker.
 	Leaving bool
 }
 
@@ -23,14 +23,14 @@ type Placed struct {
 	Replicas []cluster.BrokerID
 	// Bytes is what a new replica must copy. Smaller partitions move first.
 	Bytes int64
-	// Pinned: it counts, but stays as it is.
+	// Pinned says that the partition counts towards the brokers' load, but must not move.
 	Pinned bool
 }
 
 // Reason says why a partition moves. Of several reasons, the first in this list is given.
 type Reason int8
 
-// The reasons.
+// The reasons for a move.
 const (
 	BrokerLeaves Reason = iota + 1
 	RackSpread
@@ -59,9 +59,9 @@ func (m Move) Added() []cluster.BrokerID {
 type Stuck struct {
 	Placed
 	Broker cluster.BrokerID
-	// Racks: a broker could take it, but the partition would lose its spread over racks.
+	// Racks says that a broker could take the replica, but the partition would lose its spread over racks.
 	Racks bool
-	// Full are the brokers that would take it if they had room.
+	// Full lists the brokers that would take the replica if they were below their limit.
 	Full []cluster.BrokerID
 }
 

@@ -13,8 +13,8 @@ import (
 // Fill is how many replicas a broker holds, and how many it may hold.
 type Fill struct{ Held, Limit int }
 
-// Room has the fill of the brokers that have a limit of replicas. Replicas of internal topics
-// do not count, and always fit. A nil Room has no limits.
+// Room has the usage of each broker that has a replica limit. Replicas of internal topics
+// do not count, and always fit. A nil Capacity has no limits.
 type Room map[cluster.BrokerID]Fill
 
 // Left returns how many more replicas of a topic a broker takes.

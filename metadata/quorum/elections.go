@@ -10,9 +10,9 @@ import (
 // doublingsMax bounds the growth of the election timeout: 300 ms become 10 s.
 const doublingsMax = 5
 
-// patience doubles the election timeout with each term in which this server stands,
-// until a leader is known. A candidate and each of its voters sync three times in a
-// round. On slow disks, a fixed timeout would end every round before the votes arrive.
+// patience doubles the election timeout with each term in which this server is a candidate,
+// until a leader is known. A candidate and each of its voters sync three times in a round.
+// On slow disks, a fixed timeout would end every round before the votes arrive.
 type patience struct {
 	sync.Mutex // also orders the changes of Raft's configuration
 	term       uint64
@@ -31,7 +31,7 @@ func (q *Quorum) stands(term uint64) {
 	}
 }
 
-// settled notes that a leader is known.
+// settled restores the election timeout once a leader is known.
 func (q *Quorum) settled() {
 	q.patience.Lock()
 	defer q.patience.Unlock()
@@ -47,21 +47,21 @@ func (q *Quorum) setLeading(leads bool) {
 	q.patience.Lock()
 	defer q.patience.Unlock()
 	q.patience.leads = leads
-	_ = q.raft.ReloadConfig(q.timedLocked()) // valid, since no timeout is below the lease
+	_ = q.raft.ReloadConfig(q.timedLocked()) // cannot fail, since no timeout is below the leader lease
 }
 
 func (q *Quorum) waitLongerLocked(doublings int) {
 	q.patience.doublings = doublings
 	c := q.raft.ReloadableConfig()
 	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
-	_ = q.raft.ReloadConfig(c) // valid, since it is no less than at the start
+	_ = q.raft.ReloadConfig(c) // cannot fail, since the timeout is no lower than at startup
 }
 
 func (q *Quorum) electionLocked() time.Duration {
 	return (q.cfg.Timers.Election + loneExtra) << q.patience.doublings
 }
 
-// timedLocked returns Raft's options with the present timeouts. The heartbeat's is without loneExtra.
+// timedLocked returns Raft's options with the current timeouts, without soleVoterTimeoutExtra.
 func (q *Quorum) timedLocked() raft.ReloadableConfig {
 	c := q.raft.ReloadableConfig()
 	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.patience.leads {

@@ -11,7 +11,7 @@ import (
 // entryFormat is the first byte of a stored Raft log entry.
 const entryFormat = 1
 
-// appendEntry appends the stored form of an entry, its index apart:
+// appendEntry appends the stored form of an entry, without its index:
 //
 //	format u8 | type u8 | term uvarint | appended at varint (Unix ns, 0: unknown) |
 //	extensions length uvarint | extensions | data

@@ -19,7 +19,7 @@ var (
 // CorruptError says that a file or entry of the quorum cannot be read.
 type CorruptError struct {
 	Name     string // file, or "raft log entry N"
-	Position int64  // in it
+	Position int64  // byte position in the file or entry
 	Cause    error
 }
 
@@ -29,7 +29,7 @@ func (e *CorruptError) Error() string {
 
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// outcome translates Raft's errors of a proposal.
+// outcome maps Raft's error for a proposal to this package's errors.
 func outcome(err error) error {
 	switch {
 	case err == nil:

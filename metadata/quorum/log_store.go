@@ -19,17 +19,16 @@ type logStore struct {
 	limits Limits
 	// due receives a non-blocking signal when a snapshot is due.
 	due chan<- struct{}
-	// committing keeps a commit from waiting for the disk on a lock of the database.
+	// committing serialises commits, so that none waits for the disk on one of the database's own locks.
 	committing disk.Mutex
 	// end is the last entry that was given to StoreLogs, stored yet or not.
 	end atomic.Pointer[logEnd]
 
 	mu          sync.Mutex
-	first, last uint64 // 0: empty
-	// These count the entries added since the last snapshot began.
+	first, last uint64 // indexes of the first and last entry; 0 if the log is empty
+	// The size and number of the entries added since the last snapshot began.
 	sinceBytes, sinceCount int64
-	// tail is the sizes of the newest entries, of which trailing are few
-	// enough to stay behind a snapshot.
+	// tail has the sizes of the newest entries, as many as may be kept after a snapshot.
 	tail      []int64
 	tailBytes int64
 }
@@ -172,7 +171,7 @@ func (l *logStore) restartAt(index, term uint64) error {
 	return l.measure()
 }
 
-// measure reads first and last from the database.
+// measure reads the log's first and last index from the database.
 func (l *logStore) measure() error {
 	first, last, err := l.bounds()
 	if err != nil {

@@ -82,10 +82,10 @@ func routine(level hclog.Level, msg string, args []any) bool {
 	if level == hclog.Warn {
 		return !strings.HasSuffix(msg, ", starting election") && !strings.HasSuffix(msg, "stepping down")
 	}
-	trimmed := slices.ContainsFunc(args, func(a any) bool { // a snapshot is sent instead
+	trimmed := slices.ContainsFunc(args, func(a any) bool { // the entry was trimmed, so Raft sends a snapshot instead
 		err, ok := a.(error)
 		return ok && errors.Is(err, raft.ErrLogNotFound)
 	})
-	returned := msg == "failed to take snapshot" // to Quorum.Snapshot
+	returned := msg == "failed to take snapshot" // Quorum.Snapshot returns this error to its caller
 	return level == hclog.Error && (trimmed || returned || slices.Contains(peerErrors, msg))
 }

@@ -9,10 +9,9 @@ import (
 
 // Machine is the state that the commands change.
 type Machine interface {
-	// Apply takes a committed command. It is called from one goroutine, in the
-	// order of the indexes, which have gaps. It is called again for commands that
-	// the machine has applied, after a restart; it must ignore them. Data is the
-	// caller's. The return value is the proposal's answer.
+	// Apply takes a committed command. It is called from one goroutine, in the order of the indexes,
+	// which have gaps. It is called again for commands that the machine has applied, after a
+	// restart; it must ignore them. The caller owns data. The return value is the proposal's answer.
 	Apply(index, term uint64, data []byte) any
 
 	// Checkpoint makes dir, which does not exist, a durable copy of the
@@ -42,7 +41,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.machine.Apply(l.Index, l.Term, l
 
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return &fsmSnapshot{machine: f.machine}, nil }
 
-// Restore takes the folder behind the reader, not the bytes.
+// Restore restores from the snapshot's checkpoint folder, and does not read rc's bytes.
 func (f *fsm) Restore(rc io.ReadCloser) error {
 	inner := rc
 	for {

@@ -23,25 +23,25 @@ type Server struct {
 	Voter bool
 }
 
-// Timers are Raft's.
+// Timers holds Raft's timeouts.
 type Timers struct {
 	Heartbeat time.Duration // silence of the leader before an election
-	Election  time.Duration // of a candidate's first round; see patience
-	Lease     time.Duration // a leader without a majority steps down
-	Commit    time.Duration // followers learn of commits
+	Election  time.Duration // timeout of a candidate's first round; see electionBackoff
+	Lease     time.Duration // a leader without a majority steps down after this time
+	Commit    time.Duration // interval at which the leader sends its commit index
 }
 
 // Limits bound the Raft log.
 type Limits struct {
-	// A snapshot is taken once this much was added since the last.
+	// A snapshot is taken once the log has grown by this many bytes or entries since the last one.
 	SnapshotBytes   int64
 	SnapshotEntries int
-	// At most this much stays behind a snapshot, for followers that lag.
+	// At most this many bytes and entries are kept after a snapshot, for followers that lag.
 	TrailingBytes   int64
 	TrailingEntries int
 }
 
-// Defaults.
+// The defaults of Config.Timers and Config.Limits.
 var (
 	DefaultTimers = Timers{
 		Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond,
@@ -60,38 +60,38 @@ const loneExtra = time.Millisecond
 // Config configures a Quorum.
 type Config struct {
 	FS      disk.FS
-	Dir     string // of the node's metadata
-	ID      string // of this server (Q6)
+	Dir     string // the node's metadata directory
+	ID      string // this server's Raft id (Q6)
 	Machine Machine
-	Streams StreamLayer // Alone, where nil
+	Streams StreamLayer // nil means NoPeers()
 	Logger  *slog.Logger
-	Fatal   func(err error) // store.Config.Fatal
-	Timers  Timers          // DefaultTimers where zero
-	Limits  Limits          // DefaultLimits where zero
+	Fatal   func(err error) // called when the store fails; see store.Config.Fatal
+	Timers  Timers          // the zero value means DefaultTimers
+	Limits  Limits          // the zero value means DefaultLimits
 }
 
 // Tenure says whether this node leads.
 type Tenure struct {
 	Leader bool
-	Term   uint64 // of Raft, where Leader
-	// Count rises with every change, so that none is missed.
+	Term   uint64 // the Raft term, if Leader is set
+	// Count rises with every change of leadership, so that a watcher misses none.
 	Count uint64
 }
 
-// Quorum is this node's part of it. All methods may be called from several
-// goroutines, apart from Open, Bootstrap and Start, which come in that order.
+// Quorum is this node's Raft server in the metadata quorum. All methods may be called from
+// several goroutines, apart from Open, Bootstrap and Start, which come in that order.
 type Quorum struct {
 	cfg    Config
 	log    *slog.Logger
 	db     *store.DB
 	logs   *logStore
 	snaps  *snapshotStore
-	stored uint64 // see StoredIndex
+	stored uint64 // the highest index found at Open
 
 	raft      *raft.Raft
 	transport *transport
-	quiet     atomic.Bool   // see raftLogger
-	notify    chan bool     // from Raft
+	quiet     atomic.Bool   // lowers the level of Raft's log lines
+	notify    chan bool     // Raft reports changes of leadership here
 	due       chan struct{} // a snapshot is due
 	stop      chan struct{}
 	done      sync.WaitGroup
@@ -102,7 +102,7 @@ type Quorum struct {
 
 	mu      sync.Mutex
 	tenure  Tenure
-	changed chan struct{} // closed when tenure changes
+	changed chan struct{} // closed when this node gains or loses leadership
 	elected chan struct{} // closed when the leader changes
 }
 
@@ -173,7 +173,7 @@ func (q *Quorum) open() (err error) {
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
 	}
 	q.snaps.received = q.logs.restartAt
-	if meta.Received { // a stop may have come in between
+	if meta.Received { // the node may have stopped between storing the snapshot and restarting the log
 		return q.logs.restartAt(meta.Index, meta.Term)
 	}
 	return nil
@@ -225,14 +225,14 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.ShutdownOnRemove = false
 	c.NotifyCh = q.notify
 	c.Logger = newRaftLogger(q.log, &q.quiet)
-	// Snapshots are taken by follow, which counts bytes.
+	// Raft's own trigger is off: runLeadershipAndSnapshots takes the snapshots, and also counts bytes.
 	c.SnapshotThreshold = math.MaxUint64
 	c.SnapshotInterval = 24 * time.Hour
 	c.TrailingLogs = uint64(q.cfg.Limits.TrailingEntries)
 	return c
 }
 
-// Start begins to take part. A lone voter leads within milliseconds.
+// Start starts Raft. A lone voter leads within milliseconds.
 func (q *Quorum) Start() error {
 	transport := newTransport(q)
 	q.transport = transport
@@ -265,7 +265,7 @@ func (q *Quorum) reload(trailing uint64) error {
 	return q.raft.ReloadConfig(c)
 }
 
-// follow keeps Tenure up to date and takes snapshots.
+// follow keeps Leadership up to date and takes snapshots.
 func (q *Quorum) follow() {
 	var snapshots sync.WaitGroup
 	defer snapshots.Wait()
@@ -284,7 +284,7 @@ func (q *Quorum) follow() {
 						q.log.Error("metadata snapshot failed", "err", err)
 					}
 				})
-			default: // one is being taken; the next entry asks again
+			default: // a snapshot is being taken; the next entry asks again
 			}
 		case <-q.stop:
 			return
@@ -303,8 +303,7 @@ func (q *Quorum) setTenure(leader bool) {
 	q.changed = make(chan struct{})
 }
 
-// Tenure returns the current tenure and a channel that is closed when it
-// changes.
+// Tenure returns whether this node leads, and a channel that is closed when that changes.
 func (q *Quorum) Tenure() (Tenure, <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -328,8 +327,8 @@ func (q *Quorum) LeaderChanged() <-chan struct{} {
 	return q.elected
 }
 
-// observe is a filter of Raft's observations that lets none pass. A filter sees
-// every one, whereas a full channel would drop some.
+// observe handles Raft's observations in the observer's filter, and always returns false.
+// A filter sees every observation, whereas a full channel would drop some.
 func (q *Quorum) observe(o *raft.Observation) bool {
 	if seen, ok := o.Data.(raft.LeaderObservation); ok {
 		if seen.LeaderID != "" {
@@ -360,7 +359,7 @@ func (q *Quorum) Servers() ([]Server, error) {
 	return out, nil
 }
 
-// Proposal is a command on its way.
+// Proposal is a command that was given to Raft and may not be committed yet.
 type Proposal struct{ future raft.ApplyFuture }
 
 // Propose hands a command to Raft and returns once Raft took it, or refused.
@@ -427,7 +426,7 @@ type Status struct {
 	Applied   uint64
 }
 
-// Status returns the current figures.
+// Status returns this server's Raft state and indexes.
 func (q *Quorum) Status() Status {
 	return Status{
 		State: q.raft.State().String(), Leader: q.Leader(), Term: q.raft.CurrentTerm(),
@@ -435,14 +434,14 @@ func (q *Quorum) Status() Status {
 	}
 }
 
-// Close stops taking part and closes the files. The caller must have waited for
-// its proposals. A second Close answers the same.
+// Close stops Raft and closes the files. The caller must have waited for its proposals. A
+// second Close returns the same result.
 func (q *Quorum) Close() error {
 	q.close.Do(func() {
 		var err error
 		if q.raft != nil {
-			// Raft's main loop may be blocked on telling follow, so it
-			// stops first. Closing the streams ends its calls to silent servers.
+			// Raft stops first, because its main loop may be blocked on sending to notify. Closing the
+			// streams ends its calls to silent servers.
 			stopped := q.raft.Shutdown()
 			err = errors.Join(q.transport.Close(), stopped.Error())
 			q.transport.drain()

@@ -134,7 +134,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	for _, id := range ids {
 		m, err := s.meta(id)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // being removed
+			continue // the snapshot is being removed
 		}
 		if err != nil {
 			return nil, err
@@ -219,7 +219,7 @@ type snapshotReader struct {
 	store *snapshotStore
 	id    string
 	once  sync.Once
-	// checkpointed is snapshotMeta.Applied.
+	// checkpointed is the applied index inside the snapshot's checkpoint.
 	checkpointed uint64
 }
 
@@ -343,7 +343,7 @@ func (k *snapshotSink) finish() error {
 		return err
 	}
 	final := path.Join(k.store.dir, k.id)
-	if _, err := k.store.fs.Stat(final); err == nil { // taken again at the same index
+	if _, err := k.store.fs.Stat(final); err == nil { // a snapshot with the same index exists already
 		if err := k.store.fs.RemoveAll(k.temp); err != nil {
 			return err
 		}

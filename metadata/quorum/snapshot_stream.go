@@ -64,12 +64,12 @@ func streamBytes(files []snapshotFile) int64 {
 type streamReader struct {
 	fs    disk.FS
 	dir   string
-	files []snapshotFile // not begun
+	files []snapshotFile // the files that are still to be read
 
 	pending []byte // header or checksum, not yet read
 	file    disk.File
-	left    int64 // of file
-	at      int64 // in file
+	left    int64 // unread bytes of the current file
+	at      int64 // position in the current file
 	crc     uint32
 	ended   bool
 }
@@ -126,7 +126,7 @@ func (r *streamReader) next() error {
 	return nil
 }
 
-// Close gives the open file back.
+// Close closes the file that is being read.
 func (r *streamReader) Close() error {
 	if r.file == nil {
 		return nil
@@ -140,15 +140,15 @@ func (r *streamReader) Close() error {
 type streamWriter struct {
 	fs   disk.FS
 	dir  string
-	name string // of the snapshot, for errors
+	name string // the snapshot's name, for errors
 
 	applied uint64
 	files   []snapshotFile
-	header  []byte // until it is whole
+	header  []byte // buffers the header until it is complete
 	parsed  bool
-	current int // of files
+	current int // index into files
 	file    disk.File
-	at      int64  // in file
+	at      int64  // position in the current file
 	tail    []byte // the checksum
 	crc     uint32
 	total   int64
@@ -220,7 +220,7 @@ func (w *streamWriter) skipEmpty() error {
 	return nil
 }
 
-// parseHeader looks whether the header is whole.
+// parseHeader parses the header bytes received so far, and notes when the header is complete.
 func (w *streamWriter) parseHeader() error {
 	b := w.header
 	if n := min(len(b), len(streamMagic)); string(b[:n]) != streamMagic[:n] {
@@ -261,7 +261,7 @@ func (w *streamWriter) headerBytes() int {
 	return n
 }
 
-// allowedName refuses whatever could leave the folder.
+// allowedName rejects a file name that could point outside the folder.
 func allowedName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\\\x00")
 }
@@ -283,7 +283,7 @@ func (w *streamWriter) finish() error {
 	return w.fs.SyncDir(w.dir)
 }
 
-// abort gives the open file back.
+// abort closes the file that is being written.
 func (w *streamWriter) abort() error {
 	if w.file == nil {
 		return nil

@@ -43,7 +43,7 @@ func (a *alone) Close() error {
 	return nil
 }
 
-// streams is a StreamLayer as Raft wants it.
+// streams adapts a StreamLayer to raft.StreamLayer.
 type streams struct {
 	StreamLayer
 	id string

@@ -14,20 +14,20 @@ import (
 const (
 	// requestMax bounds the wait for another server's answer.
 	requestMax = 5 * time.Second
-	// resendEvery is how often a request that failed looks whether its server is back.
+	// resendEvery is how often a failed request checks whether its server is reachable again.
 	resendEvery = 50 * time.Millisecond
 	// reportAfter is how long a server is unreachable before the log says so.
 	reportAfter = 2 * time.Second
 	remindEvery = 5 * time.Minute
-	// quietMax is how long a request waits that tells its server nothing new.
+	// quietMax bounds the delay of an AppendEntries request that tells its follower nothing new.
 	quietMax = 400 * time.Millisecond
 )
 
 // Progress is what the leader has learned about another server in its term.
 type Progress struct {
 	Match    uint64    // index of the last entry that the server is known to have
-	Contact  time.Time // of its last answer
-	CaughtUp time.Time // when it last had every committed entry
+	Contact  time.Time // when the server last answered
+	CaughtUp time.Time // when the server last had every committed entry
 	Failing  bool      // the last request got no answer
 }
 
@@ -38,11 +38,10 @@ type tracked struct {
 	reported bool
 }
 
-// transport is Raft's network transport, with additions. It records each server's
-// progress. It also keeps a request to an unreachable server until a heartbeat gets
-// through: Raft doubles its pause after every failure, up to 10 s, and a server that
-// returns would have to sit that out. To Raft, a kept request is a slow network. So is
-// a request that waits for news, see awaitNews.
+// transport is Raft's network transport, with additions. It records each server's progress. It
+// also keeps a request to an unreachable server until a heartbeat gets through: Raft doubles its
+// pause after every failure, up to 10 s, and a server that returns would have to sit that out.
+// To Raft, a kept request is a slow network. So is a request that delayIdleRequest holds back.
 type transport struct {
 	*raft.NetworkTransport
 	q *Quorum
@@ -53,7 +52,7 @@ type transport struct {
 	closing sync.Once
 	// incoming carries requests from receive to Raft.
 	incoming chan raft.RPC
-	// heartbeats is held to read while one is handled, which may write to the log store.
+	// heartbeats is read-locked while a heartbeat is handled, which may write to the log store.
 	heartbeats disk.RWMutex
 
 	mu      sync.Mutex
@@ -67,7 +66,7 @@ func newTransport(q *Quorum) *transport {
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
 			MaxPool: pooledMax, Timeout: requestMax, MsgpackUseNewTimeFormat: true,
-			MaxRPCsInFlight: 1, // a pipeline would go around AppendEntries
+			MaxRPCsInFlight: 1, // pipelining would bypass this transport's AppendEntries
 		}),
 	}
 }

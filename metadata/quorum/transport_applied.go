@@ -9,7 +9,7 @@ import (
 func (t *transport) Consumer() <-chan raft.RPC { return t.incoming }
 
 // receive passes the requests of other servers to Raft, without what this server has
-// applied (Q8). Heartbeats have a way of their own.
+// applied (Q8). Heartbeats go through SetHeartbeatHandler instead.
 func (t *transport) receive() {
 	for {
 		select {

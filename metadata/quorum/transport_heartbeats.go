@@ -10,8 +10,7 @@ import (
 const (
 	// busyMax is how long a heartbeat waits for Raft's main loop.
 	busyMax = time.Second
-	// heraldMax is how long a herald counts. A leader repeats an unanswered heartbeat
-	// within that time.
+	// heraldMax is how long a leaderHint is valid. A leader repeats an unanswered heartbeat within that time.
 	heraldMax = requestMax + 2*time.Second
 )
 

@@ -6,7 +6,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Outcomes of the requests that only a cluster has.
+// Errors of the requests that need a cluster of several nodes.
 var (
 	ErrElectionNotNeeded    = errors.New("leader election not needed")
 	ErrPreferredUnavailable = errors.New("the preferred leader is not available")
@@ -20,7 +20,7 @@ var (
 // Node describes a member of the metadata quorum, with or without a broker.
 type Node struct {
 	ID        cluster.BrokerID
-	Directory cluster.DirectoryID // of metadata.log.dir
+	Directory cluster.DirectoryID // the id of metadata.log.dir
 	Roles     []string            // process.roles
 	Address   string              // host:port for Raft and requests to the controller
 	Admin     string              // URL of the admin listener
@@ -49,7 +49,7 @@ type RemoveVoter struct {
 	Directory cluster.DirectoryID
 }
 
-// ChangeISRs is a batch of proposals. The answer is an ISRsChanged.
+// ChangeISRs is a batch of ISR proposals. The answer is an ISRsChanged.
 type ChangeISRs struct{ Changes []ChangeISR }
 
 // ISRsChanged has one state and one error per proposal, in order.
@@ -65,7 +65,7 @@ type Reassign struct {
 	KeepReplication bool
 }
 
-// Reassignment is the target of one partition.
+// Reassignment names the target replicas of one partition.
 type Reassignment struct {
 	Topic     string
 	Partition int32
@@ -81,7 +81,7 @@ type ElectionKind int8
 const (
 	ElectPreferred ElectionKind = 0
 	ElectUnclean   ElectionKind = 1
-	ElectNamed     ElectionKind = 2 // unclean, of Election.Leader
+	ElectNamed     ElectionKind = 2 // an unclean election of the replica in Election.Leader
 )
 
 // ElectLeaders holds elections. The answer is an Outcomes.

@@ -22,9 +22,9 @@ type SwapSegments struct {
 	FilteredAt cluster.Offset
 }
 
-// RecordCleanPoint first makes the recorded clean point the purge point, if it has
-// waited for Wait by the controller's clock. If no clean point waits then, it records
-// Offset as the next one.
+// RecordCleanPoint records the progress of compaction in the tier. The stored clean point
+// becomes the purge point once it is older than Wait by the controller's clock. If no
+// clean point is pending after that, Offset becomes the next one.
 type RecordCleanPoint struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
@@ -37,7 +37,7 @@ type RecordCleanPoint struct {
 type BeginImport struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
-	Base        cluster.Offset // of the first upload; the leader has every record from here on
+	Base        cluster.Offset // where the first upload starts; the leader has every record from here on
 	End         cluster.Offset // the leader's log end offset
 }
 

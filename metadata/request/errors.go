@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Outcomes of a refused request. broker/api maps them to Kafka codes.
+// Errors of a refused request. broker/api maps them to Kafka codes.
 var (
 	ErrNotController           = errors.New("this node is not the active controller")
 	ErrOutcomeUnknown          = errors.New("the outcome of the change is not known; try again")
@@ -31,7 +31,7 @@ var (
 	ErrUnsupportedFeatureLevel = errors.New("feature level is not supported by every broker")
 )
 
-// More outcomes.
+// Further errors of refused requests.
 var (
 	ErrInvalidFeatureUpdate  = errors.New("invalid feature update")
 	ErrTopicDeletionDisabled = errors.New("topic deletion is disabled")

@@ -31,7 +31,7 @@ type Drain struct {
 	Cancel bool
 	Rate   int64
 	Sizes  Sizes
-	// Voters is set by the controller's node; see Movement.
+	// Voters is the number of voters after the drain. The controller's node fills it in.
 	Voters int32
 }
 
@@ -45,11 +45,11 @@ type Movement struct {
 	// Rate limits what each broker sends, and what it receives, for the moves in Moving.
 	Rate    int64
 	Drained []cluster.BrokerID
-	// Voters is the number of voters that the quorum has once drained nodes have none.
+	// Voters is the number of voters that the quorum has once no drained node is a voter.
 	Voters int32
 	// Moving lists the running reassignments that the controller has started.
 	Moving []Move
-	// Balanced lists the brokers that the automatic mode has given their share.
+	// Balanced lists the brokers for which auto.rebalance.enable starts no further rebalance.
 	Balanced []cluster.BrokerID
 	// Cordoned lists the log directories that brokers report in cordoned.log.dirs.
 	Cordoned []cluster.DirectoryID
@@ -76,7 +76,7 @@ type Move struct {
 // MovesStatus answers DescribeMoves.
 type MovesStatus struct {
 	Rebalancing bool
-	Rate        int64 // never 0
+	Rate        int64 // bytes per second, or NoMoveLimit; never 0
 	// Planning says that Pending and Waits may be incomplete, because a plan is being made.
 	Planning bool
 	Moving   []Move
@@ -91,17 +91,17 @@ type DrainStatus struct {
 	Broker cluster.BrokerID
 	// Automatic says that the controller replaces the replicas of a broker that is gone.
 	Automatic bool
-	Replicas  int32 // that it still has
+	Replicas  int32 // replicas that the broker still has
 	Voter     bool
 }
 
-// Done reports whether the machine may go.
+// Done reports whether the drained node has no replicas and no vote left, so that it may be removed.
 func (d DrainStatus) Done() bool { return d.Replicas == 0 && !d.Voter }
 
 // WaitCause says why moves cannot go on.
 type WaitCause string
 
-// The causes.
+// The reasons why moves wait.
 const (
 	WaitBroker       WaitCause = "broker_down"
 	WaitOffline      WaitCause = "offline"
@@ -113,11 +113,11 @@ const (
 	WaitVote         WaitCause = "vote"
 )
 
-// Wait is one obstacle. The controller goes on by itself once it is gone.
+// Wait is one reason why moves cannot go on. The controller resumes by itself once it is gone.
 type Wait struct {
 	Cause WaitCause
-	// Broker is the broker that is down for WaitBroker, and else the one that must be left.
-	// It is NoBroker if there is none.
+	// Broker is the broker that is down for WaitBroker, and otherwise the broker being
+	// drained. It is NoBroker if there is none.
 	Broker     cluster.BrokerID
 	Partitions int32
 	Message    string // names a partition and the remedy

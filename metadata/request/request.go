@@ -6,8 +6,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Request is one of the types below. Result is the answer to it: the type
-// named in each request's comment.
+// Request is a request to the controller. Result is its answer, of the type that the
+// request's comment names.
 type (
 	Request interface{ isRequest() }
 	Result  any
@@ -41,7 +41,7 @@ type RegisterBroker struct {
 	Defaults map[string]string
 	// Missing are the broker's replicas that had no folder at its start, and begin empty.
 	Missing []cluster.TopicPartition
-	// Incomplete are those that have lost some records. They count as on a replaced disk.
+	// Incomplete are the replicas that have lost some records. Elections treat them as on a replaced disk.
 	Incomplete []cluster.TopicPartition
 }
 
@@ -84,8 +84,7 @@ type UpdateFeatures struct {
 	ValidateOnly bool
 }
 
-// FeatureUpdate is the new level of one feature; level 0 is how a feature is
-// absent.
+// FeatureUpdate is the new level of one feature; level 0 disables it.
 type FeatureUpdate struct {
 	Name  string
 	Level cluster.FeatureLevel
@@ -103,8 +102,8 @@ const (
 	FeatureUnsafeDowngrade FeatureUpdateType = 3
 )
 
-// CreateTopics creates topics, each on its own. The answer is a
-// CreateTopicsResult with one entry a topic, in order.
+// CreateTopics creates topics, each on its own. The answer is a CreateTopicsResult with
+// one entry per topic, in order.
 type CreateTopics struct {
 	Topics       []NewTopic
 	ValidateOnly bool
@@ -153,11 +152,11 @@ type CreatePartitions struct {
 	ValidateOnly bool
 }
 
-// MorePartitions is the new count of one topic.
+// MorePartitions is the new partition count of one topic.
 type MorePartitions struct {
 	Name       string
 	Total      int32
-	Assignment [][]cluster.BrokerID // of the new partitions; nil: placed by the controller
+	Assignment [][]cluster.BrokerID // replicas of the new partitions; nil: placed by the controller
 }
 
 // ConfigResourceKind is the kind of resource that a config belongs to.
@@ -198,7 +197,7 @@ type AlterConfig struct {
 	Replace bool
 	// NoTier, if set, says why the topic must not become tiered, or a bucket topic.
 	NoTier string
-	// LocalStarts holds what the in-sync replicas have on disk. A change that switches
+	// LocalStarts holds each in-sync replica's local log start offset. A change that switches
 	// the topic's tier off needs it, and so does an import over an earlier tier's objects.
 	LocalStarts map[Replica]cluster.Offset
 }
@@ -230,8 +229,8 @@ type ChangeISR struct {
 	Epochs []cluster.BrokerEpoch
 }
 
-// AssignDirs says in which log directories a broker has its replicas. The answer
-// is nil, or an error that concerns the whole.
+// AssignDirs says in which log directories a broker has its replicas. The answer is nil,
+// or an error that concerns the whole request.
 type AssignDirs struct {
 	Broker cluster.BrokerID
 	Epoch  cluster.BrokerEpoch
@@ -275,13 +274,13 @@ type SegmentSpan struct {
 // the partition's RemoteEndOffset, unless Rewrite or Ahead is set. The answer is nil.
 type StartSegment struct {
 	Partition   cluster.TopicPartition
-	LeaderEpoch cluster.LeaderEpoch // of the leader that asks
+	LeaderEpoch cluster.LeaderEpoch // the requesting leader's epoch
 	Span        SegmentSpan
-	// Deadline is when the upload is given up for certain; the intent is
-	// kept for the sweeper until then, and longer.
+	// Deadline is when the upload has certainly ended. Its catalog entry is kept for the
+	// sweeper at least until then.
 	Deadline time.Time
-	// Lasts is the time until Deadline. The intent lasts at least this long by the
-	// controller's clock too.
+	// Lasts is the time until Deadline. The upload's catalog entry lasts at least this long by
+	// the controller's clock too.
 	Lasts time.Duration
 	// Rewrite announces the output of SwapSegments. Span then covers whole live segments.
 	Rewrite bool
@@ -294,7 +293,7 @@ type StartSegment struct {
 // the catalog durably says that [Base, End) is remote.
 type PublishSegment struct {
 	Partition   cluster.TopicPartition
-	LeaderEpoch cluster.LeaderEpoch // of the leader that asks
+	LeaderEpoch cluster.LeaderEpoch // the requesting leader's epoch
 	ID          cluster.SegmentID
 	Object      ObjectSummary
 }
@@ -309,8 +308,8 @@ type PublishSegments struct {
 // ObjectSummary is the catalog's description of a complete object, so that a
 // reader needs neither HEAD nor footer.
 type ObjectSummary struct {
-	ObjectBytes  int64 // whole object
-	SegmentBytes int64 // the record batches, from position 0
+	ObjectBytes  int64 // size of the whole object
+	SegmentBytes int64 // size of the record batches, which start at position 0
 	// A key block, if any, lies between the batches and IndexPosition. IndexBytes spans
 	// the other sections before the footer. FooterBytes is the footer at the object's end.
 	IndexPosition int64
@@ -322,8 +321,8 @@ type ObjectSummary struct {
 	// LastEpoch is the leader epoch of the last batch, FirstEpoch of the first.
 	FirstEpoch, LastEpoch cluster.LeaderEpoch
 	FormatVersion         int16
-	CRC32C                uint32 // of the whole object
-	// Rewritten marks the output of a swap, and Imported an upload of an import.
+	CRC32C                uint32 // checksum of the whole object
+	// Rewritten marks the output of compaction in the tier, and Imported the upload of a locally compacted log.
 	Rewritten, Imported bool
 }
 

@@ -35,8 +35,8 @@ type RecoveredTopic struct {
 	Replication int
 }
 
-// EaseHolds takes topics one step towards cluster.NoHold. It skips those whose hold is
-// not the one just above To.
+// EaseHolds lowers the recovery hold of topics by one step towards cluster.NoHold. It
+// skips topics whose hold is not the one just above To.
 type EaseHolds struct {
 	Topics []cluster.TopicID
 	To     cluster.Hold
@@ -50,7 +50,7 @@ type MarkRecovery struct {
 	RestWaits bool
 }
 
-// NoteDeletedGroup keeps a group out of the recovery of the rest, if one waits.
+// NoteDeletedGroup keeps a deleted group out of a later recovery of unrecovered state, if there is any.
 type NoteDeletedGroup struct{ Group string }
 
 // NoteSchemaID keeps a schema id from being used again if the registry's log loses its tail.
@@ -70,7 +70,7 @@ type RestoreSegments struct {
 	// retires every live segment, and moves RemoteEndOffset to the base of Segments.
 	Generation int64
 	Floor      cluster.Offset
-	// Replaced are objects that such a generation retires too, so that the sweeper deletes them.
+	// Replaced are further objects to retire if Generation is above the catalog's, so that the sweeper deletes them.
 	Replaced []RestoredSegment
 }
 

@@ -95,7 +95,7 @@ func flatten(err error) wireError {
 	return w
 }
 
-// restore ignores the sentinels of newer versions.
+// restore rebuilds the error. It ignores the sentinels of newer versions.
 func (w wireError) restore() *Error {
 	var kinds []error
 	for _, s := range sentinels {

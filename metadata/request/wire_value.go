@@ -23,7 +23,7 @@ type wireTime struct {
 	Nanos   int32
 }
 
-// toWire returns the tree of v, nil for a zero value.
+// toWire converts v to a tree of JSON values. A zero value becomes nil.
 func toWire(v reflect.Value) any {
 	if v.IsZero() {
 		return nil
@@ -71,7 +71,7 @@ func fieldsToWire(v reflect.Value) map[string]any {
 	return fields
 }
 
-// fromWire sets v, which is zero, from a tree.
+// fromWire sets v, which is zero, from a tree of JSON values.
 func fromWire(tree any, v reflect.Value) error {
 	switch tree := tree.(type) {
 	case nil:

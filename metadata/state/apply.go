@@ -57,7 +57,7 @@ func (s *State) stopErr() error {
 	return nil
 }
 
-// stop ends the state's life (T4).
+// stop stops the state for good after a fatal error: no later command is applied (T4).
 func (s *State) stop(err error) error {
 	s.stopped.CompareAndSwap(nil, &err)
 	s.log.Error("metadata state cannot go on", "err", err)
@@ -68,7 +68,7 @@ func (s *State) stop(err error) error {
 	return err
 }
 
-// apply carries a command out, or changes nothing and answers why.
+// apply applies a command, or changes nothing and returns the reason.
 func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	before := s.Image()
 	img, delta, err := before.Apply(at, c)
@@ -123,7 +123,7 @@ func (s *State) skip(index uint64, data []byte) error {
 	return nil
 }
 
-// publish shows a committed batch, and gives the partitions that it changed.
+// publish makes a committed batch visible to readers, and returns the partitions that it changed.
 func (s *State) publish(img *image.Image, history History, e *edits) []cluster.TopicPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +156,7 @@ type edits struct {
 
 	summaries map[cluster.TopicPartition]catalog.Summary
 	forgotten []cluster.TopicPartition
-	deleted   map[cluster.TopicID]*catalog.DeletedTopic // nil: forgotten
+	deleted   map[cluster.TopicID]*catalog.DeletedTopic // a nil value removes the topic's tombstone
 	changed   []cluster.TopicPartition
 }
 
@@ -189,7 +189,7 @@ func (e *edits) record(r command.Record) error {
 	case command.DeletedTopicForgotten:
 		return e.topicForgotten(r.Topic)
 	}
-	return nil // the image's
+	return nil // the image has applied this record
 }
 
 func (e *edits) segment(r command.SegmentChanged) error {
@@ -238,7 +238,7 @@ func (e *edits) store(tp cluster.TopicPartition, edit catalog.Edit) error {
 	return nil
 }
 
-// unlink removes a segment from wherever it is.
+// unlink deletes a segment's keys, whether it is live or not.
 func (e *edits) unlink(tp cluster.TopicPartition, id cluster.SegmentID) error {
 	base, live, err := liveBase(e.batch, tp, id)
 	if err != nil {
@@ -257,7 +257,7 @@ func (e *edits) unlink(tp cluster.TopicPartition, id cluster.SegmentID) error {
 func (e *edits) topicDeleted(topic cluster.TopicID) error {
 	t, ok := e.from.TopicByID(topic)
 	if !ok {
-		return nil // it never became visible
+		return nil // the topic never became visible
 	}
 	known := false
 	for n := range t.Partitions {

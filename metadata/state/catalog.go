@@ -325,8 +325,8 @@ func (s *State) deletedTopic(topic cluster.TopicID) (catalog.DeletedTopic, bool)
 	return d, ok
 }
 
-// Partition implements controller.Catalog, as does Deleted. The reader is of
-// the database that is live now: a restore, which ends every tenure, ends it.
+// Partition implements controller.Catalog, as does Deleted. The reader is valid until a
+// snapshot restore replaces the database, and no controller stays active across that.
 func (s *State) Partition(tp cluster.TopicPartition) (catalog.Summary, catalog.Reader, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

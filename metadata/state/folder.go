@@ -41,7 +41,7 @@ func (f folders) live() (uint64, error) {
 
 // setLive makes a folder, complete and durable, the live one.
 func (f folders) setLive(n uint64) error {
-	if err := f.fs.SyncDir(f.dir); err != nil { // the folder's own name
+	if err := f.fs.SyncDir(f.dir); err != nil { // makes the new folder's directory entry durable
 		return err
 	}
 	return disk.WriteFileAtomic(f.fs, path.Join(f.dir, currentName), []byte(folderName(n)+"\n"))
@@ -68,8 +68,8 @@ func (f folders) sweep(keep uint64) (highest uint64, err error) {
 	return highest, nil
 }
 
-// fill makes folder n of the files in a checkpoint. Tables are linked, they are
-// never written again; the rest is small and is copied.
+// fill creates folder n from a checkpoint. It hard-links the tables, which never change,
+// and copies the other files, which are small.
 func (f folders) fill(n uint64, checkpoint string) error {
 	to := f.path(n)
 	if err := f.fs.RemoveAll(to); err != nil {

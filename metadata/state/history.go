@@ -14,28 +14,28 @@ import (
 // marksMax bounds the marks of a History. The oldest leave first.
 const marksMax = 128
 
-// History is an outline of the commands that led to a state. Two nodes compare theirs
-// to find out whether they have applied the same commands.
+// History is a summary of the commands that led to a state. Two nodes compare theirs to
+// find out whether they have applied the same commands.
 //
-// Raft's index and term cannot tell that: a majority that is restored from backups uses
-// both again. The first command of a tenure carries its controller and time, so it is
-// unique, and a tenure writes each index only once. Nodes that agree on where each tenure
+// Raft's index and term cannot tell that: a majority that is restored from backups uses both
+// again. The first command of a controller epoch carries its controller and time, so it is
+// unique, and a controller writes each index only once. Nodes that agree on where each epoch
 // began and ended, and on which commands they refused, therefore have the same state.
 //
 // A History is immutable. The zero value is unknown and differs from none.
 type History struct {
 	Applied uint64 `json:"applied"`
-	// Marks are sorted by index. The first only says where the outline begins.
+	// Marks are sorted by index. The first only says where the history begins.
 	Marks []Mark `json:"marks"`
 }
 
-// Mark is a command that began a tenure or was refused.
+// Mark is a command that began a controller epoch or was refused.
 type Mark struct {
 	Index uint64 `json:"index"`
 	// Previous is the index of the command before. The entries in between are Raft's own.
 	Previous uint64                  `json:"previous"`
-	Epoch    cluster.ControllerEpoch `json:"epoch"` // of the image after the command
-	Sum      uint32                  `json:"sum"`   // of the command's bytes
+	Epoch    cluster.ControllerEpoch `json:"epoch"` // the image's controller epoch after the command
+	Sum      uint32                  `json:"sum"`   // checksum of the command's bytes
 	Refused  bool                    `json:"refused,omitempty"`
 }
 
@@ -48,9 +48,9 @@ func (h History) Differs(o History) bool {
 	return !slices.Equal(h.between(from, to), o.between(from, to)) || h.excludes(o) || o.excludes(h)
 }
 
-// Overruns reports whether the state has applied commands past the end of the log of
-// controller, which wrote the whole tenure that both are in. That shows a difference even
-// where an older release has left no marks.
+// Overruns reports whether h has applied commands past logEnd, the end of the controller's
+// log, although both are in that controller's epoch. That shows divergence even where an
+// older release has left no marks.
 func (h History) Overruns(controller History, logEnd uint64) bool {
 	return len(h.Marks) > 0 && h.last().Epoch == controller.last().Epoch && h.Applied > logEnd
 }
@@ -62,7 +62,7 @@ func (h History) Reaches(o History) bool {
 
 func (h History) last() Mark { return h.Marks[len(h.Marks)-1] }
 
-// epochAt returns the epoch at an index, or where the outline begins if that is later.
+// epochAt returns the epoch at an index, or where the history begins if that is later.
 func (h History) epochAt(index uint64) cluster.ControllerEpoch {
 	epoch := h.Marks[0].Epoch
 	for _, m := range h.Marks {
@@ -100,7 +100,7 @@ func (h History) after(img *image.Image, data []byte, refused bool) History {
 // write adds the changes since before to a batch.
 func (h History) write(b *store.Batch, before History) {
 	b.Set(store.MarkedKey(), binary.BigEndian.AppendUint64(nil, h.Applied))
-	// An outline that readHistory has just begun is not stored yet.
+	// A history that readHistory has just begun is not stored yet.
 	if h.last() != before.last() || before.Applied == before.Marks[0].Index {
 		marks, _ := json.Marshal(h.Marks) // numbers always encode
 		b.Set(store.MarksKey(), marks)
@@ -108,7 +108,7 @@ func (h History) write(b *store.Batch, before History) {
 }
 
 // readHistory reads the history of a stored image. An older release applies commands
-// without marking them, and the outline then begins again at the image.
+// without marking them, and the history then begins again at the image.
 func readHistory(r store.Reader, img *image.Image) (History, error) {
 	h := History{Applied: img.Index()}
 	marked, _, err := r.Get(store.MarkedKey())

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/store"
 )
 
-// elect begins the next tenure.
+// elect begins the next controller epoch.
 func (a *author) elect(t *testing.T, s *state.State) {
 	a.epoch, a.sequence = a.epoch+1, 0
 	a.apply(t, s, command.ControllerStarted{Node: 1})

@@ -31,7 +31,7 @@ func open(t *testing.T, fs disk.FS) *state.State {
 	return s
 }
 
-// author writes commands as a controller would: in sequence, one tenure.
+// author writes commands as a controller would: in sequence, in one controller epoch.
 type author struct {
 	epoch    cluster.ControllerEpoch
 	sequence uint64

@@ -29,7 +29,7 @@ var (
 // Change describes the effect of a command or a restore.
 type Change struct {
 	Image *image.Image
-	// Delta leads to Image from the one before.
+	// Delta is the difference between the previous image and Image.
 	Delta *image.Delta
 	// Partitions are those whose catalog entry changed.
 	Partitions []cluster.TopicPartition
@@ -77,7 +77,7 @@ type State struct {
 	closed  bool
 	db      *store.DB
 	live    uint64 // number of db's folder
-	highest uint64 // number ever used
+	highest uint64 // the highest folder number ever used
 	tables  tables
 }
 

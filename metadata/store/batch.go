@@ -14,8 +14,8 @@ type Durability bool
 const (
 	// Sync waits until the batch, with all before it, survives a power loss.
 	Sync Durability = true
-	// NoSync does not: the batch survives the process, and a power loss from
-	// some later moment on.
+	// NoSync does not wait for a sync. The batch survives the process, and a power loss only
+	// after a later sync.
 	NoSync Durability = false
 )
 
@@ -78,9 +78,8 @@ func (b *Batch) Last(r Range) (Entry, bool, error) {
 	return last(b.db.dir, b.batch, r)
 }
 
-// Commit makes the changes happen. An error of Set and its like comes from
-// here; nothing was changed then. A failure of the engine itself does not
-// return (Config.Fatal).
+// Commit applies the changes atomically. It returns any error of an earlier Set or Delete,
+// and then changes nothing. A failure of the engine itself does not return (Config.Fatal).
 func (b *Batch) Commit(durability Durability) error {
 	if b.err != nil {
 		return b.err

@@ -22,16 +22,15 @@ const (
 	bulkFolder = "bulk"
 	// bulkBuffer is how much of a table is written at once, in bytes.
 	bulkBuffer = 256 << 10
-	// overlapMax is how many tables a key may be in before a Bulk waits for merges,
-	// and overlapWait for how long it waits then.
+	// overlapMax is how many unmerged tables may overlap before a BulkWriter waits for
+	// compactions. overlapWait bounds that wait.
 	overlapMax  = 24
 	overlapWait = 3 * time.Second
 )
 
-// Bulk is many changes that happen at once, given in the order of their keys. They
-// go to tables of the DB as they come: nothing of them is in memory, in the log, or
-// written twice. Worth it from some megabytes on; smaller ones are for WriteBatch. It
-// is for one goroutine, and must be Closed.
+// Bulk commits many changes atomically, given in key order. It writes them straight to
+// SSTables, bypassing the memtable and the write-ahead log. Use it from some megabytes on,
+// and a batch below that. It is for one goroutine, and must be Closed.
 type Bulk struct {
 	db     *DB
 	names  []string
@@ -40,7 +39,6 @@ type Bulk struct {
 	err    error
 }
 
-// NewBulk returns an empty bulk.
 func (d *DB) NewBulk() *Bulk {
 	if !d.gate.enter() {
 		return &Bulk{err: ErrClosed}
@@ -52,8 +50,8 @@ func (d *DB) NewBulk() *Bulk {
 	return b
 }
 
-// Table begins the next table. Its keys need not be above those of the former ones,
-// but not between two of one.
+// Table begins the next SSTable. Its keys may be below those of earlier tables, but the
+// tables' key ranges must not overlap.
 func (b *Bulk) Table() {
 	if b.err == nil {
 		b.err = b.finish()
@@ -100,9 +98,8 @@ func (b *Bulk) finish() error {
 	return b.wrap(w.Close())
 }
 
-// Commit makes the changes happen, durably and after everything that was committed
-// before. Of an error the same is true as of that of Batch.Commit. It waits, within
-// reason, while the DB has more tables than it can merge.
+// Commit applies the changes durably, after all earlier commits. Errors are as for
+// Batch.Commit. It waits up to overlapWait while the DB's compactions lag.
 func (b *Bulk) Commit() error {
 	if b.err == nil {
 		b.err = b.finish()
@@ -125,8 +122,7 @@ func (b *Bulk) Commit() error {
 	return nil
 }
 
-// overlap is how many tables, at most, have to be looked at for one key that are not
-// merged yet.
+// overlap returns how many unmerged (level 0) tables a read of one key may have to check.
 func (d *DB) overlap() int { return int(d.db.Metrics().Levels[0].Sublevels) }
 
 // Close discards uncommitted writes. It is idempotent.
@@ -153,10 +149,10 @@ func (b *Bulk) Close() error {
 // bulkFile buffers writes into large ones.
 type bulkFile struct {
 	file       disk.File
-	background bool // Config.Background
+	background bool // write at low priority; see Config.Background
 	buf        []byte
 	at         int64
-	// The writer has a goroutine that writes, until closing.
+	// These flags are atomic because the SSTable writer writes from its own goroutine until it closes.
 	closing, spoiled atomic.Bool
 }
 

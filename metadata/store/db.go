@@ -105,8 +105,8 @@ type DB struct {
 	fs     *adapter
 	db     *pebble.DB
 	phase  *atomic.Int32
-	tables sstable.WriterOptions // of a Bulk
-	// bulkTables counts those of all bulks: their names.
+	tables sstable.WriterOptions // options for a BulkWriter's tables
+	// bulkTables counts the tables of all BulkWriters, to give each a unique file name.
 	bulkTables atomic.Uint64
 	gate       gate
 }
@@ -171,7 +171,7 @@ func Open(cfg Config) (*DB, error) {
 			opts.Levels[i].BlockSize = 16 << 10
 		}
 		opts.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
-		// Both are called by the goroutine of that one piece of work, which ends with it.
+		// Pebble calls these hooks on the job's own goroutine, which ends with the job.
 		opts.EventListener.FlushBegin = func(pebble.FlushInfo) { background.Enter() }
 		opts.EventListener.CompactionBegin = func(pebble.CompactionInfo) { background.Enter() }
 	}
@@ -196,8 +196,7 @@ func openPebble(dir string, opts *pebble.Options) (db *pebble.DB, err error) {
 	return pebble.Open(dir, opts)
 }
 
-// caught, deferred, turns the panics with which the engine meets some disk
-// errors into errors.
+// caught, when deferred, turns Pebble's panics on some disk errors into errors.
 func caught(err *error) {
 	if r := recover(); r != nil {
 		cause, ok := r.(error)
@@ -271,12 +270,12 @@ func (d *DB) Checkpoint(dir string) (err error) {
 // Stats describes a DB's use of memory and disk, in bytes.
 type Stats struct {
 	DiskBytes     int64
-	LogBytes      int64 // of DiskBytes, not yet in tables
+	LogBytes      int64 // the part of DiskBytes that is in the write-ahead log
 	MemTableBytes int64
 	CacheBytes    int64
 }
 
-// Stats returns the current figures; zero after Close.
+// Stats returns the DB's use of memory and disk; zero after Close.
 func (d *DB) Stats() Stats {
 	if !d.gate.enter() {
 		return Stats{}
@@ -342,7 +341,7 @@ func (g *gate) close() bool {
 	return true
 }
 
-// logger is Pebble's. Fatalf never returns (S3).
+// logger implements Pebble's logger. Fatalf never returns (S3).
 type logger struct {
 	log   *slog.Logger
 	fatal func(error)
@@ -363,8 +362,8 @@ func (l *logger) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// stop is Fatalf where the engine's locks are in disorder, so that not even its
-// deferred calls may run: the goroutine stays for ever.
+// stop reports a fatal error and blocks forever. It replaces Fatalf where Pebble's locks
+// are inconsistent, so that not even deferred calls may run.
 func (l *logger) stop(err error) {
 	l.report(err)
 	select {}

@@ -138,7 +138,7 @@ func TestCheckpoint(t *testing.T) {
 	}
 }
 
-// bulk writes pairs as a Bulk; an empty key begins a table.
+// bulk writes pairs with a BulkWriter; an empty key begins a table.
 func bulk(t *testing.T, db *store.DB, pairs ...string) {
 	t.Helper()
 	b := db.NewBulk()

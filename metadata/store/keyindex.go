@@ -26,11 +26,10 @@ func KeyIndexMetaKey(tp cluster.TopicPartition) []byte {
 	return partitionKey(prefixKeyIndexMeta, tp, 0)
 }
 
-// KeyIndexMetas is the keys of all partitions' key indexes.
+// KeyIndexMetas is the key range of all partitions' key indexes.
 func KeyIndexMetas() Range { return prefixRange([]byte{prefixKeyIndexMeta}) }
 
-// KeyIndexPartition returns the partition in a key of KeyIndexMetas, false where
-// it is none.
+// KeyIndexPartition returns the partition in a key of KeyIndexMetas, or false for any other key.
 func KeyIndexPartition(key []byte) (cluster.TopicPartition, bool) {
 	var tp cluster.TopicPartition
 	if len(key) != 1+len(tp.Topic)+4 || key[0] != prefixKeyIndexMeta {
@@ -57,7 +56,7 @@ func AppendKeyIndexEntryKey(dst []byte, id uint32, hash []byte) []byte {
 	return append(dst, hash...)
 }
 
-// KeyIndexEntries is the keys of all entries of an index.
+// KeyIndexEntries is the key range of all entries of an index.
 func KeyIndexEntries(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexEntry, id, 0)) }
 
 // KeyIndexSegmentKey is the key of a segment's counts in an index.
@@ -65,8 +64,7 @@ func KeyIndexSegmentKey(id uint32, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexSegment, id, 8), uint64(base))
 }
 
-// KeyIndexSegments is the keys of the segments of an index with a base offset in
-// [from, to).
+// KeyIndexSegments is the key range of the segments of an index with a base offset in [from, to).
 func KeyIndexSegments(id uint32, from, to cluster.Offset) Range {
 	return Range{Lower: KeyIndexSegmentKey(id, from), Upper: KeyIndexSegmentKey(id, to)}
 }
@@ -78,8 +76,7 @@ func KeyIndexDeadKey(id uint32, base, first cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(key, uint64(first))
 }
 
-// KeyIndexDead is the keys of the dead offsets of segments with a base offset in
-// [from, to).
+// KeyIndexDead is the key range of the dead offsets of segments with a base offset in [from, to).
 func KeyIndexDead(id uint32, from, to cluster.Offset) Range {
 	return Range{Lower: KeyIndexDeadKey(id, from, 0), Upper: KeyIndexDeadKey(id, to, 0)}
 }
@@ -95,10 +92,10 @@ func KeyIndexParkedKey(id, n uint32) []byte {
 	return binary.BigEndian.AppendUint32(keyIndexKey(prefixKeyIndexParked, id, 4), n)
 }
 
-// KeyIndexParked is the keys of all such lists of an index.
+// KeyIndexParked is the key range of an index's lists of record keys to forget after a rewrite.
 func KeyIndexParked(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexParked, id, 0)) }
 
-// KeyIndex is all keys of an index, its meta apart.
+// KeyIndex returns the ranges of all keys of an index, except its metadata.
 func KeyIndex(id uint32) []Range {
 	var out []Range
 	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexDead, prefixKeyIndexParked} {
@@ -107,9 +104,8 @@ func KeyIndex(id uint32) []Range {
 	return out
 }
 
-// Seeker looks keys of a range up in rising order, which costs little where they
-// lie close to each other. It shows the DB as of its making, holds it open until
-// Close, and is for one goroutine.
+// Seeker looks keys of a range up in rising order, which costs little where they lie close to each other.
+// It shows the DB as of the Seeker's creation, holds it open until Close, and is for one goroutine.
 type Seeker struct {
 	db *DB
 	it *pebble.Iterator
@@ -128,8 +124,8 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 	return &Seeker{db: d, it: it}, nil
 }
 
-// Get returns the value of a key, at or above that of the call before, and false
-// where there is none. It is valid until the next call.
+// Get returns the value of a key, or false. The key must not be below that of the previous
+// call. The value is valid until the next call.
 func (s *Seeker) Get(key []byte) ([]byte, bool, error) {
 	if !s.it.SeekGE(key) {
 		return nil, false, wrap(s.db.dir, key, s.it.Error())

@@ -50,16 +50,15 @@ func RaftLogKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{prefixRaftLog}, index)
 }
 
-// RaftLogRange is the keys of the Raft log entries from first to last, both
-// inclusive.
+// RaftLogRange is the key range of the Raft log entries from first to last, both inclusive.
 func RaftLogRange(first, last uint64) Range {
 	return Range{Lower: RaftLogKey(first), Upper: append(RaftLogKey(last), 0)}
 }
 
-// RaftLog is the keys of all Raft log entries.
+// RaftLog is the key range of all Raft log entries.
 func RaftLog() Range { return prefixRange([]byte{prefixRaftLog}) }
 
-// RaftLogIndex returns the index in a key of RaftLog, false where it is none.
+// RaftLogIndex returns the index in a key of RaftLog, or false for any other key.
 func RaftLogIndex(key []byte) (uint64, bool) {
 	if len(key) != 9 || key[0] != prefixRaftLog {
 		return 0, false
@@ -78,16 +77,16 @@ func AppliedKey() []byte { return []byte{prefixApplied} }
 // MarksKey is the key of the marks of the state's history.
 func MarksKey() []byte { return []byte{prefixMarks} }
 
-// MarkedKey is the key of the index up to which those marks are complete.
+// MarkedKey is the key of the Raft index up to which the history's marks are complete.
 func MarkedKey() []byte { return []byte{prefixMarked} }
 
 // ImageKey is the key of a piece of the image.
 func ImageKey(entry []byte) []byte { return append([]byte{prefixImage}, entry...) }
 
-// Image is the keys of all pieces of the image.
+// Image is the key range of all pieces of the image.
 func Image() Range { return prefixRange([]byte{prefixImage}) }
 
-// ImageEntry returns the entry key in a key of Image.
+// ImageEntry returns the entry key in a key of ImageRange.
 func ImageEntry(key []byte) []byte { return key[1:] }
 
 func partitionKey(prefix byte, tp cluster.TopicPartition, extra int) []byte {
@@ -100,11 +99,10 @@ func partitionKey(prefix byte, tp cluster.TopicPartition, extra int) []byte {
 // SummaryKey is the key of a partition's catalog summary.
 func SummaryKey(tp cluster.TopicPartition) []byte { return partitionKey(prefixSummary, tp, 0) }
 
-// Summaries is the keys of all summaries.
+// Summaries is the key range of all summaries.
 func Summaries() Range { return prefixRange([]byte{prefixSummary}) }
 
-// SummaryPartition returns the partition in a key of Summaries, false where it
-// is none.
+// SummaryPartition returns the partition in a key of SummaryRange, or false for any other key.
 func SummaryPartition(key []byte) (cluster.TopicPartition, bool) {
 	var tp cluster.TopicPartition
 	if len(key) != 1+len(tp.Topic)+4 || key[0] != prefixSummary {
@@ -120,14 +118,12 @@ func LiveKey(tp cluster.TopicPartition, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(partitionKey(prefixLive, tp, 8), uint64(base))
 }
 
-// LiveFrom is the keys of a partition's live segments whose base offset is at
-// or after from.
+// LiveFrom is the key range of a partition's live segments whose base offset is at or after from.
 func LiveFrom(tp cluster.TopicPartition, from cluster.Offset) Range {
 	return Range{Lower: LiveKey(tp, max(from, 0)), Upper: after(partitionKey(prefixLive, tp, 0))}
 }
 
-// LiveUpTo is the keys of a partition's live segments whose base offset is at
-// or before last.
+// LiveUpTo is the key range of a partition's live segments whose base offset is at or before last.
 func LiveUpTo(tp cluster.TopicPartition, last cluster.Offset) Range {
 	return Range{Lower: partitionKey(prefixLive, tp, 0), Upper: append(LiveKey(tp, max(last, 0)), 0)}
 }
@@ -143,7 +139,7 @@ func OtherKey(tp cluster.TopicPartition, id cluster.SegmentID) []byte {
 	return append(partitionKey(prefixOther, tp, len(id)), id[:]...)
 }
 
-// Others is the keys of a partition's segments that are not live.
+// Others is the key range of a partition's segments that are not live.
 func Others(tp cluster.TopicPartition) Range {
 	return prefixRange(partitionKey(prefixOther, tp, 0))
 }
@@ -153,10 +149,10 @@ func DeletedKey(topic cluster.TopicID) []byte {
 	return append([]byte{prefixDeleted}, topic[:]...)
 }
 
-// Deleted is the keys of all deleted topics.
+// Deleted is the key range of all deleted topics.
 func Deleted() Range { return prefixRange([]byte{prefixDeleted}) }
 
-// DeletedTopic returns the topic in a key of Deleted, false where it is none.
+// DeletedTopic returns the topic in a key of DeletedTopicRange, or false for any other key.
 func DeletedTopic(key []byte) (cluster.TopicID, bool) {
 	var topic cluster.TopicID
 	if len(key) != 1+len(topic) || key[0] != prefixDeleted {
@@ -176,16 +172,15 @@ func TopicCatalog(topic cluster.TopicID) []Range {
 	return out
 }
 
-// ViewPositionKey is the key of how far a partition's log is in its view.
+// ViewPositionKey is the key of the log position that a partition's view has reached.
 func ViewPositionKey(tp cluster.TopicPartition) []byte {
 	return partitionKey(prefixViewPosition, tp, 0)
 }
 
-// ViewPositions is the keys of the positions of all views.
+// ViewPositions is the key range of the positions of all views.
 func ViewPositions() Range { return prefixRange([]byte{prefixViewPosition}) }
 
-// ViewPositionPartition returns the partition in a key of ViewPositions, false
-// where it is none.
+// ViewPositionPartition returns the partition in a key of ViewPositions, or false for any other key.
 func ViewPositionPartition(key []byte) (cluster.TopicPartition, bool) {
 	var tp cluster.TopicPartition
 	if len(key) != 1+len(tp.Topic)+4 || key[0] != prefixViewPosition {
@@ -208,8 +203,7 @@ func AppendViewEntryKey(dst []byte, tp cluster.TopicPartition, viewKey []byte) [
 	return append(dst, viewKey...)
 }
 
-// ViewEntries is the keys of the entries of a partition's view whose view key
-// has the prefix.
+// ViewEntries is the key range of the entries of a partition's view whose view key has the prefix.
 func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 	return prefixRange(AppendViewEntryKey(nil, tp, prefix))
 }
@@ -217,7 +211,7 @@ func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 // ViewKey returns the view key in a key of ViewEntries.
 func ViewKey(key []byte) []byte { return key[viewKeyBytes:] }
 
-// AppendViewSetKey appends the key of a set's mark to dst.
+// AppendViewSetKey appends to dst the key that records whether a set of view keys has entries.
 func AppendViewSetKey(dst []byte, tp cluster.TopicPartition, set []byte) []byte {
 	dst = append(dst, prefixViewSet)
 	dst = append(dst, tp.Topic[:]...)
@@ -225,7 +219,7 @@ func AppendViewSetKey(dst []byte, tp cluster.TopicPartition, set []byte) []byte 
 	return append(dst, set...)
 }
 
-// ViewSets is the keys of the notes of a view's sets that begin with the prefix.
+// ViewSets is the range of the keys from AppendViewSetKey whose set begins with the prefix.
 func ViewSets(tp cluster.TopicPartition, prefix []byte) Range {
 	return prefixRange(AppendViewSetKey(nil, tp, prefix))
 }
@@ -239,13 +233,13 @@ func ViewPendingKey(tp cluster.TopicPartition, producer cluster.ProducerID, o cl
 	return binary.BigEndian.AppendUint64(key, uint64(o))
 }
 
-// ViewPending is the keys of the records of all open transactions of a partition.
+// ViewPending is the key range of the records of all open transactions of a partition.
 func ViewPending(tp cluster.TopicPartition) Range {
 	return prefixRange(partitionKey(prefixViewPending, tp, 0))
 }
 
-// ViewPendingRecord returns the producer and the offset in a key of ViewPending,
-// false where it is none.
+// ViewPendingRecord returns the producer and the offset in a key of ViewPending, or false
+// for any other key.
 func ViewPendingRecord(key []byte) (cluster.ProducerID, cluster.Offset, bool) {
 	if len(key) != viewKeyBytes+16 || key[0] != prefixViewPending {
 		return cluster.NoProducerID, cluster.NoOffset, false

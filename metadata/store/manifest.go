@@ -55,7 +55,7 @@ func checkNew(files vfs.FS, dir string) error {
 	return wrap(dir, nil, err)
 }
 
-// manifest is what the readable edits say about the write-ahead log.
+// manifest holds what Pebble's MANIFEST file says about the write-ahead log.
 type manifest struct {
 	firstLog  wal.NumWAL // earlier logs are in tables
 	lastWrite uint64     // no table has a higher sequence number
@@ -111,7 +111,7 @@ func (m *manifest) apply(edit []byte) {
 			m.firstLog = wal.NumWAL(value)
 		case tagLastWrite:
 			m.lastWrite = max(m.lastWrite, value)
-		case tagNewBacking: // its size follows
+		case tagNewBacking: // the backing file's size follows its number
 			_, n = binary.Uvarint(edit)
 			edit = edit[max(n, 0):]
 		case tagNextFile, tagPreviousLog, tagGoneBacking:

@@ -52,7 +52,7 @@ func scan(d *DB, r pebble.Reader, rng Range) iter.Seq2[Entry, error] {
 			yield(Entry{}, wrap(d.dir, rng.Lower, err))
 			return
 		}
-		defer func() { _ = it.Close() }() // its error is Error's
+		defer func() { _ = it.Close() }() // it.Error reports the same error
 		for ok := it.First(); ok; ok = it.Next() {
 			value, err := it.ValueAndErr()
 			if err != nil {

@@ -14,9 +14,9 @@ import (
 type scheduler struct {
 	db       pebble.DBForCompaction
 	mu       sync.Mutex
-	running  int // merges
+	running  int // compactions in progress
 	granting bool
-	idle     sync.Cond // granting ended
+	idle     sync.Cond // signalled when granting becomes false
 	closed   bool
 }
 
@@ -53,7 +53,7 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 // engine tries again itself after each flush and each merge.
 func (s *scheduler) UpdateGetAllowedWithoutPermission() {}
 
-// grantMore lets merges begin that wait for one that ended.
+// grantMore starts waiting compactions after one has ended.
 func (s *scheduler) grantMore() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,12 +78,12 @@ func (s *scheduler) grantMore() {
 	s.idle.Broadcast()
 }
 
-// grant is a merge's.
+// grant is the handle that Pebble holds while one compaction runs.
 type grant struct{ s *scheduler }
 
 func (grant) Started() {}
 
-// MeasureCPU is called by each goroutine of a merge as it begins, and often.
+// MeasureCPU lowers the caller's priority. Each goroutine of a compaction calls it at its start, and often later.
 func (grant) MeasureCPU(pebble.CompactionGoroutineKind) {
 	background.Enter()
 	background.Yield()

@@ -21,7 +21,7 @@ import (
 // goroutine each, from the start to the end; the adapter keeps the position.
 type adapter struct {
 	disk  disk.FS
-	dir   string // of the DB
+	dir   string // the DB's folder
 	phase *atomic.Int32
 	// fatal handles a failed write to the log or to the DB's folder, and does not
 	// return. Pebble would otherwise panic, with inconsistent locks or on one of
@@ -42,7 +42,7 @@ var _ vfs.FS = (*adapter)(nil)
 
 func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
 
-// logWrite passes on the outcome of a call that the log's durability needs.
+// logWrite returns err, the result of a write or sync of the write-ahead log. It is fatal while the DB runs.
 func (a *adapter) logWrite(name string, err error) error {
 	if err != nil && a.phase.Load() == running {
 		a.fatal(fmt.Errorf("writing the log %s: %w", name, err))
@@ -139,7 +139,7 @@ func (a *adapter) Remove(name string) error {
 	}
 	var err error
 	if remove := func() { err = a.disk.Remove(name) }; a.background {
-		background.Do(remove) // a goroutine of the engine's, which has no place to begin at
+		background.Do(remove) // Pebble has no hook to lower the priority of the goroutine that deletes
 	} else {
 		remove()
 	}
@@ -238,7 +238,7 @@ func (f *file) Fd() uintptr {
 	return fd
 }
 
-// logFile is a file of the log.
+// logFile is a file of Pebble's write-ahead log.
 type logFile struct {
 	file
 	fs *adapter
@@ -263,7 +263,7 @@ func (f *logFile) Stat() (vfs.FileInfo, error) {
 	return info, f.fs.logWrite(f.Name(), err)
 }
 
-// dir is an open folder: good for syncing alone.
+// dir is an open folder, which supports only syncing.
 type dir struct {
 	fs   *adapter
 	name string

@@ -52,7 +52,7 @@ type QuorumReplica struct {
 	CaughtUpMs int64
 }
 
-// Submitter is Watch's way to ask for a change, for those that need no more.
+// Submitter is the part of Watch that sends requests to the controller.
 type Submitter interface {
 	Submit(ctx context.Context, req request.Request) (request.Result, error)
 }
@@ -61,9 +61,8 @@ type Submitter interface {
 // memory; everything else reads the store, no more than it needs. The lookups by
 // offset, time and epoch find nothing during an import.
 type Catalog interface {
-	// Summary describes a partition in O(1). False: the catalog never heard
-	// of it. The partitions of deleted topics stay until their segments are
-	// gone.
+	// Summary describes a partition in O(1). It returns false for a partition that the catalog
+	// lacks. The partitions of deleted topics stay until their segments are gone.
 	Summary(tp cluster.TopicPartition) (catalog.Summary, bool)
 
 	// FindOffset returns the live segment with Base <= o < End.
@@ -80,8 +79,8 @@ type Catalog interface {
 	// Find returns a segment by id, whatever its state.
 	Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.Segment, bool, error)
 
-	// Live yields the live segments whose Base is at or after from, by Base.
-	// An error ends it. The sequence is of one moment.
+	// Live yields the live segments whose Base is at or after from, by Base. An error ends it.
+	// The sequence reads one consistent snapshot.
 	Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
 
 	// Segments yields every segment, whatever its state, whose Base is at or
@@ -101,9 +100,8 @@ type Catalog interface {
 	// remove.
 	DeletedTopics() []catalog.DeletedTopic
 
-	// SubscribeCatalog calls fn for each partition whose entry changed, after
-	// the change can be read; a topic that was deleted counts as a change of
-	// each of its partitions. Several changes of a partition may come as one
-	// call. Goroutine and rules are Subscribe's.
+	// SubscribeCatalog calls fn for each partition whose entry changed, after the change can be read; a
+	// topic that was deleted counts as a change of each of its partitions. Several changes of a partition
+	// may come as one call. fn runs on the same goroutine and under the same rules as in Subscribe.
 	SubscribeCatalog(fn func(tp cluster.TopicPartition)) (cancel func())
 }

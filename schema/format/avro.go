@@ -27,8 +27,8 @@ func (s *Schema) Avro() *avro.Schema {
 	return nil
 }
 
-// avroNames lets dashes pass. Java's library long accepted them in namespaces, so registries
-// hold such schemas. refuseDashes covers the other names.
+// avroNames allows dashes in Avro names. Java's library long accepted them in namespaces,
+// so registries hold such schemas. refuseDashes covers the other names.
 var avroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
 
 func refuseDashes(defined map[string]*avro.SchemaNode) error {

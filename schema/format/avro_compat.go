@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroDiff gives the verdicts of SchemaCompatibility in Avro's Java library, which
-// Confluent's registry uses. Logical types take no part in them.
+// avroDiff compares two Avro schemas with the same results as SchemaCompatibility in
+// Avro's Java library, which Confluent's registry uses. It ignores logical types.
 type avroDiff struct {
 	*Budget
 	// results holds pairs of named types. A pair counts as compatible while it is being compared.
@@ -44,7 +44,7 @@ func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
 
 // compare returns the first problem, or nil.
 func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
-	d.need(1, 512) // the stack, which recursive types can make deep
+	d.need(1, 512) // charges for the stack, which recursive types can make deep
 	switch {
 	case w.Type == "union":
 		for i := 0; p == nil && i < len(w.Branches); i++ {

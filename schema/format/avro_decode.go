@@ -41,7 +41,7 @@ func (m *avroMeter) skip(n int64, err error) error {
 	return nil
 }
 
-// text passes a string, bytes, a fixed or a map's key.
+// text skips a string, bytes, a fixed or a map's key, and charges its size to the budget.
 func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
 	size := int64(n.Size)
 	if n.Type != "fixed" {
@@ -57,7 +57,8 @@ func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
 	return m.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
 }
 
-// scaleCost pays for the power of ten that the library computes for a decimal, which takes more than linear time.
+// scaleCost is the cost of the power of ten that the library computes for a decimal, which
+// takes more than linear time.
 func scaleCost(n *avro.SchemaNode, value []byte) int {
 	scale := int64(n.Scale)
 	if inner := (avroMeter{rest: value}); n.LogicalType == "big-decimal" && inner.skip(inner.long()) == nil {
@@ -132,7 +133,7 @@ func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
 	}
 }
 
-// measure refuses a payload that passes the bounds, or that is not exactly one value.
+// measure refuses a payload that exceeds the bounds, or that is not exactly one value.
 func (a *avroSchema) measure(m *avroMeter, payload []byte) error {
 	m.Budget, m.rest = ValueBudget(), payload
 	if err := m.value(a.root, 1, 0); err != nil {

@@ -163,14 +163,14 @@ func (r *avroReader) union(n *avro.SchemaNode, value any, depth int) (any, error
 	return map[string]any{tagOf(branch): native}, err
 }
 
-// bare takes the first branch that fits.
+// bare converts a value that names no branch, as the union's first branch that fits.
 func (r *avroReader) bare(n *avro.SchemaNode, value any, depth int) (any, error) {
 	if branch, native := r.scalarBranch(n, value); branch != nil && value == nil {
 		return nil, nil
 	} else if branch != nil {
 		return map[string]any{tagOf(branch): native}, r.item(depth, 0)
 	}
-	var inner error // from a field of a branch
+	var inner error // the error of a field inside one of the branches
 	for i := range n.Branches {
 		native, err := r.value(&n.Branches[i], value, depth)
 		if e, refused := errors.AsType[*FieldError](err); !refused {

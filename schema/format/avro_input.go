@@ -34,11 +34,11 @@ func readAvroJSON(text string) (any, error) {
 var avroParts = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
 
 // avroInput rewrites the result of avroLayout in place, so that the library accepts what Java's
-// does. It spends what the library will need: each use of a name repeats its namespace.
+// does. It charges the library's work to the budget: each use of a name repeats its namespace.
 type avroInput struct {
 	*Budget
 	outline []string            // the names and types of the definition that is being read
-	defined map[string][]string // outlines by full name
+	defined map[string][]string // the outline of each definition, by its full name
 }
 
 func (in *avroInput) note(parts ...string) {

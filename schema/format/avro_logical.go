@@ -37,7 +37,7 @@ func (c clock) example() string {
 	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout)
 }
 
-// show fails for a count that its text would not give back, such as one past the year 9999.
+// show returns a count as text. It fails if the text would not parse back, as past the year 9999.
 func (c clock) show(count int64) (string, bool) {
 	var t time.Time
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
@@ -50,7 +50,7 @@ func (c clock) show(count int64) (string, bool) {
 	return text, ok && again == count
 }
 
-// read fails for a time that is finer than the unit.
+// read returns the count of units in a text. It fails for a time that is finer than the unit.
 func (c clock) read(text string) (int64, bool) {
 	t, err := time.Parse(c.layout, text)
 	if c.layout == timeOfDay {
@@ -62,7 +62,7 @@ func (c clock) read(text string) (int64, bool) {
 	return count.Int64(), err == nil && rest.Sign() == 0 && count.IsInt64()
 }
 
-// shownAsDecimal leaves a decimal with an absurd number of digits as bytes.
+// shownAsDecimal reports whether a type is shown as a decimal. One with too many digits stays bytes.
 func shownAsDecimal(n *avro.SchemaNode) bool {
 	return n.LogicalType == "decimal" && n.Precision <= maxDigits/2 && n.Size <= maxDigits/2
 }

@@ -19,14 +19,14 @@ var (
 // ErrTooLarge is the error of a [ValueBudget] that has run out.
 var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
 
-// Budget is what one job may still use. A small input can expand through names, paths,
-// repeats, recursion or scales, so a job spends before it allocates. No clock takes part,
-// and an input gets the same answer on every machine. A Budget serves one goroutine.
+// Budget is the work and memory that one job may still use. A small input can expand through
+// names, paths, repeats, recursion or scales, so a job spends before it allocates. No clock
+// takes part, and an input gets the same answer on every machine. A Budget serves one goroutine.
 type Budget struct {
 	steps, bytes int
 	over         error
-	scanned      int     // comparisons that are less than a step
-	whole        *Budget // of a larger job, which pays too
+	scanned      int     // comparisons that do not yet add up to a whole step
+	whole        *Budget // the enclosing job's budget, which is charged too
 }
 
 // NewBudget returns a budget that fails with over, which must not be nil.
@@ -56,14 +56,14 @@ func (b *Budget) part(over error) *Budget {
 	return &Budget{steps: SchemaSteps, bytes: SchemaBytes, over: over, whole: b}
 }
 
-// need is Spend for code that runs under contain.
+// need is Spend that panics when the budget runs out. Callers run under recoverAsError.
 func (b *Budget) need(steps, bytes int) {
 	if err := b.Spend(steps, bytes); err != nil {
 		panic(abort{err})
 	}
 }
 
-// scan pays for the comparisons of a linear search.
+// scan charges the budget for the comparisons of a linear search.
 func (b *Budget) scan(comparisons int) {
 	const perStep = 256
 	b.scanned += comparisons
@@ -71,13 +71,13 @@ func (b *Budget) scan(comparisons int) {
 	b.scanned %= perStep
 }
 
-// key pays for a text as the key of a map, and returns it.
+// key charges the budget for using text as a map key, and returns text.
 func (b *Budget) key(text string) string {
 	b.need(1, 32+len(text))
 	return text
 }
 
-// item counts one field or element at a depth.
+// item charges the budget for one field or element, and checks its depth.
 func (b *Budget) item(depth, bytes int) error {
 	if depth > MaxDepth {
 		return errTooDeep
@@ -85,7 +85,7 @@ func (b *Budget) item(depth, bytes int) error {
 	return b.Spend(1, bytes)
 }
 
-// buffer has room for the JSON that a [ValueBudget] has paid for, and for its punctuation and numbers.
+// buffer returns a buffer sized for the JSON charged to a [ValueBudget], plus punctuation and numbers.
 func (b *Budget) buffer() []byte {
 	return make([]byte, 0, MaxValueBytes-b.bytes+16*(MaxValueItems-b.steps))
 }

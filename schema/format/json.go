@@ -39,8 +39,8 @@ func (o *object) drop(keys ...string) {
 	}
 }
 
-// readSchemaJSON lets the last of two members with one name count, and half of a surrogate pair
-// pass, as Confluent's registry does.
+// readSchemaJSON parses JSON as leniently as Confluent's registry. The last of two members
+// with one name wins, and half of a surrogate pair is accepted.
 func readSchemaJSON(text string) (any, error) {
 	return readJSON([]byte(text), true, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }

@@ -23,7 +23,7 @@ const (
 	maxSubschemas = 10_000
 	// maxTargets bounds the different values of $ref. For each, the compiler may copy its index of subschemas.
 	maxTargets = 1000
-	// maxSteps bounds the check of a small value.
+	// maxSteps bounds the work of validating a small value.
 	maxSteps = 200_000
 	// baseURL is what a relative $ref resolves against. Nothing connects to it.
 	baseURL = "https://schema.invalid/"
@@ -36,7 +36,7 @@ type jsonSchema struct {
 	root *jsonschema.Schema
 
 	mu    sync.Mutex // held during a validation
-	check matcher    // of the current validation
+	check matcher    // holds the budget of the current validation
 }
 
 // JSON returns the library's form of a JSON Schema, and nil for other types. It is
@@ -87,10 +87,10 @@ func parseJSONSchema(text string, imports []Import, b *Budget) (language, string
 type importLoader struct {
 	*Budget
 	imports           []Import
-	lenient           bool // see jsonRepair
+	lenient           bool // documents pass through jsonRepair first
 	loads, subschemas int
 	targets           map[string]bool
-	pointedAt         map[string]bool // the names in the targets
+	pointedAt         map[string]bool // the names that occur in $ref targets
 }
 
 // Load finds the import with a URL as its name. A relative name matches the end of
@@ -185,8 +185,8 @@ func plainJSON(tree any, visit func(map[string]any)) any {
 type pattern struct {
 	text     string
 	compiled func() (*regexp.Regexp, error)
-	size     func() int // about the instructions of the compiled form
-	check    *matcher   // pays for the validator's matches
+	size     func() int // estimates the instructions of the compiled pattern
+	check    *matcher   // charges the validator's matches to its budget
 }
 
 var unicodeEscape = regexp.MustCompile(`(^|[^\\])\\u([[:xdigit:]]{4})`)
@@ -233,7 +233,7 @@ func (p *pattern) String() string { return p.text }
 
 func (p *pattern) MatchString(s string) bool { return p.check.match(p, s) }
 
-// matcher pays for each pattern once in a job, also if an earlier job has compiled it.
+// matcher matches patterns within a budget. Each job is charged once for compiling a pattern, even a cached one.
 type matcher struct {
 	*Budget
 	paid map[*pattern]bool

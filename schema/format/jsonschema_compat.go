@@ -35,7 +35,7 @@ type jsonDiff struct {
 	matcher
 	deepest int                   // the most pairs that were open at once
 	results map[[2]term][]Problem // with paths relative to the pair
-	open    map[[2]term]bool      // being compared; true once a cycle has assumed a good result
+	open    map[[2]term]bool      // pairs being compared; true once a cycle has assumed the pair compatible
 }
 
 func (j *jsonSchema) problems(writer language, b *Budget) []Problem {
@@ -97,7 +97,7 @@ func (d *jsonDiff) cover(r, w term) []Problem {
 	d.step(1)
 	pair := [2]term{r, w}
 	if problems, ok := d.results[pair]; ok {
-		d.scan(len(problems) * maxProblems) // for merge
+		d.scan(len(problems) * maxProblems) // charges for the search in mergeProblems
 		return problems
 	}
 	if _, ok := d.open[pair]; ok {
@@ -108,10 +108,10 @@ func (d *jsonDiff) cover(r, w term) []Problem {
 	d.open[pair] = false
 	if len(d.open) > d.deepest {
 		d.deepest++
-		d.need(0, 4<<10) // the stack
+		d.need(0, 4<<10) // charges for the deeper stack
 	}
 	problems := d.compare(r, w)
-	if d.open[pair] && len(problems) > 0 { // good results may rest on the wrong assumption
+	if d.open[pair] && len(problems) > 0 { // cached results may have assumed that this pair is compatible
 		d.step(len(d.results))
 		maps.DeleteFunc(d.results, func(_ [2]term, p []Problem) bool { return len(p) == 0 })
 	}

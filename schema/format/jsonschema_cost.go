@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// jsonCost pays for a document before the compiler gets it. That builds the path of
-// each subschema, and finds subschemas and ids by linear search.
+// jsonCost charges the budget for compiling a document, in advance. The compiler builds
+// the path of each subschema, and finds subschemas and ids by linear search.
 type jsonCost struct {
 	*Budget
 	modern               bool
@@ -18,16 +18,16 @@ type jsonCost struct {
 	unindexed            map[[2]any]bool // targets of $ref outside the definitions, with the id around them
 }
 
-// payForCompiling takes the number of subschemas in all documents so far.
+// payForCompiling charges b for compiling a document. subschemas counts those of all documents so far.
 func payForCompiling(b *Budget, tree any, address string, subschemas int, modern bool) {
 	c := &jsonCost{Budget: b, modern: modern, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
 	c.value(tree, len(address), nil, false)
 	c.scan(subschemas * (c.ids + c.resources))
-	// For each of these, the compiler may copy its index of subschemas and ids.
+	// For each $ref target outside the definitions, the compiler may copy its index of subschemas and ids.
 	c.scan(len(c.unindexed) * (16*subschemas + 64*c.ids + c.size/64))
 }
 
-// value takes the bytes of the path and the ids that lead to it. A constant has no subschemas.
+// value charges for a JSON value. path is the size of its path and ids. A constant has no subschemas.
 func (c *jsonCost) value(tree any, path int, resource *object, constant bool) {
 	if !constant {
 		c.need(4, 4*path)
@@ -39,7 +39,7 @@ func (c *jsonCost) value(tree any, path int, resource *object, constant bool) {
 		c.need(0, 4*max(exponent, -exponent))
 	case []any:
 		for i, item := range v {
-			if _, nested := item.([]any); nested { // their hashes can collide in the search for repeated values
+			if _, nested := item.([]any); nested { // hashes of nested arrays can collide in the search for repeated values
 				c.scan(16 * i)
 			}
 			c.value(item, path+16, resource, constant)

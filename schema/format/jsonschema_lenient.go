@@ -61,7 +61,7 @@ func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]a
 		if typeOf(s[key]) == "boolean" && s[strings.ToLower(strings.TrimPrefix(key, "exclusive"))] == nil {
 			delete(s, key)
 		}
-	case "definitions", "$defs": // those parsers skip a definition that nothing refers to
+	case "definitions", "$defs": // Confluent's parsers skip a definition that nothing refers to
 		maps.DeleteFunc(members, func(name string, v any) bool {
 			d, _ := v.(map[string]any)
 			return !r.pointedAt[name] && d["$id"] == nil && d["id"] == nil && d["$anchor"] == nil && d["$dynamicAnchor"] == nil
@@ -114,7 +114,7 @@ func anchorFor(fragment string) string {
 	return cmp.Or(plainAnchor.FindString(fragment), fmt.Sprintf("x%x", fragment))
 }
 
-// identify leaves a repeated id or anchor to its first use. It returns the base of the subschema's references.
+// identify keeps only the first use of an id or anchor. It returns the base URL of the subschema's references.
 func (r *jsonRepair) identify(s map[string]any, base *url.URL) *url.URL {
 	key := cmp.Or(when(strings.Contains(r.draft, "draft-04"), "id"), "$id")
 	id, isText := s[key].(string)

@@ -22,9 +22,10 @@ const rootFile = "default"
 type protoSchema struct {
 	file  linker.Result
 	files linker.Files // with all direct and indirect imports
-	// verbatim is the text of a schema that needed relax. Its descriptor lacks options, so it is not printed.
+	// verbatim is the text of a schema that needed relaxForLinking. Its descriptor lacks options,
+	// so it is not printed.
 	verbatim     string
-	declarations int // in all files
+	declarations int // the number of declarations in all files
 }
 
 func parseProtobuf(text string, imports []Import, b *Budget) (language, string, error) {
@@ -68,7 +69,7 @@ type protoCompiler struct {
 	done    map[string]linker.File // nil while the file is being compiled
 	files   linker.Files
 	symbols linker.Symbols
-	lenient bool   // see relax
+	lenient bool   // files pass through relaxForLinking first
 	last    string // the text of the file that was linked last
 
 	declarations, publicImports int
@@ -103,7 +104,7 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 
 // compile takes a descriptor through its .proto text, because only text gets all of the compiler's checks.
 func (c *protoCompiler) compile(name, text string) (_ linker.Result, err error) {
-	defer contain(&err) // some of the checks panic, and relax may still help
+	defer contain(&err) // some of the compiler's checks panic, and a lenient retry may still succeed
 	descriptor, err := c.readDescriptor(name, text)
 	if err != nil {
 		return nil, err

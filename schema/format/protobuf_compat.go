@@ -7,7 +7,7 @@ import (
 	pr "google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// protoDiff compares messages by name and fields by number, with the verdicts of Confluent's registry.
+// protoDiff compares messages by name and fields by number, with the same results as Confluent's registry.
 type protoDiff struct {
 	*Budget
 	seen  map[[2]pr.MessageDescriptor]bool

@@ -13,8 +13,8 @@ import (
 // protoToken matches what payForText counts, and the strings and comments that it skips.
 var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|[][{}<>.;,:]`)
 
-// payForText runs before the parser, which takes kilobytes for each level. Each dot of an option's
-// name is a level too. Each statement and each value of an option repeats the names around it.
+// payForText charges the budget for the parser, which takes kilobytes for each nesting level. Each dot of
+// an option's name is a level too. Each statement and each value of an option repeats the names around it.
 //
 // It returns the text with its very long lines broken, because the compiler finds each column by counting.
 func (c *protoCompiler) payForText(text string) (string, error) {
@@ -53,12 +53,12 @@ func (c *protoCompiler) payForText(text string) (string, error) {
 	return out.String() + text, nil
 }
 
-// payForLinking runs before the linker. That builds the full name of each declaration, and looks
-// for each name that one uses in every enclosing scope of every visible file.
+// payForLinking charges the budget for the linker. The linker builds the full name of each
+// declaration, and looks for each name that one uses in every enclosing scope of every visible file.
 func (c *protoCompiler) payForLinking(file *descriptorpb.FileDescriptorProto) {
 	visible := 1 + len(file.Dependency) + c.publicImports
 	c.publicImports += len(file.PublicDependency)
-	searches := 0 // through the fields of a message or the values of an enum
+	searches := 0 // linear searches through a message's fields or an enum's values
 	eachPart(file.ProtoReflect(), len(file.GetPackage()), 1+strings.Count(file.GetPackage(), "."), func(part proto.Message, scope, levels int) {
 		c.declarations++
 		c.need(4, scope)

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// relax lets a file link that the compiler has refused. Confluent's parser checks little
-// more than the syntax and the names of types. serial differs for each file. restore must be called after linking.
+// relax edits a file that the compiler has refused, so that it links. Confluent's parser checks little more
+// than the syntax and the names of types. serial differs for each file. restore must be called after linking.
 func relax(parsed parser.Result, serial int) (restore func(), err error) {
 	file := parsed.FileDescriptorProto()
 	names := map[*descriptorpb.EnumValueDescriptorProto]*string{}

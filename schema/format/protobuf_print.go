@@ -334,7 +334,7 @@ func (p *protoPrinter) options(d pr.Descriptor) []string {
 	if len(raw) == 0 {
 		return nil
 	}
-	p.scan(len(raw) * (64 + len(p.symbols)/16)) // each field is a search
+	p.scan(len(raw) * (64 + len(p.symbols)/16)) // decoding each field searches the symbols
 	// A descriptor holds custom options as unknown fields, until it is read with the file's extensions.
 	known := d.Options().ProtoReflect().New()
 	if err == nil {

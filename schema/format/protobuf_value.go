@@ -28,7 +28,7 @@ func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte,
 	payload = payload[n:]
 	var message pr.MessageDescriptor
 	messages := p.file.Messages()
-	for range max(count, 1) { // no indexes stand for the first message
+	for range max(count, 1) { // an empty list of indexes means the first message
 		var index int64
 		if count > 0 {
 			if index, n = binary.Varint(payload); n <= 0 {
@@ -203,7 +203,7 @@ func (m *protoMeter) field(f pr.FieldDescriptor, kind protowire.Type, value []by
 	if oneof := f.ContainingOneof(); oneof != nil { // setting a member clears the others
 		m.scan(4 * oneof.Fields().Len())
 	}
-	items := 0 // of a packed list
+	items := 0 // elements of a packed list
 	switch k := f.Kind(); {
 	case f.Message() != nil && (kind == protowire.BytesType || kind == protowire.StartGroupType):
 		m.merges = m.merges || again && f.Cardinality() != pr.Repeated

@@ -12,13 +12,13 @@ import (
 
 // The bounds of schemas and values.
 const (
-	MaxSchemaBytes = 1 << 20 // of one schema's text
+	MaxSchemaBytes = 1 << 20 // bounds one schema's text
 	MaxImports     = 100     // direct and indirect references of a schema
 	MaxDepth       = 200     // nested levels of a schema, or of a value's JSON
 	MaxValueBytes  = 64 << 20
 	MaxValueItems  = 1_000_000 // fields and elements of one value, at all levels
 
-	maxTotalBytes = 4 << 20 // of a schema with all its references
+	maxTotalBytes = 4 << 20 // bounds a schema with all its references
 	maxProblems   = 100
 )
 
@@ -62,12 +62,12 @@ type Schema struct {
 	language language
 }
 
-// language is what differs between the three types of schema.
+// language has the operations that Avro, Protobuf and JSON Schema each implement.
 type language interface {
 	normalized(*Budget) string
 	decode(payload []byte) ([]byte, error)
 	encode(text []byte, message string) ([]byte, error)
-	// problems takes a writer of the receiver's own type.
+	// problems lists why this schema cannot read writer's data. writer must have the same language.
 	problems(writer language, b *Budget) []Problem
 }
 
@@ -119,7 +119,7 @@ func join(parent, child string) string {
 // schema, because another registry or an earlier release may have accepted it.
 func Parse(source Source) (*Schema, error) { return ParseWithin(nil, source, true) }
 
-// ParseWithin is Parse as a part of a job, which pays too unless it is nil.
+// ParseWithin is Parse that also charges the budget job, unless job is nil.
 func ParseWithin(job *Budget, source Source, registered bool) (_ *Schema, err error) {
 	defer contain(&err)
 	b := job.part(errExpands)
@@ -217,8 +217,8 @@ func (s *Schema) Type() Type { return s.kind }
 // Parsing it gives the same Text.
 func (s *Schema) Text() string { return s.text }
 
-// Normalized is like Text, and also sorts the parts that have no meaningful order.
-// job pays too, unless it is nil.
+// Normalized is like Text, and also sorts the parts that have no meaningful order. It also
+// charges the budget job, unless job is nil.
 func (s *Schema) Normalized(job *Budget) (_ string, err error) {
 	defer contain(&err)
 	return s.language.normalized(job.part(errExpands)), nil
@@ -277,7 +277,7 @@ func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
 // lists at most 100 problems, and for Avro only the first.
 func Incompatibilities(reader, writer *Schema) []Problem { return CompareWithin(nil, reader, writer) }
 
-// CompareWithin is Incompatibilities as a part of a job, which pays too unless it is nil.
+// CompareWithin is Incompatibilities that also charges the budget job, unless job is nil.
 func CompareWithin(job *Budget, reader, writer *Schema) []Problem {
 	if reader.kind != writer.kind {
 		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}

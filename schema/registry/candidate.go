@@ -17,7 +17,7 @@ const problemsMax = 20
 type candidate struct {
 	Schema
 	parsed *format.Schema
-	// loose says that it equals every schema with the same normal form.
+	// loose says that the schema matches every schema with the same normal form.
 	loose bool
 }
 

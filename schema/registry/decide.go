@@ -14,7 +14,7 @@ const subjectMax = 1024
 // Op is a kind of Change.
 type Op string
 
-// The changes. They travel between nodes by these names.
+// The kinds of changes. They travel between nodes by these names.
 const (
 	Register      Op = "register"
 	DeleteSubject Op = "delete subject"
@@ -47,7 +47,7 @@ type Change struct {
 // Outcome is the answer to a Change.
 type Outcome struct {
 	ID       int      `json:"id"`
-	Versions []int    `json:"versions"` // that were registered or deleted
+	Versions []int    `json:"versions"` // the versions that were registered or deleted
 	Settings Settings `json:"settings"` // as set, or as they were before they were cleared
 }
 
@@ -119,7 +119,7 @@ func (s *State) register(c Change, t Outside) (Decision, error) {
 	}
 	r := &Record{Kind: kindVersion, Subject: c.Subject, Version: number, ID: id, Schema: in.schema}
 	for _, old := range s.Uses(id, true) {
-		// A schema that returns replaces its soft-deleted versions.
+		// A schema that is registered again replaces its soft-deleted versions.
 		if !imports && old.Subject == c.Subject && old.Deleted && s.Referrers(old, true) == nil {
 			r.Drops = append(r.Drops, old.Number)
 		}
@@ -153,7 +153,7 @@ func (s *State) numberFor(c Change, imports bool) (int, error) {
 	return c.Version, nil
 }
 
-// idFor returns the id of a schema. want is that of an import, or 0.
+// idFor returns the id of a schema. want is the id that an import asks for, or 0.
 func (s *State) idFor(want int, schema Schema, t Outside) (id int, first *Record, err error) {
 	known := s.byDigest[schema.digest()]
 	switch {

@@ -12,7 +12,7 @@
 //     the ids of the schemas that it refers to.
 //   - R3 With a store, an id is used only once the store has a reservation that covers it.
 //     A log that continues from the store skips all ids that were reserved before.
-//   - R4 A new id is above the metadata's note, which is raised before the id's record is appended.
+//   - R4 A new id is above the metadata's last schema id, which is raised before the id's record is appended.
 //
 // Goroutines: none.
 //

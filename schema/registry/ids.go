@@ -14,24 +14,24 @@ const idsAhead = 1000
 // ErrNotStored means that a registration must wait until the store has the log's last reservation.
 var ErrNotStored = errors.New("the object store does not have the reservation of schema ids yet")
 
-// Outside is what the leader knows of ids beside its log. The log may have lost its tail.
+// Outside is what the leader knows about schema ids from outside its log, which may have lost its tail.
 type Outside struct {
-	// LastID is the highest id in the metadata's note. It outlives an unclean election and
-	// an older log directory, but not the loss of the cluster.
+	// LastID is the highest schema id that the cluster's metadata records. It outlives an
+	// unclean election and an older log directory, but not the loss of the cluster.
 	LastID int
 	Tiered bool
-	// Stored is the end of the uploaded records.
+	// Stored is the end offset of the uploaded records.
 	Stored cluster.Offset
 	// LocalStart is the first offset on the leader's disk. Local records never expire, so
 	// it is above 0 only where the log has continued from the store. Records may be lost there.
 	LocalStart cluster.Offset
 }
 
-// ids is the state of R3.
+// ids hands out schema ids. With an object store, it uses only ids whose reservation is stored (R3).
 type ids struct {
 	next         int
 	reservations []reservation  // with rising offsets
-	skippedAt    cluster.Offset // of the last reservation that skipped ids
+	skippedAt    cluster.Offset // offset of the last reservation that skipped ids
 }
 
 type reservation struct {

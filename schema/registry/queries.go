@@ -8,7 +8,7 @@ import (
 // Latest stands for a subject's highest version.
 const Latest = -1
 
-// Subjects returns the names in order. With deleted, soft-deleted versions count; so in all queries.
+// Subjects returns the subjects' names in order. As in all queries, deleted includes soft-deleted versions.
 func (s *State) Subjects(deleted bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.subjects)), func(name string) bool {
 		return !deleted && !slices.ContainsFunc(s.subjects[name], func(v *Version) bool { return !v.Deleted })
@@ -24,7 +24,7 @@ func copies(versions []*Version, deleted bool) (out []Version) {
 	return out
 }
 
-// Versions returns at least one version, in order.
+// Versions returns a subject's versions in order, or an error if it has none.
 func (s *State) Versions(subject string, deleted bool) ([]Version, error) {
 	if out := copies(s.subjects[subject], deleted); out != nil {
 		return out, nil
@@ -55,7 +55,7 @@ func (s *State) Uses(id int, deleted bool) []Version {
 	return nil
 }
 
-// Schema returns the meaning of an id that a Version has. The caller may not change it.
+// Schema returns the schema with an id, which must come from a Version. The caller may not change it.
 func (s *State) Schema(id int) Schema { return s.entries[id].Schema }
 
 // Referrers returns the versions that refer to v.

@@ -13,7 +13,7 @@ var ErrStale = errors.New("the subject has changed while its new schema was chec
 type review struct {
 	basis    basis
 	schema   Schema
-	known    Version // has this schema already, unless its Number is 0
+	known    Version // the version that has this schema already; its Number is 0 if none does
 	problems []string
 }
 
@@ -36,7 +36,7 @@ func (s *State) Review(c Change) (Change, error) {
 	if err := checkSubject(c.Subject); err != nil || c.Op != Register {
 		return c, err
 	}
-	b, _ := s.basisOf(c) // prepare returns its error
+	b, _ := s.basisOf(c) // parseCandidate returns the same error
 	imports := b.settings.Mode == Import
 	in, err := s.prepare(c.Subject, c.Schema, c.Normalize, imports)
 	if err != nil {

@@ -17,7 +17,7 @@ func (l Level) has(prefix string) bool {
 
 func (l Level) transitive() bool { return strings.HasSuffix(string(l), "_TRANSITIVE") }
 
-// Mode says which changes a subject takes.
+// Mode says which changes a subject accepts.
 type Mode string
 
 // The modes. The registry's readOnlyOverride beats the mode of every subject.
@@ -48,7 +48,7 @@ func (s *State) Config(subject string, inherit bool) (Settings, error) {
 	return s.Effective(subject), nil
 }
 
-// Mode is Config for the mode.
+// Mode returns the mode in force. Unless inherit is set, a subject must have a mode of its own.
 func (s *State) Mode(subject string, inherit bool) (Settings, error) {
 	if subject != "" && !inherit && s.settings[subject].Mode == "" {
 		return Settings{}, Errorf(codeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", subject)

@@ -12,7 +12,7 @@ import (
 	"strandline/schema/format"
 )
 
-// Schema is the meaning of an id.
+// Schema is the type, text and references that a schema id stands for.
 type Schema struct {
 	Type       format.Type `json:"schemaType,omitempty"`
 	Text       string      `json:"schema"`
@@ -40,7 +40,7 @@ type Version struct {
 	Subject string
 	Number  int
 	ID      int
-	Deleted bool // softly
+	Deleted bool // soft-deleted
 }
 
 // Settings are those of a subject or of the registry. A zero field is inherited.
@@ -72,7 +72,7 @@ const (
 	kindReserve  = "reserve"
 )
 
-// entry is an id. It outlives its versions (R2).
+// entry is the schema of one id, with its uses. It outlives its versions (R2).
 type entry struct {
 	Schema
 	versions  []*Version
@@ -81,12 +81,12 @@ type entry struct {
 
 // State is the registry after a prefix of its log. It is not safe for concurrent changes.
 type State struct {
-	subjects map[string][]*Version // by number; none is empty
+	subjects map[string][]*Version // each list is sorted by version number, and never empty
 	entries  map[int]*entry
 	byDigest map[digest][]int // an import can give one schema several ids
 	settings map[string]Settings
 	ids      ids
-	budget   *format.Budget // see Within
+	budget   *format.Budget // bounds one request's parsing; set by WithBudget
 }
 
 // New returns the state of an empty log.
@@ -111,7 +111,7 @@ func (s *State) Within(budget *format.Budget) *State {
 	return &view
 }
 
-// edit returns an entry that no clone has.
+// edit returns an id's entry as a copy that is safe to change, since no clone shares it.
 func (s *State) edit(id int) *entry {
 	s.entries[id] = new(*s.entries[id])
 	return s.entries[id]

@@ -14,10 +14,10 @@
 //   - L3 A replay starts again if the topic is another, or the log no longer has its last record.
 //   - L4 While the store may hold a lost cluster's schemas, a missing topic is not an empty
 //     registry. Every request is then refused as unavailable.
-//   - L5 Nothing is parsed under the lock, nor during the turn to decide or to replay. A query
+//   - L5 Nothing is parsed under the lock, nor while deciding or replaying. A query
 //     gets a state that no longer changes, and waits only for queries of a similar cost.
 //
 // Goroutines: one during each call to another broker. Requests drive all work, so an idle registry costs nothing.
 //
-// Errors: *registry.Error. Whatever does not mend itself within a request's time has CodeUnavailable.
+// Errors: *registry.Error. Whatever does not recover within a request's time has CodeUnavailable.
 package registrycoord

@@ -21,7 +21,7 @@ type changeRequest struct {
 	Change registry.Change `json:"change"`
 }
 
-// verdict is the leader's answer. With a Failure, the change may be asked for again.
+// verdict is the leader's answer to a change. After a Failure, the change may be retried.
 type verdict struct {
 	Outcome registry.Outcome `json:"outcome"`
 	Refusal *registry.Error  `json:"refusal"`
@@ -53,7 +53,8 @@ func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdi
 	return v
 }
 
-// reviewAndCommit parses before it takes the turn to decide (L5). It starts again if another change of the subject came first.
+// reviewAndCommit parses outside the deciding lock (L5), then commits. It retries if the
+// subject changed meanwhile.
 func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out registry.Outcome, err error) {
 	for err = registry.ErrStale; errors.Is(err, registry.ErrStale); {
 		if err = r.replayTo(ctx, q.Tenure); err == nil {

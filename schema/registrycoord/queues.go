@@ -13,7 +13,7 @@ var errTooMuch = registry.Errorf(registry.CodeInvalidSchema,
 // queue admits the queries that need at most a certain budget.
 type queue struct {
 	steps, bytes  int
-	places, turns chan struct{} // a query has a place while it waits or runs
+	places, turns chan struct{} // semaphores: queries that wait or run, and queries that run
 }
 
 // queues bounds the memory of all parsing, and keeps cheap queries from waiting for costly ones (L5).
@@ -25,7 +25,7 @@ func newQueues() queues {
 	return queues{
 		{0, 0, tokens(unlimited), tokens(unlimited)},
 		{format.SchemaSteps / 8, format.SchemaBytes / 8, tokens(unlimited), tokens(4)},
-		// Half of the listener's 64 requests stay free for the others.
+		// Half of the listener's 64 requests stay free for cheaper queries.
 		{format.SchemaSteps * 8, format.SchemaBytes * 24, tokens(32), tokens(1)},
 	}
 }

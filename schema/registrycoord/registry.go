@@ -35,23 +35,23 @@ type Config struct {
 	Mesh     *peer.Mesh
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 	Replica  func(cluster.TopicPartition) (*partition.Partition, error)
-	// HasStore reports whether the cluster uses a store. It fails unless that is known to be its own.
+	// HasStore reports whether the cluster uses a store. It fails unless the store is known to be this cluster's.
 	HasStore func(context.Context) (bool, error)
-	// Stored returns the end of the uploaded records.
+	// Stored returns the end offset of the uploaded records.
 	Stored func(cluster.TopicPartition) cluster.Offset
 	// Upload begins to upload all records, and returns what has hindered that, or "".
 	Upload func(context.Context, cluster.TopicPartition) string
 	Now    func() time.Time
 }
 
-// Registry is one broker's share of the registry. Its methods may be called concurrently.
+// Registry serves the schema registry on one broker. Its methods may be called concurrently.
 type Registry struct {
 	cfg Config
-	// Each holds a token while a request has that turn. deciding is taken first.
+	// Channels used as locks, for deciding a change and for replaying the log. deciding is taken first.
 	deciding, replaying chan struct{}
 	queues              queues
 
-	mu     sync.RWMutex // changing needs the turn of replaying too
+	mu     sync.RWMutex // guards state and replay; writers also hold replaying
 	state  *registry.State
 	replay position
 }
@@ -166,7 +166,7 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 	}
 }
 
-// tenure is a leader of the partition, in one epoch.
+// tenure identifies the leader and the leader epoch of the registry's partition.
 type tenure struct {
 	Topic  cluster.TopicID     `json:"topic"`
 	Leader cluster.BrokerID    `json:"leader"`
@@ -176,7 +176,7 @@ type tenure struct {
 
 func (t tenure) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: t.Topic} }
 
-// locate returns the tenure that the controller confirms.
+// locate returns the current leader of the registry's partition, as the controller confirms it.
 func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err error) {
 	if err := r.cfg.CatchUp(ctx); err != nil {
 		return at, false, fmt.Errorf("no controller answers: %w", err)
@@ -248,11 +248,11 @@ func (r *Registry) tryToTier(ctx context.Context) {
 	}
 }
 
-// callLeader calls another broker. The call ends with the tenure, since a frozen leader never answers.
+// callLeader calls another broker. The call ends when the leader changes, since a frozen leader never answers.
 func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method string, q any) (reply Reply, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // a subscription's first delta would list every partition
+	go func() { // polls, because a subscription's first delta would list every partition
 		for {
 			select {
 			case <-ctx.Done():
@@ -274,7 +274,7 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method s
 	return reply, nil
 }
 
-// await takes a turn.
+// await takes a slot of a semaphore, and returns the function that releases it.
 func await(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
 	select {
 	case turn <- struct{}{}:

@@ -28,9 +28,9 @@ type readRequest struct {
 	From   position `json:"from"`
 }
 
-// page holds committed records.
+// page holds committed records from the leader's log.
 type page struct {
-	Reset   bool     `json:"reset"` // they begin at the log's start (L3)
+	Reset   bool     `json:"reset"` // Records begin at the log's start, so the replay must restart (L3)
 	Records []record `json:"records"`
 	To      position `json:"to"`
 	Last    bool     `json:"last"` // To is the high watermark

@@ -24,10 +24,10 @@ import (
 // BodyMax bounds the body of a request.
 const BodyMax = 4 << 20
 
-// ContentType is that of all answers.
+// ContentType is the content type of all responses.
 const ContentType = "application/vnd.schemaregistry.v1+json"
 
-// Registry is the port to the state; registrycoord.Registry has the contract.
+// Registry reads and changes the registry's state; registrycoord.Registry documents the methods.
 type Registry interface {
 	Read(ctx context.Context, query func(*registry.State) error) error
 	ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error
@@ -49,11 +49,11 @@ type Response struct {
 
 // Refuse returns the Response for an error.
 func Refuse(err *registry.Error) Response {
-	body, _ := json.Marshal(err) // of a number and a string
+	body, _ := json.Marshal(err) // a number and a string always encode
 	return Response{err.Status(), body}
 }
 
-// API answers requests.
+// API serves the schema registry's REST routes.
 type API struct {
 	registry Registry
 	audit    *audit.Log
@@ -72,7 +72,7 @@ func New(r Registry, log *audit.Log, metrics prometheus.Registerer) *API {
 	return a
 }
 
-// call is a request on its way through a route.
+// call holds one request's parsed parts and its caller's rights.
 type call struct {
 	*API
 	rights authorizer.Rights
@@ -86,7 +86,7 @@ type call struct {
 // text is an answer that is sent as it is.
 type text string
 
-// Serve answers a request in a caller's name.
+// Serve answers a request with the caller's rights.
 func (a *API) Serve(ctx context.Context, rights authorizer.Rights, r Request) Response {
 	rights.API = "SchemaRegistry"
 	value, err := a.route(ctx, &call{API: a, rights: rights, body: r.Body}, r)
@@ -177,8 +177,8 @@ func (c *call) authorize(ctx context.Context, method string, op access.Operation
 	return nil
 }
 
-// mayAsReference admits the reader of a schema to the versions that it refers to, at any
-// depth. Its records do not decode without them.
+// mayAsReference lets a caller who may read a schema also read the versions that it refers
+// to, at any depth. Records do not decode without them.
 func (c *call) mayAsReference(ctx context.Context) error {
 	return c.registry.Read(ctx, func(s *registry.State) error {
 		v, err := s.Version(c.subject, c.version, true)
@@ -226,7 +226,7 @@ func (c *call) shows(subject string) bool {
 
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
 
-// decode reads the body. A file that an editor has saved may be that body.
+// decode parses the JSON body, which may be in any text encoding that editors save.
 func (c *call) decode(into any) error {
 	body, err := textfile.Text(c.body)
 	if err == nil {

@@ -97,7 +97,7 @@ func (c *call) versionsOfID(_ *registry.State, uses []registry.Version) (any, er
 
 // names returns the subjects that the parameters select, of those that the caller may describe.
 func (c *call) names(s *registry.State) []string {
-	prefix := strings.TrimPrefix(c.query.Get("subjectPrefix"), ":*:") // that stands for all contexts
+	prefix := strings.TrimPrefix(c.query.Get("subjectPrefix"), ":*:") // ":*:" stands for all schema contexts
 	return slices.DeleteFunc(s.Subjects(c.flag("deleted") || c.flag("deletedOnly")), func(name string) bool {
 		if _, gone := s.Version(name, registry.Latest, false); c.flag("deletedOnly") && gone == nil {
 			return true

@@ -56,7 +56,7 @@ func constant(value any) handler {
 	return func(*call, context.Context) (any, error) { return value, nil }
 }
 
-// reading answers from the current state.
+// reading returns a handler that runs query on the current state.
 func reading(query func(*call, *registry.State) (any, error)) handler {
 	return func(c *call, ctx context.Context) (out any, _ error) {
 		err := c.registry.Read(ctx, func(s *registry.State) (err error) {
@@ -67,7 +67,7 @@ func reading(query func(*call, *registry.State) (any, error)) handler {
 	}
 }
 
-// byVersion answers about the version that the path names.
+// byVersion returns a handler that runs query on the version that the path names.
 func byVersion(query func(*call, *registry.State, registry.Version) (any, error)) handler {
 	return reading(func(c *call, s *registry.State) (any, error) {
 		v, err := s.Version(c.subject, c.version, c.flag("deleted"))
@@ -78,8 +78,8 @@ func byVersion(query func(*call, *registry.State, registry.Version) (any, error)
 	})
 }
 
-// byID answers about an id. query gets the versions with that id that the caller may
-// describe, soft-deleted ones too. There is at least one.
+// byID returns a handler for the schema id in the path. query gets the versions with that
+// id that the caller may describe, soft-deleted ones too. There is at least one.
 func byID(query func(*call, *registry.State, []registry.Version) (any, error)) handler {
 	return func(c *call, ctx context.Context) (out any, _ error) {
 		err := c.registry.ReadKnown(ctx, c.id, func(s *registry.State) (err error) {

@@ -11,7 +11,7 @@ import (
 
 // UnavailableError is a registry that did not answer, failed, or refused the login or the right to read.
 type UnavailableError struct {
-	Status int // of the HTTP response, or 0
+	Status int // the HTTP status, or 0 without a response
 	Err    error
 }
 
@@ -37,7 +37,7 @@ func NotFound(err error) bool {
 // Explain shortens an error of the registry's client for people.
 func Explain(err error) error {
 	if errors.As(err, new(*UnavailableError)) {
-		return err // it is explained already
+		return err // the error is already readable
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err

@@ -95,8 +95,8 @@ func (c *Codec) Check(ctx context.Context, schema sr.Schema) error {
 	return err
 }
 
-// SchemaOf returns the schema of framed data. Data that may be a number must also fit that schema.
-// A denial is then no UnavailableError, since no reader may wait for the right to a stranger's schema.
+// SchemaOf returns the schema of framed data. Data that may be a plain 64-bit number must also fit that
+// schema. For such data, denied access is not an UnavailableError: the id may be an unrelated schema's.
 func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, error) {
 	id, payload, _ := Split(data)
 	schema, err := c.Schema(ctx, id)
@@ -121,7 +121,7 @@ func (c *Codec) Schema(ctx context.Context, id int) (*format.Schema, error) {
 	}
 	start := time.Now()
 	entry, err := c.load(ctx, id)
-	if ctx.Err() == nil { // one caller's deadline says nothing to the others
+	if ctx.Err() == nil { // do not cache a failure that this caller's deadline caused
 		c.remember(id, entry, err, time.Since(start))
 	}
 	return entry.schema, err
@@ -159,7 +159,7 @@ func (c *Codec) remember(id int, entry cached, err error, took time.Duration) {
 	}
 	c.bytes += entry.bytes - c.schemas[id].bytes
 	c.schemas[id] = entry
-	for other, old := range c.schemas { // in random order
+	for other, old := range c.schemas { // evicts in the map's random order
 		if c.bytes <= cacheBytes {
 			break
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// fakeRegistry answers from pages, or with status if that is set.
+// fakeRegistry answers from responses, or with status if that is set.
 type fakeRegistry struct {
 	pages            map[string]string
 	status, requests int

@@ -65,7 +65,7 @@ func (r *run) mend() {
 	r.cluster.Heal()
 }
 
-// heal mends everything and starts the nodes that are down, in any order.
+// heal repairs everything and starts the nodes that are down, in any order.
 func (r *run) heal(rng *rand.Rand) {
 	r.mend()
 	for _, node := range shuffled(rng, r.nodes) {

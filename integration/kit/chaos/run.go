@@ -27,7 +27,7 @@ type run struct {
 	history    *history.Recorder
 	partitions []*partition
 	workers    sync.WaitGroup
-	leaders    sync.Map // the tenures that are in the history
+	leaders    sync.Map // the leaderships that are in the history
 	controller atomic.Int32
 	draining   atomic.Bool // idempotent producers start no new batch
 

@@ -5,8 +5,8 @@
 //	l, _ := network.Host("a").Listen(":9092")
 //	c, _ := network.Host("b").Dial(ctx, "a:9092")
 //
-// A cut link loses nothing: the bytes wait and arrive after Mend, as retransmitted
-// ones do. The package starts no goroutine.
+// A cut link loses nothing: the bytes wait and arrive after Repair, as retransmitted ones
+// do. The package starts no goroutine.
 package memnet
 
 import (
@@ -107,7 +107,7 @@ func (n *Net) Mend(a, b string) {
 	})
 }
 
-// MendAll mends every link, and undoes Drop and Refuse too.
+// MendAll repairs every link, and undoes Drop and Refuse too.
 func (n *Net) MendAll() {
 	n.change(func() {
 		clear(n.cut)
