@@ -106,3 +106,10 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 	}
 	return w.Flush()
 }
+
+func rowOf(a *access.ACL) *Row {
+	if a == nil {
+		return nil
+	}
+	return &Row{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
+}

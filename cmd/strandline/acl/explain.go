@@ -113,13 +113,6 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 	return nil
 }
 
-func rowOf(a *access.ACL) *Row {
-	if a == nil {
-		return nil
-	}
-	return &Row{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
-}
-
 // allowing returns the ACL that grants a right from every host.
 func allowing(q authorizer.Question) access.ACL {
 	return access.ACL{

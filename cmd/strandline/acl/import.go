@@ -69,7 +69,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("ACL %d: want the output of `strandline acl list -o json`: %w", len(acls)+1, err)
 		}
-		a, err := row.acl()
+		a, err := aclOf(row)
 		if err != nil {
 			return nil, fmt.Errorf("ACL %d: %w", len(acls)+1, err)
 		}
@@ -81,7 +81,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 	return acls, nil
 }
 
-func (r Row) acl() (access.ACL, error) {
+func aclOf(r Row) (access.ACL, error) {
 	a := access.ACL{
 		Resource: named(r.Resource, access.Topic, access.User), Pattern: named(r.Pattern, access.Literal, access.Prefixed),
 		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),

@@ -73,8 +73,8 @@ type Group struct {
 	Error string `json:"error,omitempty"`
 	// OffsetsErr is set if the committed offsets are unknown.
 	OffsetsErr error `json:"-"`
-	// uncommittedErr is set if Uncommitted is unknown.
-	uncommittedErr error
+	// UncommittedErr is set if Uncommitted is unknown.
+	UncommittedErr error `json:"-"`
 }
 
 type Coordinator struct {
@@ -345,10 +345,10 @@ func (f *groupDescribeFlags) printText(groups []Group) error {
 			fmt.Fprintf(w, "error\t%s\n", g.Error)
 		}
 		if f.showsOffsets() {
-			g.printOffsets(w)
+			printOffsets(w, g)
 		}
 		if (f.members || g.IsShare() && !f.offsets && len(g.Members) > 0) && g.Members != nil {
-			g.printMembers(w)
+			printMembers(w, g)
 		}
 		if err := cmp.Or(w.Flush(), out.Flush()); err != nil {
 			return fmt.Errorf("writing standard output: %w", err)
@@ -357,15 +357,15 @@ func (f *groupDescribeFlags) printText(groups []Group) error {
 	return nil
 }
 
-func (d *Group) printOffsets(w *tabwriter.Writer) {
+func printOffsets(w *tabwriter.Writer, d Group) {
 	if d.OffsetsErr != nil {
 		fmt.Fprintln(w, "total lag\tunknown")
 		return
 	}
 	fmt.Fprintf(w, "total lag\t%s\n", d.lagText())
 	if d.IsShare() {
-		d.printQueueTotals(w)
-		d.printQueues(w)
+		printQueueTotals(w, d)
+		printQueues(w, d)
 		return
 	}
 	if len(d.Offsets) == 0 {
@@ -379,8 +379,8 @@ func (d *Group) printOffsets(w *tabwriter.Writer) {
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
-	if d.uncommittedErr != nil {
-		fmt.Fprintf(w, "\nthe total lag may leave out partitions: %s\n", client.Explain(d.uncommittedErr))
+	if d.UncommittedErr != nil {
+		fmt.Fprintf(w, "\nthe total lag may leave out partitions: %s\n", client.Explain(d.UncommittedErr))
 	} else if len(d.Uncommitted) > 0 {
 		fmt.Fprintf(w, "\nno offset is committed, so the total lag leaves out %s\n", d.WithoutCommit())
 	}
@@ -409,13 +409,13 @@ func (d *Group) lagText() string {
 	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))
 }
 
-func (d *Group) printMembers(w *tabwriter.Writer) {
+func printMembers(w *tabwriter.Writer, d Group) {
 	if len(d.Members) == 0 {
 		fmt.Fprintln(w, "\nno members")
 		return
 	}
 	if d.IsShare() {
-		d.printWorkers(w)
+		printWorkers(w, d)
 		return
 	}
 	fmt.Fprintln(w, "\nmember\tinstance\tclient\thost\tepoch\tassignment\ttarget")
@@ -426,7 +426,7 @@ func (d *Group) printMembers(w *tabwriter.Writer) {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(m.InstanceID), output.OrDash(output.Shown(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
 	}
-	d.printTasks(w)
+	printTasks(w, d)
 }
 
 func textOf(s *string) string {

@@ -128,5 +128,8 @@ func TestLagOfAGroup(t *testing.T) {
 	require.Equal(t, "3", d.lagText())
 	d.Offsets = []Offset{{}}
 	require.Equal(t, "-", d.lagText())
-	require.Equal(t, "a:0,3;b:1", assignmentText([]Assignment{{"a", []int32{0, 3}}, {"b", []int32{1}}}))
+}
+
+func TestAssignmentText(t *testing.T) {
+	require.Equal(t, "a:0,3;b:1", assignmentText([]Assignment{{Topic: "a", Partitions: []int32{0, 3}}, {Topic: "b", Partitions: []int32{1}}}))
 }

@@ -38,8 +38,8 @@ func (d *Group) LagProblem() string {
 			return fmt.Sprintf("topic %s partition %d: %s", output.Shown(o.Topic), o.Partition, o.Error)
 		}
 	}
-	if d.uncommittedErr != nil {
-		return client.Explain(d.uncommittedErr)
+	if d.UncommittedErr != nil {
+		return client.Explain(d.UncommittedErr)
 	}
 	return ""
 }
@@ -105,7 +105,7 @@ func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 			g.setQueueLag(starts[g.Group].Lag)
 		}
 		if g.Members = members[g.Group]; len(reads[g.Group]) > 0 {
-			g.Uncommitted, g.uncommittedErr = uncommitted[g.Group], unknown
+			g.Uncommitted, g.UncommittedErr = uncommitted[g.Group], unknown
 		}
 	}
 	return lost

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,7 @@ type Reset struct {
 	ByDuration string
 	ToCurrent  bool
 	FromFile   string
-	File       io.Reader // if set, it is read in place of the file named by FromFile
+	File       io.Reader // the content of FromFile
 }
 
 func newGroupReset(c *client.Flags) *cobra.Command {
@@ -80,12 +79,20 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 			if execute && dryRun {
 				return usage.Errorf("give --execute or --dry-run, not both")
 			}
-			f.Shift = cmd.Flags().Changed("shift-by")
+			f.Shift, f.File = cmd.Flags().Changed("shift-by"), os.Stdin
+			if f.FromFile != "" && f.FromFile != "-" {
+				file, err := os.Open(f.FromFile)
+				if err != nil {
+					return usage.Errorf("--from-file: %w", err)
+				}
+				defer file.Close()
+				f.File = file
+			}
 			result, err := f.run(cmd.Context(), args[0], execute)
 			if err != nil {
 				return err
 			}
-			return errors.Join(f.print(args[0], execute, result), result.Failed)
+			return errors.Join(printReset(f, args[0], execute, result), result.Failed)
 		},
 	}
 	fl := cmd.Flags()
@@ -201,16 +208,7 @@ func addOffset(n, by int64) int64 {
 
 // fileRule reads --from-file.
 func (f *Reset) fileRule(group string) (r resetRule, err error) {
-	in := cmp.Or(f.File, io.Reader(os.Stdin))
-	if f.File == nil && f.FromFile != "-" {
-		file, err := os.Open(f.FromFile)
-		if err != nil {
-			return r, usage.Errorf("--from-file: %w", err)
-		}
-		defer file.Close()
-		in = file
-	}
-	plan, others, err := readPlan(in, group)
+	plan, others, err := readPlan(f.File, group)
 	switch {
 	case err != nil:
 		return r, usage.Errorf("--from-file %s: %w", f.FromFile, err)
@@ -284,6 +282,7 @@ func Apply(ctx context.Context, c *client.Flags, group string, previewed []Reset
 	return rule.run(ctx, c, group, true)
 }
 
+// run computes the new offsets, and commits them if commit is set.
 func (f *Reset) run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
 	rule, err := f.rule(group)
 	if err != nil {
@@ -466,7 +465,7 @@ func (r *resetRule) execute(ctx context.Context, conn *client.Connection, group 
 	return done, why.Err(), nil
 }
 
-func (f *Reset) print(group string, executed bool, result ResetResult) error {
+func printReset(f *Reset, group string, executed bool, result ResetResult) error {
 	resets := result.Offsets
 	if len(result.Skipped) > 0 {
 		defer f.Notef("no offset is committed, so the reset leaves out %s; --topic %s covers every partition of that topic",

@@ -179,7 +179,7 @@ func HeldRecords(q *report.QueueWork) (held int64) {
 }
 
 // printQueueTotals adds lines to the head of a description.
-func (d *Group) printQueueTotals(w io.Writer) {
+func printQueueTotals(w io.Writer, d Group) {
 	if q := d.Queue; q != nil {
 		age := ageText(q.OldestAgeMs)
 		if d.Age().AtLeast && q.OldestAgeMs != nil {
@@ -219,7 +219,7 @@ func ageText(ms *int64) string {
 	return units.Millis(max(*ms-*ms%1000, 1000))
 }
 
-func (d *Group) printQueues(w io.Writer) {
+func printQueues(w io.Writer, d Group) {
 	if len(d.Offsets) == 0 {
 		fmt.Fprintln(w, "\nno partition has a start offset, and nothing is assigned")
 		return
@@ -248,7 +248,7 @@ func (d *Group) HeldBy(member string) output.Known {
 	return output.KnownTo(d.Queue.Held[member])
 }
 
-func (d *Group) printWorkers(w io.Writer) {
+func printWorkers(w io.Writer, d Group) {
 	fmt.Fprintln(w, "\nmember\tclient\thost\theld\tassignment")
 	for _, m := range d.Members {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(&m.ClientID), m.Host, d.HeldBy(m.MemberID), assignmentText(m.Assignment))

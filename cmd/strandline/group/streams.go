@@ -139,7 +139,7 @@ func taskNames(tasks []kmsg.TaskIDs) []string {
 	return names
 }
 
-func (d *Group) printTasks(w *tabwriter.Writer) {
+func printTasks(w *tabwriter.Writer, d Group) {
 	if d.Type != "streams" {
 		return
 	}

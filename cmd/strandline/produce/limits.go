@@ -28,16 +28,16 @@ const (
 	headerOverhead = 10
 )
 
-// topicLimits says which batches a topic takes. A size of 0 is unknown.
-type topicLimits struct {
+// TopicLimits says which batches a topic takes. A size of 0 is unknown.
+type TopicLimits struct {
 	compacted                  bool
 	messageBytes, segmentBytes int
 }
 
 // askLimits reads the topic's settings. For a topic that the first record will
 // create, it reads a broker's defaults.
-func (p *produceFlags) askLimits(ctx context.Context, topic string) (limits topicLimits, err error) {
-	err = p.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+func askLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeTopicConfigs(ctx, topic)
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ func brokerDefaults(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDe
 }
 
 // limitsOf reads the settings of a topic, or their counterparts of a broker.
-func limitsOf(described kadm.ResourceConfigs) topicLimits {
+func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 	values := map[string]string{}
 	for _, r := range described {
 		for _, c := range r.Configs {
@@ -91,7 +91,7 @@ func limitsOf(described kadm.ResourceConfigs) topicLimits {
 		n, _ := strconv.Atoi(strings.TrimSpace(values[key]))
 		return max(n, 0)
 	}
-	return topicLimits{
+	return TopicLimits{
 		messageBytes: cmp.Or(size("max.message.bytes"), size("message.max.bytes")),
 		compacted:    strings.Contains(cmp.Or(values["cleanup.policy"], values["log.cleanup.policy"]), "compact"),
 		segmentBytes: cmp.Or(size("internal.segment.bytes"), size("segment.bytes"), size("log.segment.bytes")),
@@ -101,7 +101,7 @@ func limitsOf(described kadm.ResourceConfigs) topicLimits {
 // clientBytes is the limit to give the client library. It is never lowered to the
 // topic's: the library applies it before compression, and so would refuse lines that
 // the topic takes.
-func (l topicLimits) clientBytes() int {
+func (l TopicLimits) clientBytes() int {
 	if l.messageBytes <= brokerBatchBytes {
 		return clientBatchBytes
 	}
@@ -109,7 +109,7 @@ func (l topicLimits) clientBytes() int {
 }
 
 // batchBytes is the size up to which a batch is sure to be taken.
-func (l topicLimits) batchBytes() int {
+func (l TopicLimits) batchBytes() int {
 	return min(l.clientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
 }
 
@@ -122,7 +122,7 @@ func recordBytes(r *kgo.Record) int {
 }
 
 // mayRefuse reports whether the topic may refuse r even in a batch of its own.
-func (l topicLimits) mayRefuse(r *kgo.Record) bool {
+func (l TopicLimits) mayRefuse(r *kgo.Record) bool {
 	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.batchBytes()
 }
 
@@ -131,7 +131,7 @@ func (l topicLimits) mayRefuse(r *kgo.Record) bool {
 //
 // A record that may be refused is sent alone, so a failure is exactly at its line.
 type pacer struct {
-	topicLimits
+	TopicLimits
 	unflushed int  // bytes
 	alone     bool // the previous record is sent alone
 }

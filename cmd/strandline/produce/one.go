@@ -29,15 +29,15 @@ type Single struct {
 func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	p := &produceFlags{Flags: c, partition: s.Partition, acks: "all", compression: "none", headerPairs: s.Headers}
-	opts, err := p.options(fail)
-	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
+	opts, err := options(c, s.Partition, "all", "none", fail)
+	headers, headersErr := parseHeaders(s.Headers)
+	if err := cmp.Or(err, headersErr); err != nil {
 		return nil, err
 	}
 	if _, err := c.FindTopic(ctx, s.Topic); err != nil {
 		return nil, err
 	}
-	limits, err := p.askLimits(ctx, s.Topic)
+	limits, err := askLimits(ctx, c, s.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 	late := client.KafkaErrorf(kerr.RequestTimedOut, "no acknowledgement came within %s, so the record may or may not be stored; see `strandline cluster status`", c.Timeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, late)
 	defer cancel()
-	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: append(p.headers, s.RawHeaders...)}
+	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: append(headers, s.RawHeaders...)}
 	// ProduceSync would outlast ctx while a request is in flight.
 	answer := make(chan error, 1)
 	conn.Produce(ctx, r, func(_ *kgo.Record, err error) { answer <- err })
@@ -64,7 +64,7 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 	case errors.Is(err, kerr.InvalidRecord) && s.Key == nil && limits.compacted:
 		return nil, client.KafkaErrorf(kerr.InvalidRecord, "a compacted topic takes no record without a key")
 	}
-	return nil, cmp.Or(conn.Failure(), p.withRemedy(s.Topic, limits, "the record", cmp.Or(context.Cause(ctx), err)))
+	return nil, cmp.Or(conn.Failure(), withRemedy(s.Topic, s.Partition, "the record", cmp.Or(context.Cause(ctx), err)))
 }
 
 // Arguments returns the standard input and the arguments, quoted for a shell, with which

@@ -91,13 +91,13 @@ func TestLinesThatMayBeUndecodedGetAWarning(t *testing.T) {
 
 func TestPacerFlushesOnlyForALowOrUnknownLimit(t *testing.T) {
 	r := &kgo.Record{Value: make([]byte, 30_000)}
-	for limits, want := range map[topicLimits]int{
+	for limits, want := range map[TopicLimits]int{
 		{}:                               49,
 		{messageBytes: 100_000}:          33,
 		{messageBytes: brokerBatchBytes}: 0,
 		{messageBytes: 8 << 20, segmentBytes: 1 << 20}: 2,
 	} {
-		pace, flushes := pacer{topicLimits: limits}, 0
+		pace, flushes := pacer{TopicLimits: limits}, 0
 		for range 100 {
 			if pace.flushBefore(r) {
 				flushes++

@@ -149,15 +149,15 @@ func set(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, ar
 		return usage.Errorf("give a quota, as in producer_byte_rate=10MiB")
 	}
 	r := rowOf(entity)
-	var ops []kadm.AlterClientQuotaOp
+	var changes []kadm.AlterClientQuotaOp
 	for _, arg := range args {
 		key, value, err := parseSetting(arg)
 		if err != nil {
 			return err
 		}
-		r.Quotas[key], ops = value, append(ops, kadm.AlterClientQuotaOp{Key: key, Value: value})
+		r.Quotas[key], changes = value, append(changes, kadm.AlterClientQuotaOp{Key: key, Value: value})
 	}
-	if err := alter(ctx, c, entity, ops); err != nil {
+	if err := alter(ctx, c, entity, changes); err != nil {
 		return err
 	}
 	return c.Print(r, fmt.Sprintf("set %s for %s", strings.Join(args, " "), r.flags()))
@@ -174,18 +174,18 @@ func remove(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity,
 		return err
 	}
 	r := rowOf(entity)
-	var ops []kadm.AlterClientQuotaOp
+	var changes []kadm.AlterClientQuotaOp
 	for _, stored := range found {
 		for key, value := range stored.Quotas {
 			if len(args) == 0 || slices.Contains(args, key) {
-				r.Quotas[key], ops = value, append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
+				r.Quotas[key], changes = value, append(changes, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 			}
 		}
 	}
-	if len(ops) == 0 {
+	if len(changes) == 0 {
 		return fmt.Errorf("there is no such quota for %s; `%s` lists the quotas", r.flags(), c.Command("quota list"))
 	}
-	if err := alter(ctx, c, entity, ops); err != nil {
+	if err := alter(ctx, c, entity, changes); err != nil {
 		return err
 	}
 	return c.Print(r, fmt.Sprintf("removed %s for %s", strings.Join(slices.Sorted(maps.Keys(r.Quotas)), " "), r.flags()))
@@ -259,9 +259,9 @@ func describe(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntit
 	return rows, err
 }
 
-func alter(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, ops []kadm.AlterClientQuotaOp) error {
+func alter(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, changes []kadm.AlterClientQuotaOp) error {
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		results, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
+		results, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: changes}})
 		for _, r := range results {
 			if refusal := (*kerr.Error)(nil); errors.As(r.Err, &refusal) {
 				return client.KafkaErrorf(refusal, "%s", cmp.Or(r.ErrMessage, refusal.Description))

@@ -6,38 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"strandline/admin/client"
 	"strandline/admin/report"
 )
 
-func (f *topicFlags) deleteTopic(ctx context.Context, name string) (id kadm.TopicID, err error) {
-	if err := f.guardInternal(name); err != nil {
-		return id, err
-	}
-	if f.wait { // check that the wait is possible before deleting anything
-		if _, err := f.status(ctx, name); err != nil {
-			return id, err
-		}
-	}
-	err = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		resp, err := adm.DeleteTopics(ctx, name)
-		if err != nil {
-			return err
-		}
-		r, err := resp.On(name, nil)
-		if err == nil {
-			err = r.Err
-		}
-		id = r.ID
-		return withMessage(name, err, r.ErrMessage)
-	})
-	return id, err
-}
-
 func (f *topicFlags) remove(ctx context.Context, name string) error {
-	id, err := f.deleteTopic(ctx, name)
+	id, err := Delete(ctx, f.Flags, name, DeleteOptions{Force: f.force, WillWait: f.wait})
 	result := map[string]any{"topic": name, "deleted": true}
 	var unanswered []report.Unanswered
 	if err == nil && f.wait {

@@ -3,24 +3,19 @@ package topic
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"sort"
 	"strings"
 	"text/tabwriter"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
 )
 
 func (f *topicFlags) describe(ctx context.Context, name string) error {
-	status, err := f.status(ctx, name)
+	status, err := Status(ctx, f.Flags, name)
 	if err != nil {
 		return err
 	}
@@ -29,29 +24,6 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 		return json.NewEncoder(output.Stdout).Encode(status)
 	}
 	return printTopic(status)
-}
-
-// status reads a topic's status page. With the admin listener, comparing topic ids
-// detects the wrong cluster even if an older broker sends no cluster id.
-func (f *topicFlags) status(ctx context.Context, name string) (s report.Topic, err error) {
-	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
-	if f.Admin == "" {
-		if err = f.GetPage(ctx, path, &s); !errors.Is(err, client.ErrNoPage) {
-			return s, err
-		}
-	}
-	t, err := f.FindTopic(ctx, name)
-	if err != nil {
-		return s, err
-	}
-	err = f.GetFromAdmin(ctx, path, &s)
-	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return s, err
-	}
-	if err != nil || s.ID != idText(t.ID) {
-		return s, &client.ExplainedError{Err: fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", f.Admin, name, f.Bootstrap)}
-	}
-	return s, nil
 }
 
 func printTopic(s report.Topic) error {

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/client"
-	"strandline/admin/report"
 	"strandline/metadata/config"
 )
 
@@ -42,22 +41,7 @@ type Change struct {
 	Partitions int32    // -1 keeps the number
 	Set        []string // KEY=VALUE
 	Reset      []string // keys
-}
-
-// Alter applies a change. It never forces one.
-func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
-	return (&topicFlags{Flags: c, partitions: change.Partitions, configs: change.Set, delete: change.Reset}).alterSettings(ctx, name)
-}
-
-// Delete deletes a topic. It never forces that, and does not wait for the objects.
-func Delete(ctx context.Context, c *client.Flags, name string) error {
-	_, err := (&topicFlags{Flags: c}).deleteTopic(ctx, name)
-	return err
-}
-
-// Status reads the page behind `topic describe`.
-func Status(ctx context.Context, c *client.Flags, name string) (report.Topic, error) {
-	return (&topicFlags{Flags: c}).status(ctx, name)
+	Force      bool     // add partitions even to the transaction log
 }
 
 // layers rebuilds the places that the values come from.

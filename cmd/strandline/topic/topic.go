@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/admin/usage"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
@@ -177,7 +179,7 @@ func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) erro
 	case settings && f.all:
 		return usage.Errorf("--all goes with --replication-factor alone; name a topic for other changes")
 	case settings:
-		if err := f.alterSettings(ctx, name); err != nil {
+		if err := Alter(ctx, f.Flags, name, Change{Partitions: f.partitions, Set: f.configs, Reset: f.delete, Force: f.force}); err != nil {
 			return err
 		}
 	}
@@ -198,12 +200,12 @@ func (f *topicFlags) waitLimit(ctx context.Context) (context.Context, context.Ca
 // guardInternal runs before a topic is deleted or gets partitions. Coordinators find an
 // id by its hash over the partitions of their topic, so either change loses their state.
 // The broker allows both, as Apache Kafka does.
-func (f *topicFlags) guardInternal(name string) error {
+func guardInternal(c *client.Flags, name string, force bool) error {
 	switch loss := InternalLoss(name); {
-	case name == cluster.TransactionsTopic && !f.force:
+	case name == cluster.TransactionsTopic && !force:
 		return usage.Errorf("after this change of %s, %s; add --force to do it anyway", name, loss)
 	case name == "__consumer_offsets":
-		f.Notef("warning: after this change of %s, %s", name, loss)
+		c.Notef("warning: after this change of %s, %s", name, loss)
 	}
 	return nil
 }
@@ -219,13 +221,14 @@ func InternalLoss(name string) string {
 	return ""
 }
 
-func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
-	if f.partitions >= 0 {
-		if err := f.guardInternal(name); err != nil {
+// Alter applies a change to a topic.
+func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
+	if change.Partitions >= 0 {
+		if err := guardInternal(c, name, change.Force); err != nil {
 			return err
 		}
 	}
-	set, err := keyValues(f.configs)
+	set, err := keyValues(change.Set)
 	if err != nil {
 		return err
 	}
@@ -233,11 +236,11 @@ func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
 	for k, v := range set {
 		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
 	}
-	for _, k := range f.delete {
+	for _, k := range change.Reset {
 		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 	}
-	return f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		if err := f.checkDeleted(ctx, adm, name); err != nil {
+	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		if err := checkDeleted(ctx, adm, name, change.Reset); err != nil {
 			return err
 		}
 		if len(ops) > 0 {
@@ -253,8 +256,8 @@ func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
 				return refusedConfig(name, set, err, r.ErrMessage)
 			}
 		}
-		if f.partitions >= 0 {
-			resp, err := adm.UpdatePartitions(ctx, int(f.partitions), name)
+		if change.Partitions >= 0 {
+			resp, err := adm.UpdatePartitions(ctx, int(change.Partitions), name)
 			if err != nil {
 				return err
 			}
@@ -272,15 +275,15 @@ func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
 
 // checkDeleted rejects --delete-config with an unknown key. Brokers accept such a
 // key, so a typo would leave the intended setting in place.
-func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name string) error {
-	if len(f.delete) == 0 {
+func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []string) error {
+	if len(keys) == 0 {
 		return nil
 	}
 	settings, err := readSettings(ctx, adm, name)
 	if err != nil {
 		return err
 	}
-	for _, key := range f.delete {
+	for _, key := range keys {
 		if !slices.ContainsFunc(settings, func(c kadm.Config) bool { return c.Key == key }) {
 			hint := ""
 			if near := config.Nearest(key, config.TopicScope); near != "" {
@@ -290,4 +293,58 @@ func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name st
 		}
 	}
 	return nil
+}
+
+// Status reads a topic's status page. With the admin listener, comparing topic ids
+// detects the wrong cluster even if an older broker sends no cluster id.
+func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
+	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
+	if c.Admin == "" {
+		if err = c.GetPage(ctx, path, &s); !errors.Is(err, client.ErrNoPage) {
+			return s, err
+		}
+	}
+	t, err := c.FindTopic(ctx, name)
+	if err != nil {
+		return s, err
+	}
+	err = c.GetFromAdmin(ctx, path, &s)
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return s, err
+	}
+	if err != nil || s.ID != idText(t.ID) {
+		return s, &client.ExplainedError{Err: fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", c.Admin, name, c.Bootstrap)}
+	}
+	return s, nil
+}
+
+// DeleteOptions changes the checks that precede a deletion.
+type DeleteOptions struct {
+	Force    bool // delete even the transaction log
+	WillWait bool // the caller will wait until the topic's objects are deleted
+}
+
+// Delete deletes a topic. It does not wait for the objects in the tier.
+func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (id kadm.TopicID, err error) {
+	if err := guardInternal(c, name, opts.Force); err != nil {
+		return id, err
+	}
+	if opts.WillWait { // check that the wait is possible before deleting anything
+		if _, err := Status(ctx, c, name); err != nil {
+			return id, err
+		}
+	}
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.DeleteTopics(ctx, name)
+		if err != nil {
+			return err
+		}
+		r, err := resp.On(name, nil)
+		if err == nil {
+			err = r.Err
+		}
+		id = r.ID
+		return withMessage(name, err, r.ErrMessage)
+	})
+	return id, err
 }

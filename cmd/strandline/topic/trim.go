@@ -86,7 +86,7 @@ func newTrim(c *client.Flags) *cobra.Command {
 			if execute {
 				plan, err = plan.Apply(cmd.Context(), c)
 			}
-			return errors.Join(plan.print(c, execute), err)
+			return errors.Join(printTrim(c, plan, execute), err)
 		},
 	}
 	fl := cmd.Flags()
@@ -298,7 +298,7 @@ func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []Cut
 	return failed.Err()
 }
 
-func (p TrimPlan) print(c *client.Flags, executed bool) error {
+func printTrim(c *client.Flags, p TrimPlan, executed bool) error {
 	if len(p.Cuts) == 0 {
 		return nil
 	}

@@ -43,11 +43,11 @@ type txnAbort struct {
 type abortResult struct {
 	// Outcome is "aborted", "planned" with --dry-run, or "ended" if the transaction is
 	// over but its marker was not found.
-	Outcome    string         `json:"outcome"`
-	Hanging    bool           `json:"hanging"`
-	ID         string         `json:"transactionalId"`
-	ProducerID int64          `json:"producerId"`
-	Partitions []txnPartition `json:"partitions"`
+	Outcome    string           `json:"outcome"`
+	Hanging    bool             `json:"hanging"`
+	ID         string           `json:"transactionalId"`
+	ProducerID int64            `json:"producerId"`
+	Partitions []TopicPartition `json:"partitions"`
 }
 
 var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes"}
@@ -160,7 +160,7 @@ func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.Describe
 
 // onPartition writes the abort marker of a hanging transaction.
 func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t openTxn) error {
-	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.owner.TxnID, ProducerID: t.ProducerID, Partitions: []txnPartition{{t.Topic, t.Partition}}}
+	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.owner.TxnID, ProducerID: t.ProducerID, Partitions: []TopicPartition{{t.Topic, t.Partition}}}
 	if a.dryRun {
 		return nil
 	}

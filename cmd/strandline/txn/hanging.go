@@ -54,14 +54,14 @@ func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 		return nil, err
 	}
 	type start struct {
-		txnPartition
+		TopicPartition
 		offset int64
 	}
 	filter, affected, seen := kmsg.NewListTransactionsRequest(), kadm.TopicsSet{}, map[start]bool{}
 	for _, p := range before {
 		filter.ProducerIDFilters = append(filter.ProducerIDFilters, p.ProducerID)
 		affected.Add(p.Topic, p.Partition)
-		seen[start{txnPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] = true
+		seen[start{TopicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] = true
 	}
 	slices.Sort(filter.ProducerIDFilters)
 	filter.ProducerIDFilters = slices.Compact(filter.ProducerIDFilters)
@@ -75,7 +75,7 @@ func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 	}
 	after, err := openProducers(ctx, conn, affected)
 	for _, p := range after {
-		if seen[start{txnPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] {
+		if seen[start{TopicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] {
 			open = append(open, openTxn{p, owners[p.ProducerID]})
 		}
 	}
@@ -145,7 +145,7 @@ func newTxnFindHanging(c *client.Flags) *cobra.Command {
 
 // Hanging is one line of txn find-hanging.
 type Hanging struct {
-	txnPartition
+	TopicPartition
 	StartOffset      int64  `json:"startOffset"`
 	ProducerID       int64  `json:"producerId"`
 	ProducerEpoch    int16  `json:"producerEpoch"`
@@ -172,7 +172,7 @@ func (c partitionChoice) hanging(ctx context.Context, conn *client.Connection) (
 	for _, t := range open {
 		if t.hanging() {
 			rows = append(rows, Hanging{
-				txnPartition: txnPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
+				TopicPartition: TopicPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
 				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.owner.TxnID,
 			})
 		}

@@ -32,12 +32,12 @@ type Row struct {
 	ProducerEpoch int16  `json:"producerEpoch"`
 	TimeoutMs     int32  `json:"timeoutMs"`
 	// The fields below describe the open transaction, if there is one.
-	StartTimeMs output.Known   `json:"startTimeMs"`
-	DurationMs  output.Known   `json:"durationMs"`
-	Partitions  []txnPartition `json:"partitions"`
+	StartTimeMs output.Known     `json:"startTimeMs"`
+	DurationMs  output.Known     `json:"durationMs"`
+	Partitions  []TopicPartition `json:"partitions"`
 }
 
-type txnPartition struct {
+type TopicPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
@@ -45,20 +45,20 @@ type txnPartition struct {
 func txnRowOf(d kadm.DescribedTransaction) Row {
 	row := Row{
 		ID: d.TxnID, State: d.State, Coordinator: d.Coordinator, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch,
-		TimeoutMs: d.TimeoutMillis, Partitions: []txnPartition{},
+		TimeoutMs: d.TimeoutMillis, Partitions: []TopicPartition{},
 	}
 	if d.StartTimestamp >= 0 && slices.Contains(txnOpenStates, d.State) {
 		row.StartTimeMs, row.DurationMs = output.KnownTo(d.StartTimestamp), output.KnownTo(max(0, time.Now().UnixMilli()-d.StartTimestamp))
 	}
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
-			row.Partitions = append(row.Partitions, txnPartition{t.Topic, p})
+			row.Partitions = append(row.Partitions, TopicPartition{t.Topic, p})
 		}
 	}
 	return row
 }
 
-func (r Row) openFor() string {
+func openFor(r Row) string {
 	if !r.DurationMs.OK {
 		return "-"
 	}
@@ -150,7 +150,7 @@ func (f *txnListFlags) run(ctx context.Context) error {
 		if len(id) > txnIDWidthMax {
 			id = append(id[:txnIDWidthMax], []rune("... (see -o json)")...)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, r.openFor(), len(r.Partitions), r.ProducerID, r.Coordinator)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, openFor(r), len(r.Partitions), r.ProducerID, r.Coordinator)
 	}
 	return cmp.Or(w.Flush(), err)
 }
@@ -177,7 +177,7 @@ func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",
-		output.Shown(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), r.openFor())
+		output.Shown(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), openFor(r))
 	if len(r.Partitions) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartitions")
 	}

@@ -18,7 +18,7 @@ const markerSearchMax = 5 * time.Second
 // The coordinator forgets how a transaction ended when it fences the producer, so only
 // the marker shows whether a commit came first.
 type markerPlace struct {
-	txnPartition
+	TopicPartition
 	producer, offset int64
 }
 
@@ -31,7 +31,7 @@ func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.Describe
 	open, _ := openProducers(ctx, conn, d.Topics)
 	for _, p := range open {
 		if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil && p.ProducerID == d.ProducerID {
-			return &markerPlace{txnPartition{p.Topic, p.Partition}, d.ProducerID, end.Offset}
+			return &markerPlace{TopicPartition{p.Topic, p.Partition}, d.ProducerID, end.Offset}
 		}
 	}
 	return nil

@@ -128,6 +128,9 @@ func remove(w http.ResponseWriter, r *http.Request, h heading) {
 	if loss := topic.InternalLoss(h.Name); loss != "" {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")
 	}
-	a.run(r, func() error { return topic.Delete(r.Context(), actor(r), h.Name) })
+	a.run(r, func() error {
+		_, err := topic.Delete(r.Context(), actor(r), h.Name, topic.DeleteOptions{})
+		return err
+	})
 	render(w, r, "delete.html", "Delete "+h.Name, a.Err, a)
 }
