@@ -83,6 +83,10 @@ var effects = []struct {
 		does: "names a driver of the object store", uses: `.*/tiering/objstore/(s3|minio|file|mem)\.\w+`,
 		only: []string{"tiering/objstore/drivers"},
 	},
+	{
+		does: "defines commands or uses the terminal", uses: `.*/(cobra|pflag)\.\w+|(os|.*/admin/output)\.(Std(in|out|err)|Print\w*)`,
+		never: []string{"admin/acl", "admin/cluster", "admin/consume", "admin/group", "admin/produce", "admin/quota", "admin/tier", "admin/topic", "admin/txn", "admin/user"},
+	},
 	{does: "uses a double outside a test", uses: `.*/(bundletest|disktest|tiertest|objstoretest|faultstore)\.\w+`},
 	{does: "uses the catalog's double", uses: `.*/catalogtest\.\w+`, only: []string{"tiering/archive/tiertest"}},
 	{does: "reads the clock", uses: usesClock, never: []string{"broker/fetchsession", "broker/storage/cleaner", "schema/format"}},

@@ -1,15 +1,13 @@
 package acl
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
@@ -43,55 +41,9 @@ func principalOf(name string) string {
 	return "User:" + name
 }
 
-// everything is the filter that matches every ACL.
-var everything = access.Filter{
-	ACL:     access.ACL{Resource: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation, Permission: access.AnyPermission},
-	AnyName: true, AnyPrincipal: true, AnyHost: true,
-}
-
-func wireFilter(f access.Filter) kmsg.DeleteACLsRequestFilter {
-	text := func(s string, open bool) *string {
-		if open {
-			return nil
-		}
-		return &s
-	}
-	return kmsg.DeleteACLsRequestFilter{
-		ResourceType: kmsg.ACLResourceType(f.Resource), ResourcePatternType: kmsg.ACLResourcePatternType(f.Pattern),
-		ResourceName: text(f.Name, f.AnyName), Principal: text(f.Principal, f.AnyPrincipal), Host: text(f.Host, f.AnyHost),
-		Operation: kmsg.ACLOperation(f.Operation), PermissionType: kmsg.ACLPermissionType(f.Permission),
-	}
-}
-
-// Row is one ACL in the output.
-type Row struct {
-	Principal  string `json:"principal"`
-	Permission string `json:"permission"`
-	Operation  string `json:"operation"`
-	Resource   string `json:"resourceType"`
-	Name       string `json:"name"`
-	Pattern    string `json:"patternType"`
-	Host       string `json:"host"`
-}
-
-// sorted orders ACLs by principal and resource, and drops duplicates.
-func sorted(acls []access.ACL) []access.ACL {
-	return slices.Compact(slices.SortedFunc(slices.Values(acls), func(a, b access.ACL) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name),
-			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
-	}))
-}
-
-func rowsOf(acls []access.ACL) (rows []Row) {
-	for _, a := range sorted(acls) {
-		rows = append(rows, *rowOf(&a))
-	}
-	return rows
-}
-
 // printACLs prints a table or JSON. A verb, if given, is reported with the count.
 func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
-	rows := rowsOf(acls)
+	rows := ops.RowsOf(acls)
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}
@@ -105,11 +57,4 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 			output.Shown(r.Principal), r.Permission, r.Operation, r.Resource, output.Shown(r.Name), r.Pattern, output.Shown(r.Host))
 	}
 	return w.Flush()
-}
-
-func rowOf(a *access.ACL) *Row {
-	if a == nil {
-		return nil
-	}
-	return &Row{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/client"
 	"strandline/admin/usage"
 	"strandline/metadata/access"
@@ -125,7 +126,7 @@ func (r *rights) revokeFilters(all bool) (filters []access.Filter, _ error) {
 		return nil, usage.Errorf("--all needs --principal, and takes no other flag that selects ACLs")
 	}
 	for _, p := range r.principals {
-		f := everything
+		f := ops.Everything
 		f.Principal, f.AnyPrincipal = principalOf(p), false
 		filters = append(filters, f)
 	}
@@ -135,7 +136,7 @@ func (r *rights) revokeFilters(all bool) (filters []access.Filter, _ error) {
 func remove(ctx context.Context, conn *client.Connection, filters []access.Filter) (deleted []access.ACL, _ error) {
 	var req kmsg.DeleteACLsRequest
 	for _, f := range filters {
-		req.Filters = append(req.Filters, wireFilter(f))
+		req.Filters = append(req.Filters, ops.WireFilter(f))
 	}
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {

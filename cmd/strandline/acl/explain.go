@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
@@ -94,9 +95,9 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 	if c.JSON() {
 		return output.PrintJSON([]struct {
 			report.Explanation
-			ACL     *Row   `json:"acl,omitempty"`
-			Command string `json:"command,omitempty"`
-		}{{e, rowOf(e.ACL), remedy}})
+			ACL     *ops.Row `json:"acl,omitempty"`
+			Command string   `json:"command,omitempty"`
+		}{{e, ops.RowOf(e.ACL), remedy}})
 	}
 	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n", verdict, output.Shown(q.Principal), q.Operation, q.Resource, output.Shown(q.Name), output.Shown(e.Reason))
 	switch {

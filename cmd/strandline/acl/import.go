@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
@@ -63,7 +64,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 	}
 	var acls []access.ACL
 	for rows := json.NewDecoder(bytes.NewReader(data)); ; {
-		var row Row
+		var row ops.Row
 		if err := rows.Decode(&row); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
@@ -81,7 +82,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 	return acls, nil
 }
 
-func aclOf(r Row) (access.ACL, error) {
+func aclOf(r ops.Row) (access.ACL, error) {
 	a := access.ACL{
 		Resource: named(r.Resource, access.Topic, access.User), Pattern: named(r.Pattern, access.Literal, access.Prefixed),
 		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	ops "strandline/admin/acl"
 	"strandline/metadata/access"
 )
 
@@ -15,7 +16,7 @@ func TestListIsReadBack(t *testing.T) {
 		Resource: access.TransactionalID, Pattern: access.Prefixed, Name: "pay-", Principal: "User:CN=a, O=b",
 		Host: "10.0.0.0/8", Operation: access.Write, Permission: access.Deny,
 	}
-	data, err := json.Marshal(rowOf(&want))
+	data, err := json.Marshal(ops.RowOf(&want))
 	require.NoError(t, err)
 	list := string(data)
 	for _, saved := range []string{list, "\ufeff" + list + "\r\n", strings.Replace(list, "Deny", "DENY", 1)} {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/usage"
 	"strandline/metadata/access"
 )
@@ -115,7 +116,7 @@ func (r *rights) acls() ([]access.ACL, error) {
 			}
 		}
 	}
-	return sorted(acls), nil
+	return ops.Sorted(acls), nil
 }
 
 func notHost(host string) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	ops "strandline/admin/acl"
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
@@ -48,7 +49,7 @@ func newSuggest(c *client.Flags) *cobra.Command {
 
 // suggestion is an ACL that requests have lacked.
 type suggestion struct {
-	Row
+	ops.Row
 	Denials int64  `json:"denials"`
 	Command string `json:"command"`
 	// DeniedBy is an ACL that would beat the suggested one.
@@ -75,8 +76,8 @@ func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion
 		return false
 	}
 	list := []suggestion{}
-	for _, a := range slices.DeleteFunc(sorted(slices.Collect(maps.Keys(counts))), implied) {
-		list = append(list, suggestion{*rowOf(&a), counts[a], commandFor(c, "grant", a), denies[a]})
+	for _, a := range slices.DeleteFunc(ops.Sorted(slices.Collect(maps.Keys(counts))), implied) {
+		list = append(list, suggestion{*ops.RowOf(&a), counts[a], commandFor(c, "grant", a), denies[a]})
 	}
 	return list
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/cluster"
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
@@ -77,4 +78,11 @@ func confirmedStatus(ctx context.Context, c *client.Flags) (*report.Cluster, err
 		err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "nothing was changed: " + noQuorum(s)}
 	}
 	return s, err
+}
+
+func unhealthy(s *report.Cluster) error {
+	if t := ops.FirstTrouble(s); t != nil {
+		return errors.New("not healthy: " + t.Cause)
+	}
+	return nil
 }

@@ -132,30 +132,6 @@ func chooseLeader(p report.Partition, without []int32) (election, error) {
 	}, nil
 }
 
-// electArgs returns the one command for those offline partitions that have a
-// survivor, or "".
-func electArgs(offline []report.Partition) (args string) {
-	var without []cluster.BrokerID
-	for _, p := range offline {
-		best, unknown := p.Longest()
-		switch {
-		case best == nil:
-			continue
-		case args == "" && p.Topic[0] != '-':
-			args = fmt.Sprintf("cluster elect %s --partition %d", p.Topic, p.Partition)
-		default:
-			args = "cluster elect --all"
-		}
-		for _, c := range unknown {
-			without = append(without, c.Broker)
-		}
-	}
-	if slices.Sort(without); len(without) > 0 {
-		args += " --without " + output.IDList(slices.Compact(without))
-	}
-	return args
-}
-
 // hold sends the elections and marks those that succeeded.
 func hold(ctx context.Context, conn *client.Connection, elections []election, failed *output.Failures) error {
 	req := kmsg.NewPtrElectLeadersRequest()

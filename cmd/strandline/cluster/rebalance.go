@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/admin/client"
+	ops "strandline/admin/cluster"
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
@@ -59,9 +60,9 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 			return err
 		}
 	}
-	var silent Notes
+	var silent ops.Notes
 	for _, u := range r.Unanswered {
-		silent.add(u.Broker, u.Error)
+		silent.Add(u.Broker, u.Error)
 	}
 	for _, n := range silent {
 		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)

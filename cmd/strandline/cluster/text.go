@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"strandline/admin/client"
+	ops "strandline/admin/cluster"
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
@@ -24,18 +25,18 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", s.ClusterID)
 	if s.Quorum {
-		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, VotersText(s))
+		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, ops.VotersText(s))
 	} else {
 		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorum(s), s.ReportedBy)
 	}
 	if len(s.MissingVoters) > 0 {
-		fmt.Fprintf(w, "\t%s\n", missingVoters(s))
+		fmt.Fprintf(w, "\t%s\n", ops.MissingVoters(s))
 	}
 	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
 	if s.Moves != nil {
-		fmt.Fprintf(w, "moves\t%s\n", movesText(s.Moves))
+		fmt.Fprintf(w, "moves\t%s\n", ops.MovesText(s.Moves))
 	}
-	if t := damageTrouble(s); t != nil {
+	if t := ops.DamageTrouble(s); t != nil {
 		fmt.Fprintf(w, "tier\t%s\n\t%s\n", t.Cause, t.Remedy)
 	}
 	printNodes(w, s)
@@ -58,46 +59,14 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	}
 	if len(offline) > 0 {
 		printCopies(w, offline)
-		fmt.Fprintln(w, "\n"+offlineRemedy)
-		if wait := startingRemedy(s, offline); wait != "" {
+		fmt.Fprintln(w, "\n"+ops.OfflineRemedy)
+		if wait := ops.StartingRemedy(s, offline); wait != "" {
 			fmt.Fprintln(w, wait)
-		} else if args := electArgs(offline); args != "" {
+		} else if args := ops.ElectArgs(offline); args != "" {
 			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
 		}
 	}
 	return w.Flush()
-}
-
-func VotersText(s *report.Cluster) string {
-	voters, answering := 0, 0
-	for _, n := range s.Nodes {
-		if n.Voter {
-			voters++
-		}
-		if n.Voter && n.Answers && !n.VoteLost {
-			answering++
-		}
-	}
-	return fmt.Sprintf("%d of %s reachable, %d needed", answering, output.Counted(int64(voters), "voter"), voters/2+1)
-}
-
-func movesText(m *report.Moves) string {
-	var parts []string
-	if m.Rebalancing {
-		parts = append(parts, "rebalancing")
-	}
-	if len(m.Draining) > 0 {
-		parts = append(parts, "draining node "+output.IDList(m.Draining))
-	}
-	rate := "at up to " + output.SizeText(m.Rate) + "/s"
-	if m.Rate == 0 {
-		rate = "unthrottled"
-	}
-	text := strings.Join(append(parts, output.Counted(int64(m.Left), "partition")+" left", rate), ", ")
-	if m.Waiting != "" {
-		text += "; waiting: " + output.Shown(m.Waiting)
-	}
-	return text
 }
 
 // placementNotes says which nodes take no new replicas.
@@ -113,26 +82,8 @@ func placementNotes(n report.Node) string {
 	return ""
 }
 
-func missingVoters(s *report.Cluster) string {
-	return fmt.Sprintf("voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
-		output.IDList(s.MissingVoters), s.ReportedBy)
-}
-
 func noQuorum(s *report.Cluster) string {
-	return fmt.Sprintf("no quorum: node %d %s", s.ReportedBy, whyNoQuorum(s))
-}
-
-// whyNoQuorum completes a sentence about the reporting node.
-func whyNoQuorum(s *report.Cluster) string {
-	for _, n := range s.Nodes {
-		if n.Voter && n.State == report.Hung {
-			return fmt.Sprintf("reaches no controller (%s), and a disk of voter %d hangs; check the volumes", VotersText(s), n.ID)
-		}
-	}
-	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
-		return fmt.Sprintf("reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", VotersText(s))
-	}
-	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network", VotersText(s))
+	return fmt.Sprintf("no quorum: node %d %s", s.ReportedBy, ops.WhyNoQuorum(s))
 }
 
 func printNodes(w io.Writer, s *report.Cluster) {
@@ -147,7 +98,7 @@ func printNodes(w io.Writer, s *report.Cluster) {
 			output.OrDash(output.Shown(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
 		notes += placementNotes(n)
 	}
-	for _, note := range slices.Concat(NotesOf(s.Nodes), storeNote(s.Nodes)) {
+	for _, note := range slices.Concat(ops.NotesOf(s.Nodes), storeNote(s.Nodes)) {
 		notes += note.String() + "\n"
 	}
 	if notes != "" {
@@ -160,14 +111,14 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 	if len(partitions) == 0 {
 		return
 	}
-	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return Urgency(a) - Urgency(b) })
+	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return ops.Urgency(a) - ops.Urgency(b) })
 	listed := min(len(partitions), listedMax)
 	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.InternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
 		listed = min(listed, i+listedInternalMax)
 	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
 	for _, p := range partitions[:listed] {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), PartitionState(p))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), ops.PartitionState(p))
 	}
 	if more := len(partitions) - listed; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
@@ -203,4 +154,19 @@ func printCopies(w io.Writer, offline []report.Partition) {
 			fmt.Fprintf(w, "%s\ttier\t-\t%d\tkept in any case\n", name, p.RemoteEndOffset)
 		}
 	}
+}
+
+// storeNote names the brokers that cannot use the store, with the first one's error. Their
+// errors differ in the request that failed, even where the cause is the same.
+func storeNote(nodes []report.Node) (all ops.Notes) {
+	text := ""
+	for _, n := range nodes {
+		if n.StoreError != "" && n.StoreError != n.Recovery {
+			if text == "" {
+				text = "the object store cannot be used: " + n.StoreError
+			}
+			all.Add(n.ID, text)
+		}
+	}
+	return all
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/client"
+	ops "strandline/admin/cluster"
 	"strandline/admin/report"
 	"strandline/internal/finding"
 )
@@ -103,7 +104,7 @@ func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
 			"partitions":[{"topic":"t","leader":-1,"replicas":[1,2],"survivors":[{"broker":1},{"broker":2,"error":"x"}]}]}`), &status))
 		var out strings.Builder
 		require.NoError(t, printCluster(&client.Flags{}, &out, &status))
-		for _, text := range []string{out.String(), TroubleOf(&status, strings.TrimSpace).Remedy} {
+		for _, text := range []string{out.String(), ops.TroubleOf(&status, strings.TrimSpace).Remedy} {
 			require.Equal(t, elect, strings.Contains(text, "cluster elect"), text)
 			require.Equal(t, !elect, strings.Contains(text, "are starting: 2"), text)
 		}

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
+	ops "strandline/admin/consume"
 	"strandline/admin/output"
 )
 
@@ -73,37 +73,9 @@ func fetchOnce(ctx context.Context, conn *client.Connection, t kadm.TopicDetail,
 	if isolation == client.ReadCommitted {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	answers, err := Fetch(ctx, conn, t, isolation, []Part{{partition, offset, 1 << 20}})
+	answers, err := ops.Fetch(ctx, conn, t, isolation, []ops.Part{{Partition: partition, Offset: offset, BytesMax: 1 << 20}})
 	if err != nil {
 		return kgo.FetchPartition{Err: err}, offset
 	}
 	return kgo.ProcessFetchPartition(opts, &answers[0], kgo.DefaultDecompressor(), nil)
-}
-
-// Part is what a Fetch asks of one partition.
-type Part struct {
-	Partition int32
-	Offset    int64
-	BytesMax  int32
-}
-
-// Fetch sends one Fetch for partitions that have the same leader. It uses no group and
-// no session. Without an error, there is at least one answer.
-func Fetch(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, isolation string, parts []Part) ([]kmsg.FetchResponseTopicPartition, error) {
-	req := kmsg.NewFetchRequest()
-	req.MinBytes, req.MaxWaitMillis = 1, 500
-	if isolation == client.ReadCommitted {
-		req.IsolationLevel = 1
-	}
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID}}
-	for _, part := range parts {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = part.Partition, part.Offset, part.BytesMax
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
-	}
-	resp, err := req.RequestWith(ctx, conn.Broker(int(t.Partitions[parts[0].Partition].Leader)))
-	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return nil, cmp.Or(err, client.ErrNoAnswer)
-	}
-	return resp.Topics[0].Partitions, nil
 }

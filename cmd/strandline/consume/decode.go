@@ -2,15 +2,14 @@ package consume
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
+	ops "strandline/admin/consume"
 	"strandline/admin/output"
 	"strandline/schema/serde"
 )
@@ -23,20 +22,6 @@ type decoder struct {
 	codec       *serde.Codec
 	failed      atomic.Int64
 	unavailable atomic.Bool // a schema could not be fetched
-}
-
-// part is what --decode found in a key or a value.
-type part struct {
-	schemaID *int
-	decoded  bool
-	reason   string // why it did not decode
-	message  string // the Protobuf type
-}
-
-// shownRecord is a record as it is printed. A part that has decoded holds JSON.
-type shownRecord struct {
-	*kgo.Record
-	key, value part
 }
 
 func (f *consumeFlags) startDecoding() error {
@@ -53,34 +38,34 @@ func (f *consumeFlags) startDecoding() error {
 
 // show decodes a copy of the record. In a group, a registry that cannot answer is an
 // error, because the group would not get the record again.
-func (f *consumeFlags) show(ctx context.Context, r *kgo.Record) (s shownRecord, err error) {
+func (f *consumeFlags) show(ctx context.Context, r *kgo.Record) (s ops.ShownRecord, err error) {
 	if f.decoder == nil {
-		return shownRecord{Record: r}, nil
+		return ops.ShownRecord{Record: r}, nil
 	}
 	s.Record = new(*r)
-	if s.key, err = f.decodePart(ctx, r, "key", &s.Key); err == nil {
-		s.value, err = f.decodePart(ctx, r, "value", &s.Value)
+	if s.KeyDecoding, err = f.decodePart(ctx, r, "key", &s.Key); err == nil {
+		s.ValueDecoding, err = f.decodePart(ctx, r, "value", &s.Value)
 	}
 	return s, err
 }
 
-func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p part, _ error) {
+func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.Decoding, _ error) {
 	if *data == nil {
 		return p, nil
 	}
 	id, text, err := f.decoder.codec.Decode(ctx, *data)
 	if !errors.Is(err, serde.ErrNotFramed) {
-		p.schemaID = &id
+		p.SchemaID = &id
 	} else if name == "key" {
 		return p, nil // plain keys are common beside framed values
 	}
 	if err == nil {
-		p.message = f.decoder.codec.Message(ctx, *data)
-		*data, p.decoded = text, true
+		p.Message = f.decoder.codec.Message(ctx, *data)
+		*data, p.Decoded = text, true
 		return p, nil
 	}
 	where := fmt.Sprintf("the %s at partition %d offset %d", name, r.Partition, r.Offset)
-	p.reason = client.Explain(err)
+	p.Reason = client.Explain(err)
 	unavailable := errors.As(err, new(*serde.UnavailableError))
 	if name == "key" && len(*data) == serde.NumberBytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
 		return p, nil // a number is a plain key too
@@ -90,12 +75,12 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 			return p, ctx.Err()
 		}
 		if f.group != "" || f.share != "" {
-			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.Line(p.reason))}
+			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.Line(p.Reason))}
 		}
 		f.decoder.unavailable.Store(true)
 	}
 	if f.decoder.failed.Add(1) <= warningsMax {
-		f.Notef("warning: %s is shown as bytes: %s", where, p.reason)
+		f.Notef("warning: %s is shown as bytes: %s", where, p.Reason)
 	}
 	return p, nil
 }
@@ -115,26 +100,4 @@ func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
 		return errors.New("some records are not decoded, because their schemas could not be fetched")
 	}
 	return err
-}
-
-// Decoded is a key or value with a schema id: its JSON, or else the reason why it has none.
-type Decoded struct {
-	SchemaID int
-	JSON     []byte
-	Reason   string
-	Message  string // the Protobuf type
-}
-
-// WriteJSON writes a record as a line of --decode -o json. A nil key or value keeps the bytes.
-func WriteJSON(w io.Writer, r kgo.Record, key, value *Decoded) error {
-	apply := func(d *Decoded, data *[]byte) part {
-		if d == nil {
-			return part{}
-		}
-		if d.JSON != nil {
-			*data = d.JSON
-		}
-		return part{&d.SchemaID, d.JSON != nil, d.Reason, d.Message}
-	}
-	return json.NewEncoder(w).Encode(newJSONRecord(shownRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
 }

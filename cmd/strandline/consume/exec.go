@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	ops "strandline/admin/consume"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 
 // execute runs --exec for a record. A failure that every record would meet ends the
 // worker, which would otherwise use up the attempts of the whole queue.
-func (w *worker) execute(r shownRecord) verdict {
+func (w *worker) execute(r ops.ShownRecord) verdict {
 	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.input(r)), os.Stdout, os.Stderr, environment(r.Record)
 	cmd.WaitDelay = writeGrace // a process in the background may keep the input open
@@ -50,7 +52,7 @@ func (w *worker) execute(r shownRecord) verdict {
 }
 
 // input is what consume would print. A shell's read fails on a line without its newline.
-func (w *worker) input(r shownRecord) []byte {
+func (w *worker) input(r ops.ShownRecord) []byte {
 	var text bytes.Buffer
 	out := bufio.NewWriter(&text)
 	_, _ = w.printRecord(out, r), out.Flush() // a buffer takes every write

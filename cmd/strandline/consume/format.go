@@ -2,14 +2,13 @@ package consume
 
 import (
 	"bufio"
-	"encoding/base64"
 	"encoding/json"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	ops "strandline/admin/consume"
 	"strandline/admin/output"
 	"strandline/admin/usage"
 )
@@ -52,10 +51,10 @@ func (f *consumeFlags) parseFormat() (err error) {
 
 // printRecord writes one record. A bufio.Writer keeps its first error, so only the
 // last write is checked.
-func (f *consumeFlags) printRecord(out *bufio.Writer, r shownRecord) error {
+func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.ShownRecord) error {
 	switch {
 	case f.JSON():
-		return json.NewEncoder(out).Encode(newJSONRecord(r))
+		return json.NewEncoder(out).Encode(ops.NewJSONRecord(r))
 	case f.formatter != nil:
 		marked := *r.Record
 		marked.Key, marked.Value = f.orNullMarker(r.Key), f.orNullMarker(r.Value)
@@ -81,63 +80,4 @@ func (f *consumeFlags) orNullMarker(b []byte) []byte {
 		return []byte(f.nullMarker)
 	}
 	return b
-}
-
-// jsonRecord is one line of -o json. A key or value that is not UTF-8 is encoded in
-// base64, and its Base64 field is true. One that --decode has decoded is JSON, not a string.
-type jsonRecord struct {
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   int64        `json:"timestamp"`
-	Key         any          `json:"key"`
-	Value       any          `json:"value"`
-	Headers     []jsonHeader `json:"headers"`
-	KeyBase64   bool         `json:"keyBase64,omitempty"`
-	ValueBase64 bool         `json:"valueBase64,omitempty"`
-	// DeliveryCount is 1 for a share group's first attempt.
-	DeliveryCount int32 `json:"deliveryCount,omitempty"`
-	// Only --decode sets the fields below.
-	KeySchemaID   *int   `json:"keySchemaId,omitempty"`
-	ValueSchemaID *int   `json:"valueSchemaId,omitempty"`
-	KeyMessage    string `json:"keyMessage,omitempty"`
-	ValueMessage  string `json:"valueMessage,omitempty"`
-	KeyError      string `json:"keyError,omitempty"`
-	ValueError    string `json:"valueError,omitempty"`
-}
-
-type jsonHeader struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 bool    `json:"valueBase64,omitempty"`
-}
-
-func text(b []byte) (s *string, isBase64 bool) {
-	if b == nil {
-		return nil, false
-	}
-	v := string(b)
-	if !utf8.Valid(b) {
-		v, isBase64 = base64.StdEncoding.EncodeToString(b), true
-	}
-	return &v, isBase64
-}
-
-func (p part) json(b []byte) (value any, isBase64 bool) {
-	if p.decoded {
-		return json.RawMessage(b), false
-	}
-	return text(b)
-}
-
-func newJSONRecord(r shownRecord) jsonRecord {
-	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
-	j.Key, j.KeyBase64 = r.key.json(r.Key)
-	j.Value, j.ValueBase64 = r.value.json(r.Value)
-	j.KeySchemaID, j.KeyError, j.ValueSchemaID, j.ValueError = r.key.schemaID, r.key.reason, r.value.schemaID, r.value.reason
-	j.KeyMessage, j.ValueMessage = r.key.message, r.value.message
-	for _, h := range r.Headers {
-		v, isBase64 := text(h.Value)
-		j.Headers = append(j.Headers, jsonHeader{Key: h.Key, Value: v, ValueBase64: isBase64})
-	}
-	return j
 }

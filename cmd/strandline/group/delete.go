@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
 )
@@ -97,7 +98,7 @@ type deletedOffset struct {
 }
 
 func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
-	set, err := topicPartitions(f.topics)
+	set, err := ops.TopicPartitions(f.topics)
 	if err != nil {
 		return err
 	}
@@ -112,10 +113,10 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 		if err != nil {
 			return err
 		}
-		if err := allPartitions(ctx, adm, set); err != nil {
+		if err := ops.AllPartitions(ctx, adm, set); err != nil {
 			return err
 		}
-		committed, err := positions(ctx, conn, group, share)
+		committed, err := ops.Positions(ctx, conn, group, share)
 		if err != nil {
 			return client.GroupError(group, err, "")
 		}
@@ -170,7 +171,7 @@ func printDeleted(deleted []deletedOffset) error {
 
 // isShare reports whether the group is a share group, and checks the flags for one.
 func (f *groupDeleteOffsetsFlags) isShare(ctx context.Context, conn *client.Connection, group string) (bool, error) {
-	described, refused, err := describeGroups(ctx, conn, []string{group})
+	described, refused, err := ops.DescribeGroups(ctx, conn, []string{group})
 	if err != nil || f.FailingOver(refused) { // the deletion reports any other refusal
 		return false, cmp.Or(err, refused)
 	}
@@ -179,28 +180,4 @@ func (f *groupDeleteOffsetsFlags) isShare(ctx context.Context, conn *client.Conn
 		return false, usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.Shown(group))
 	}
 	return share, nil
-}
-
-// allPartitions expands bare topics to all their partitions and checks that the
-// named partitions exist.
-func allPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
-	topics, err := adm.ListTopicsWithInternal(ctx, set.Topics()...)
-	if err != nil {
-		return err
-	}
-	for topic, partitions := range set {
-		t, err := client.OneTopic(topics, topic)
-		if err != nil {
-			return err
-		}
-		if len(partitions) == 0 {
-			set.Add(topic, t.Partitions.Numbers()...)
-		}
-		for p := range set[topic] {
-			if _, ok := t.Partitions[p]; !ok {
-				return client.UnknownPartition(topic, p, len(t.Partitions))
-			}
-		}
-	}
-	return nil
 }

@@ -13,12 +13,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/group"
 	"strandline/admin/output"
-	"strandline/admin/report"
 	"strandline/admin/usage"
 )
 
@@ -51,74 +49,6 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// Group is one line of group describe. Classic groups have no epochs.
-type Group struct {
-	Group           string      `json:"group"`
-	Type            string      `json:"type"`
-	State           string      `json:"state"`
-	ProtocolType    string      `json:"protocolType"`
-	Assignor        string      `json:"assignor"`
-	Epoch           *int32      `json:"epoch,omitempty"`
-	AssignmentEpoch *int32      `json:"assignmentEpoch,omitempty"`
-	Coordinator     Coordinator `json:"coordinator"`
-	Members         []Member    `json:"members"`
-	Offsets         []Offset    `json:"offsets"`
-	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
-	// Uncommitted has what TotalLag leaves out of the topics that the group has committed or reads.
-	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
-	// Queue sums the queues of a share group. QueueError says why it is missing or incomplete.
-	Queue      *report.QueueWork `json:"queue,omitempty"`
-	QueueError string            `json:"queueError,omitempty"`
-	// Error says why the members or the offsets of a listed group are unknown.
-	Error string `json:"error,omitempty"`
-	// OffsetsErr is set if the committed offsets are unknown.
-	OffsetsErr error `json:"-"`
-	// UncommittedErr is set if Uncommitted is unknown.
-	UncommittedErr error `json:"-"`
-}
-
-type Coordinator struct {
-	ID   int32  `json:"id"`
-	Host string `json:"host"`
-	Port int32  `json:"port"`
-}
-
-type Member struct {
-	MemberID         string       `json:"memberId"`
-	InstanceID       *string      `json:"instanceId"`
-	ClientID         string       `json:"clientId"`
-	Host             string       `json:"host"`
-	Epoch            *int32       `json:"epoch,omitempty"`
-	Assignment       []Assignment `json:"assignment"`
-	TargetAssignment []Assignment `json:"targetAssignment,omitempty"`
-	Tasks            *Tasks       `json:"tasks,omitempty"`
-}
-
-type Assignment struct {
-	Topic      string  `json:"topic"`
-	Partitions []int32 `json:"partitions"`
-}
-
-// Offset is a group's position in one partition. Lag needs both Committed and
-// LogEnd. Error says why one of them could not be read.
-type Offset struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Committed   output.Known `json:"committedOffset"`
-	LeaderEpoch output.Known `json:"leaderEpoch"`
-	Metadata    string       `json:"metadata"`
-	LogEnd      output.Known `json:"logEndOffset"`
-	Lag         output.Known `json:"lag"`
-	MemberID    *string      `json:"memberId"`
-	InstanceID  *string      `json:"instanceId"`
-	ClientID    *string      `json:"clientId"`
-	Host        *string      `json:"host"`
-	Error       string       `json:"error,omitempty"`
-	Unread      Unread       `json:"-"` // set by AddAges
-	// Queue is set for a share group. Committed is then the start offset.
-	Queue *report.QueueWork `json:"queue,omitempty"`
-}
-
 func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 	describe := f.named
 	if f.all {
@@ -139,17 +69,17 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 func (f *groupDescribeFlags) showsOffsets() bool { return f.offsets || !f.members || f.JSON() }
 
 // needsLag is also true for the members of a share group, which show their held records.
-func (f *groupDescribeFlags) needsLag(groups []Group) bool {
-	return f.showsOffsets() || slices.ContainsFunc(groups, func(g Group) bool { return g.IsShare() })
+func (f *groupDescribeFlags) needsLag(groups []ops.Group) bool {
+	return f.showsOffsets() || slices.ContainsFunc(groups, func(g ops.Group) bool { return g.IsShare() })
 }
 
 // named describes the given groups. It waits for a failover of their coordinators and of
 // the leaders of their partitions.
-func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups []Group, failed, err error) {
+func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups []ops.Group, failed, err error) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	err = f.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
-		if groups, failed, err = describeGroups(ctx, conn, names); err != nil {
+		if groups, failed, err = ops.DescribeGroups(ctx, conn, names); err != nil {
 			return err
 		}
 		if f.FailingOver(failed) {
@@ -158,13 +88,13 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 		if !f.needsLag(groups) {
 			return nil
 		}
-		lost := addLag(ctx, conn, f.Timeout, groups)
+		lost := ops.AddLag(ctx, conn, f.Timeout, groups)
 		for _, g := range groups {
 			if g.OffsetsErr != nil {
 				return g.OffsetsErr
 			}
 		}
-		addQueues(ctx, conn, lagWait(f.Flags), groups)
+		ops.AddQueues(ctx, conn, lagWait(f.Flags), groups)
 		return lost
 	})
 	return groups, failed, err
@@ -172,160 +102,19 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 
 // every describes all groups. A group that is listed but cannot be described
 // keeps what the list says of it, with the reason.
-func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Group, failed, err error) {
-	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
-		listed = withMembers(ctx, conn, lagWait(f.Flags), listed)
+func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []ops.Group, failed, err error) {
+	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+		listed = ops.WithMembers(ctx, conn, lagWait(f.Flags), listed)
 		if f.needsLag(listed) {
-			_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
-			addQueues(ctx, conn, lagWait(f.Flags), listed)
+			_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+			ops.AddQueues(ctx, conn, lagWait(f.Flags), listed)
 		}
 		return listed
 	})
 	return groups, failed, nil
 }
 
-// Describe returns one group with its members and lag. wait bounds each step of the lag.
-func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, name string) (Group, error) {
-	groups, failed, err := describeGroups(ctx, conn, []string{name})
-	if len(groups) == 0 {
-		return Group{}, cmp.Or(err, failed)
-	}
-	_ = addLag(ctx, conn, wait, groups) // the group says what is unknown
-	addQueues(ctx, conn, wait, groups)
-	return groups[0], nil
-}
-
-// withMembers returns the descriptions of listed groups. It drops those that have
-// been deleted since.
-func withMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	// One denied group would fail the library's whole request, so those are left out.
-	coordinators := conn.Admin().FindGroupCoordinators(ctx, namesOf(listed)...)
-	var names []string
-	for _, g := range listed {
-		if coordinators[g.Group].Err == nil {
-			names = append(names, g.Group)
-		}
-	}
-	described, refused, err := describeEach(ctx, conn, names)
-	for _, g := range listed {
-		if d, ok := described[g.Group]; ok {
-			groups = append(groups, d)
-		} else if why := cmp.Or(client.GroupError(g.Group, coordinators[g.Group].Err, ""), refused[g.Group], err); !errors.Is(why, kerr.GroupIDNotFound) {
-			g.Error = client.Explain(why)
-			groups = append(groups, g)
-		}
-	}
-	return groups
-}
-
-// describeGroups describes groups of any type, in the order of names. failed holds
-// the errors of single groups.
-func describeGroups(ctx context.Context, conn *client.Connection, names []string) (groups []Group, failed, err error) {
-	described, refused, err := describeEach(ctx, conn, names)
-	if err != nil {
-		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
-	}
-	for _, name := range names {
-		switch g, ok := described[name]; {
-		case ok:
-			groups = append(groups, g)
-		case errors.Is(refused[name], kerr.GroupIDNotFound):
-			failed = errors.Join(failed, client.GroupError(name, kerr.GroupIDNotFound, ""))
-		default:
-			failed = errors.Join(failed, refused[name])
-		}
-	}
-	return groups, failed, nil
-}
-
-// describeEach puts each group into described or refused, unless it fails as a whole.
-func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
-	described, refused = map[string]Group{}, map[string]error{}
-	if len(names) == 0 { // the library would describe all groups
-		return described, refused, nil
-	}
-	// A broker without KIP-848 refuses the request: its groups are classic.
-	consumers, err := conn.Admin().DescribeConsumerGroups(ctx, names...)
-	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.OfOneBroker(err)) {
-		return nil, nil, client.OfOneBroker(err)
-	}
-	var rest []string
-	for _, name := range names {
-		g, ok := consumers[name]
-		switch {
-		case !ok || errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.UnsupportedVersion):
-			rest = append(rest, name)
-		case g.Err != nil:
-			refused[name] = client.GroupError(name, g.Err, "")
-		default:
-			described[name] = consumerGroup(g)
-		}
-	}
-	if len(rest) == 0 {
-		return described, refused, nil
-	}
-	classics, err := conn.Admin().DescribeGroups(ctx, rest...)
-	if err != nil && len(classics) == 0 {
-		return described, refused, client.OfOneBroker(err)
-	}
-	for _, name := range rest {
-		g, ok := classics[name]
-		switch {
-		case !ok:
-			refused[name] = client.GroupError(name, cmp.Or(err, error(kerr.CoordinatorNotAvailable)), "")
-		case g.Err == nil && g.State == "Dead":
-			refused[name] = kerr.GroupIDNotFound
-		case g.Err != nil:
-			refused[name] = client.GroupError(name, g.Err, g.ErrMessage)
-		default:
-			described[name] = classicGroup(g)
-		}
-	}
-	describeShares(ctx, conn, described, refused)
-	describeStreams(ctx, conn, described, refused)
-	return described, refused, nil
-}
-
-func classicGroup(g kadm.DescribedGroup) Group {
-	d := Group{
-		Group: g.Group, Type: "classic", State: g.State, ProtocolType: g.ProtocolType, Assignor: g.Protocol,
-		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
-	}
-	for _, m := range g.Members {
-		set := kadm.TopicsSet{}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range assigned.Topics {
-				set.Add(t.Topic, t.Partitions...)
-			}
-		}
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil})
-	}
-	return d
-}
-
-func consumerGroup(g kadm.DescribedConsumerGroup) Group {
-	d := Group{
-		Group: g.Group, Type: "consumer", State: g.State, ProtocolType: "consumer", Assignor: g.AssignorName,
-		Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch,
-		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
-	}
-	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment), nil})
-	}
-	return d
-}
-
-func assignment(set kadm.TopicsSet) []Assignment {
-	all := []Assignment{}
-	for _, t := range set.Sorted() {
-		all = append(all, Assignment{t.Topic, t.Partitions})
-	}
-	return all
-}
-
-func (f *groupDescribeFlags) printText(groups []Group) error {
+func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 	out := bufio.NewWriter(output.Stdout)
 	for i, g := range groups {
 		if i > 0 {
@@ -357,12 +146,12 @@ func (f *groupDescribeFlags) printText(groups []Group) error {
 	return nil
 }
 
-func printOffsets(w *tabwriter.Writer, d Group) {
+func printOffsets(w *tabwriter.Writer, d ops.Group) {
 	if d.OffsetsErr != nil {
 		fmt.Fprintln(w, "total lag\tunknown")
 		return
 	}
-	fmt.Fprintf(w, "total lag\t%s\n", d.lagText())
+	fmt.Fprintf(w, "total lag\t%s\n", d.LagText())
 	if d.IsShare() {
 		printQueueTotals(w, d)
 		printQueues(w, d)
@@ -386,30 +175,7 @@ func printOffsets(w *tabwriter.Writer, d Group) {
 	}
 }
 
-// lagText formats the total lag and counts the partitions whose lag is unknown.
-func (d *Group) lagText() string {
-	without := map[place]bool{}
-	for _, o := range d.Offsets {
-		if !o.Lag.OK {
-			without[place{o.Topic, o.Partition}] = true
-		}
-	}
-	for _, u := range d.Uncommitted {
-		for _, p := range u.Partitions {
-			without[place{u.Topic, p}] = true
-		}
-	}
-	unknown := int64(len(without))
-	switch {
-	case unknown == 0:
-		return strconv.FormatInt(d.TotalLag, 10)
-	case !d.Lag().OK:
-		return "-"
-	}
-	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))
-}
-
-func printMembers(w *tabwriter.Writer, d Group) {
+func printMembers(w *tabwriter.Writer, d ops.Group) {
 	if len(d.Members) == 0 {
 		fmt.Fprintln(w, "\nno members")
 		return
@@ -437,7 +203,7 @@ func textOf(s *string) string {
 }
 
 // assignmentText is an assignment as Apache Kafka's tools write it: a:0,1;b:2.
-func assignmentText(all []Assignment) string {
+func assignmentText(all []ops.Assignment) string {
 	var topics []string
 	for _, t := range all {
 		var partitions []string
@@ -447,4 +213,18 @@ func assignmentText(all []Assignment) string {
 		topics = append(topics, output.Shown(t.Topic)+":"+strings.Join(partitions, ","))
 	}
 	return output.OrDash(strings.Join(topics, ";"))
+}
+
+// lagWait is how long a list of groups waits for each step of their lag: 5 s by default.
+func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
+
+func printTasks(w *tabwriter.Writer, d ops.Group) {
+	if d.Type != "streams" {
+		return
+	}
+	text := func(names []string) string { return output.OrDash(output.Shown(strings.Join(names, ","))) }
+	fmt.Fprintln(w, "\nmember\tprocess\tactive tasks\tstandby tasks")
+	for _, m := range d.Members {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(&m.Tasks.ProcessID), text(m.Tasks.Active), text(m.Tasks.Standby))
+	}
 }

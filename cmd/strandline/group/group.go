@@ -2,11 +2,8 @@ package group
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/client"
 	"strandline/admin/usage"
@@ -61,34 +58,4 @@ func checkGroups(args []string) error {
 		return usage.Errorf("want a group name that is not empty")
 	}
 	return nil
-}
-
-// topicPartitions parses --topic values of the form T or T:0,1. A bare topic gets an
-// empty set of partitions.
-func topicPartitions(values []string) (kadm.TopicsSet, error) {
-	set := kadm.TopicsSet{}
-	for _, v := range values {
-		topic, list, some := strings.Cut(v, ":")
-		if topic == "" {
-			return nil, usage.Errorf("--topic %s: want TOPIC, or TOPIC:0,1", v)
-		}
-		if !some {
-			if len(set[topic]) > 0 {
-				return nil, usage.Errorf("--topic %s: named before with some of its partitions", v)
-			}
-			set.Add(topic)
-			continue
-		}
-		if partitions, before := set[topic]; before && len(partitions) == 0 {
-			return nil, usage.Errorf("--topic %s: named before with all of its partitions", v)
-		}
-		for _, p := range strings.Split(list, ",") {
-			n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
-			if err != nil || n < 0 {
-				return nil, usage.Errorf("--topic %s: want TOPIC, or TOPIC:0,1", v)
-			}
-			set.Add(topic, int32(n))
-		}
-	}
-	return set, nil
 }

@@ -6,15 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
 )
@@ -25,9 +23,6 @@ var (
 	groupStates = []string{"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}
 	groupTypes  = []string{"classic", "consumer", "share", "streams"}
 )
-
-// offsetsTopic keeps the groups. The leaders of its partitions are the coordinators.
-const offsetsTopic = "__consumer_offsets"
 
 // namedMax bounds the groups whose partitions without a commit the text names.
 const namedMax = 10
@@ -59,7 +54,7 @@ type listedGroup struct {
 	TotalLag output.Known `json:"totalLag"`
 	LagError string       `json:"lagError,omitempty"`
 	// Uncommitted is as in Group.
-	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	Uncommitted []ops.Uncommitted `json:"uncommitted,omitempty"`
 	leftOut     string
 }
 
@@ -72,8 +67,8 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, failed := withListed(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
-		_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+	groups, failed := withListed(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+		_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
 		return listed
 	})
 	if failed != nil && len(groups) == 0 {
@@ -127,10 +122,10 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 
 // withListed lists the groups and returns what complete makes of them. It waits for a
 // failover of a coordinator. If that fails, it returns the other groups with the error.
-func withListed(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []Group) []Group) (groups []Group, err error) {
+func withListed(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
 	var gap error
 	err = c.WithGroups(ctx, "", func(ctx context.Context, conn *client.Connection) error {
-		listed, leaderless, err := listGroups(ctx, conn, types, states)
+		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)
 		// Only the first partial list is completed, so that retries stay quick.
 		if gap = leaderless; err == nil || len(groups) == 0 {
 			groups = complete(ctx, conn, listed)
@@ -141,48 +136,4 @@ func withListed(ctx context.Context, c *client.Flags, types, states []string, co
 		c.Notef("warning: %s", client.Explain(gap))
 	}
 	return groups, err
-}
-
-// Survey returns the groups that the user may see, sorted by name, with their lag and
-// members. wait bounds each of its three steps. An error means that groups may be
-// missing.
-func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([]Group, error) {
-	listing, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	groups, leaderless, err := listGroups(listing, conn, nil, nil)
-	_ = addLag(ctx, conn, wait, groups) // each group says what is unknown
-	groups, doubt := HideTables(ctx, conn, wait, groups)
-	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless, doubt)
-}
-
-// listGroups asks each broker for its groups. leaderless is set if some groups have no
-// coordinator, since no broker lists those.
-func listGroups(ctx context.Context, conn *client.Connection, types, states []string) (groups []Group, leaderless, err error) {
-	// This also fills the library's cache of topic ids, which OffsetFetch answers with.
-	meta, err := conn.Admin().Metadata(ctx)
-	if err != nil {
-		return nil, nil, fmt.Errorf("listing groups: %w", err)
-	}
-	for _, p := range meta.Topics[offsetsTopic].Partitions.Sorted() {
-		if p.Leader < 0 && leaderless == nil {
-			leaderless = client.KafkaErrorf(kerr.CoordinatorNotAvailable, "partition %d of %s has no leader, so its groups are not listed; see `strandline cluster status`", p.Partition, p.Topic)
-		}
-	}
-	coordinators := map[int32]Coordinator{}
-	for _, b := range meta.Brokers {
-		coordinators[b.NodeID] = Coordinator{Host: b.Host, Port: b.Port}
-	}
-	listed, err := conn.Admin().ListGroupsByType(ctx, types, states...)
-	if err != nil {
-		err = fmt.Errorf("listing groups: %w", client.OfOneBroker(err))
-	}
-	for _, g := range listed.Sorted() {
-		// A broker that is too old to filter names them all.
-		if len(states) == 0 || slices.Contains(states, g.State) {
-			at := coordinators[g.Coordinator]
-			at.ID = g.Coordinator
-			groups = append(groups, Group{Group: g.Group, Type: g.GroupType, ProtocolType: g.ProtocolType, State: g.State, Coordinator: at, Offsets: []Offset{}})
-		}
-	}
-	return groups, leaderless, err
 }

@@ -18,6 +18,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/produce"
 	"strandline/admin/report"
 	"strandline/admin/usage"
 )
@@ -98,75 +99,19 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
-	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
-}
-
-// options turns the flags into client options. The partitioner calls refuse if
-// --partition does not exist.
-func options(c *client.Flags, partition int32, acks, compression string, refuse func(error)) ([]kgo.Opt, error) {
-	if err := usage.CheckPartition(partition); err != nil {
-		return nil, err
-	}
-	codec, ok := codecs[strings.ToLower(compression)]
-	if !ok {
-		return nil, usage.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", compression)
-	}
-	opts := []kgo.Opt{
-		kgo.ProducerBatchCompression(codec),
-		kgo.UnknownTopicRetries(10), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
-		// The watchdog fires first, unless one partition is stuck while others advance.
-		kgo.RecordDeliveryTimeout(c.Timeout + time.Second),
-	}
-	switch strings.ToLower(acks) {
-	case "all", "-1":
-		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
-	case "1":
-		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-	case "0":
-		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
-	default:
-		return nil, usage.Errorf("--acks %s: want all, 1 or 0", acks)
-	}
-	if partition >= 0 {
-		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
-			return func(r *kgo.Record, n int) int {
-				if int(r.Partition) >= n {
-					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Counted(int64(n), "partition"), r.Partition))
-				}
-				return int(r.Partition)
-			}
-		})))
-	}
-	return opts, nil
-}
-
 // parseRecordFlags validates --key-separator and --header.
 func (p *produceFlags) parseRecordFlags() (err error) {
 	if p.keySeparator = usage.Unescape(p.keySeparator); strings.Contains(p.keySeparator, "\n") {
 		return usage.Errorf("--key-separator cannot contain a line end, because each line is one record")
 	}
-	p.headers, err = parseHeaders(p.headerPairs)
+	p.headers, err = ops.ParseHeaders(p.headerPairs)
 	return err
-}
-
-// parseHeaders reads KEY=VALUE pairs.
-func parseHeaders(pairs []string) (headers []kgo.RecordHeader, _ error) {
-	for _, pair := range pairs {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok || key == "" {
-			return nil, usage.Errorf("--header %s: want KEY=VALUE", output.ShellWord(pair))
-		}
-		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
-	}
-	return headers, nil
 }
 
 func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	opts, err := options(p.Flags, p.partition, p.acks, p.compression, fail)
+	opts, err := ops.Options(p.Flags, p.partition, p.acks, p.compression, fail)
 	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
 		return err
 	}
@@ -180,11 +125,11 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 		}
 		p.summarize()
 	}()
-	limits, err := askLimits(ctx, p.Flags, topic)
+	limits, err := ops.AskLimits(ctx, p.Flags, topic)
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.WithHooks(p), client.Steerable(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
+	opts = append(opts, kgo.WithHooks(p), client.Steerable(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBytes())))
 	ctx, conn, err := p.Connect(ctx, opts...)
 	if err != nil {
 		return err
@@ -209,9 +154,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	// a failure or a signal leaves behind.
 	finished := make(chan error, 1)
 	go func() {
-		pace := pacer{TopicLimits: limits}
+		pace := ops.Pacer{TopicLimits: limits}
 		err := p.lines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
-			if pace.flushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
+			if pace.FlushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
 				return
 			}
 			line := lineOf(r)
@@ -323,33 +268,16 @@ func (p *produceFlags) summarize() {
 }
 
 // explain adds the input line and advice to the error of a record.
-func (p *produceFlags) explain(topic string, limits TopicLimits, cause error) error {
+func (p *produceFlags) explain(topic string, limits ops.TopicLimits, cause error) error {
 	if errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0 {
 		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", p.keyless.Load())
 	}
 	large := "a batch"
 	if failed, ok := errors.AsType[*lineError](cause); ok {
 		large = fmt.Sprintf("line %d", failed.line.number)
-		if !limits.mayRefuse(&failed.line.record) {
+		if !limits.MayRefuse(&failed.line.record) {
 			large = "the batch that begins with " + large
 		}
 	}
-	return withRemedy(topic, p.partition, large, cause)
-}
-
-// withRemedy adds advice to the error of a record. large names what was sent, such as "line 3".
-func withRemedy(topic string, partition int32, large string, cause error) error {
-	switch {
-	case errors.Is(cause, kerr.MessageTooLarge):
-		return client.KafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", large, topic)
-	case errors.Is(cause, kerr.RecordListTooLarge):
-		return client.KafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", large, topic)
-	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:
-		return client.TopicError(topic, cause)
-	case cause != nil && errors.As(cause, new(*kerr.Error)):
-		return cause
-	case cause != nil:
-		return fmt.Errorf("producing to %s: %w", topic, cause)
-	}
-	return nil
+	return ops.WithRemedy(topic, p.partition, large, cause)
 }

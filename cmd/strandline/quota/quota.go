@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/quota"
 	"strandline/admin/usage"
 	"strandline/metadata/access"
 )
@@ -43,9 +43,6 @@ var keys = []string{
 	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
 }
 
-// entityTypes are Kafka's names, which are also the names of the flags.
-var entityTypes = []string{"user", "client-id", "ip"}
-
 // Command returns the family of commands.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "quota", Short: "Limit clients, and show the busiest ones", Long: help, Example: example})
@@ -61,14 +58,14 @@ func Command(c *client.Flags) *cobra.Command {
 // withEntity gives cmd the flags that name an entity, and passes that entity to run.
 func withEntity(c *client.Flags, run func(context.Context, *client.Flags, kadm.ClientQuotaEntity, []string) error, cmd *cobra.Command) *cobra.Command {
 	fl := cmd.Flags()
-	for _, t := range entityTypes {
+	for _, t := range ops.EntityTypes {
 		fl.String(t, "", "the "+t+" with this `name`")
 		fl.Bool("default-"+t, false, "the default for every "+t)
 	}
-	usage.OneValue(fl, entityTypes...)
+	usage.OneValue(fl, ops.EntityTypes...)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var entity kadm.ClientQuotaEntity
-		for _, t := range entityTypes {
+		for _, t := range ops.EntityTypes {
 			name := fl.Lookup(t).Value.String()
 			switch byDefault, _ := fl.GetBool("default-" + t); {
 			case byDefault && fl.Changed(t):
@@ -90,37 +87,6 @@ func withEntity(c *client.Flags, run func(context.Context, *client.Flags, kadm.C
 	return cmd
 }
 
-// row is the quotas of one entity. A null name is the default.
-type row struct {
-	Entity map[string]*string `json:"entity"`
-	Quotas map[string]float64 `json:"quotas"`
-}
-
-func rowOf(entity kadm.ClientQuotaEntity) row {
-	r := row{map[string]*string{}, map[string]float64{}}
-	for _, part := range entity {
-		r.Entity[part.Type] = part.Name
-	}
-	return r
-}
-
-// flags returns the entity as the flags that name it.
-func (r row) flags() string {
-	var words []string
-	for _, t := range entityTypes {
-		if name, ok := r.Entity[t]; name != nil {
-			words = append(words, "--"+t, output.ShellWord(*name))
-		} else if ok {
-			words = append(words, "--default-"+t)
-		}
-	}
-	return strings.Join(words, " ")
-}
-
-func isBytes(key string) bool {
-	return key == access.ProducerByteRate || key == access.ConsumerByteRate
-}
-
 func checkKey(key string) error {
 	if !slices.Contains(keys, key) {
 		return usage.Errorf("there is no quota %q; the quotas are %s", key, strings.Join(keys, ", "))
@@ -133,7 +99,7 @@ func parseSetting(arg string) (key string, value float64, err error) {
 	if err := checkKey(key); err != nil {
 		return "", 0, err
 	}
-	if value, err = strconv.ParseFloat(text, 64); err != nil && isBytes(key) {
+	if value, err = strconv.ParseFloat(text, 64); err != nil && ops.IsBytes(key) {
 		var n uint64
 		n, err = humanize.ParseBytes(text)
 		value = float64(n)
@@ -148,7 +114,7 @@ func set(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, ar
 	if len(args) == 0 {
 		return usage.Errorf("give a quota, as in producer_byte_rate=10MiB")
 	}
-	r := rowOf(entity)
+	r := ops.RowOf(entity)
 	var changes []kadm.AlterClientQuotaOp
 	for _, arg := range args {
 		key, value, err := parseSetting(arg)
@@ -160,7 +126,7 @@ func set(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, ar
 	if err := alter(ctx, c, entity, changes); err != nil {
 		return err
 	}
-	return c.Print(r, fmt.Sprintf("set %s for %s", strings.Join(args, " "), r.flags()))
+	return c.Print(r, fmt.Sprintf("set %s for %s", strings.Join(args, " "), r.Flags()))
 }
 
 func remove(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, args []string) error {
@@ -169,11 +135,11 @@ func remove(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity,
 			return err
 		}
 	}
-	found, err := describe(ctx, c, entity, true)
+	found, err := ops.Describe(ctx, c, entity, true)
 	if err != nil {
 		return err
 	}
-	r := rowOf(entity)
+	r := ops.RowOf(entity)
 	var changes []kadm.AlterClientQuotaOp
 	for _, stored := range found {
 		for key, value := range stored.Quotas {
@@ -183,16 +149,16 @@ func remove(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity,
 		}
 	}
 	if len(changes) == 0 {
-		return fmt.Errorf("there is no such quota for %s; `%s` lists the quotas", r.flags(), c.Command("quota list"))
+		return fmt.Errorf("there is no such quota for %s; `%s` lists the quotas", r.Flags(), c.Command("quota list"))
 	}
 	if err := alter(ctx, c, entity, changes); err != nil {
 		return err
 	}
-	return c.Print(r, fmt.Sprintf("removed %s for %s", strings.Join(slices.Sorted(maps.Keys(r.Quotas)), " "), r.flags()))
+	return c.Print(r, fmt.Sprintf("removed %s for %s", strings.Join(slices.Sorted(maps.Keys(r.Quotas)), " "), r.Flags()))
 }
 
 func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _ []string) error {
-	rows, err := describe(ctx, c, entity, false)
+	rows, err := ops.Describe(ctx, c, entity, false)
 	switch {
 	case err != nil:
 		return err
@@ -204,59 +170,10 @@ func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ENTITY\tQUOTA\tVALUE")
-	for _, l := range linesOf(rows) {
+	for _, l := range ops.LinesOf(rows) {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", l.Entity, l.Key, l.Value)
 	}
 	return w.Flush()
-}
-
-// Line is one quota as quota list prints it. Entity is the flags that name the entity.
-type Line struct{ Entity, Key, Value string }
-
-// List returns all quotas.
-func List(ctx context.Context, c *client.Flags) ([]Line, error) {
-	rows, err := describe(ctx, c, nil, false)
-	return linesOf(rows), err
-}
-
-func linesOf(rows []row) (lines []Line) {
-	for _, r := range rows {
-		for _, key := range slices.Sorted(maps.Keys(r.Quotas)) {
-			value := strconv.FormatFloat(r.Quotas[key], 'f', -1, 64)
-			if isBytes(key) {
-				value += " (" + output.SizeText(int64(r.Quotas[key])) + "/s)"
-			}
-			lines = append(lines, Line{r.flags(), key, value})
-		}
-	}
-	return lines
-}
-
-// describe returns the entities that have the given parts, and with exact no others.
-func describe(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, exact bool) ([]row, error) {
-	var filter []kadm.DescribeClientQuotaComponent
-	for _, part := range entity {
-		match := kadm.DescribeClientQuotaComponent{Type: part.Type, MatchName: part.Name}
-		if part.Name == nil {
-			match.MatchType = kmsg.QuotasMatchTypeDefault
-		}
-		filter = append(filter, match)
-	}
-	var found kadm.DescribedClientQuotas
-	err := c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
-		found, err = adm.DescribeClientQuotas(ctx, exact, filter)
-		return err
-	})
-	rows := []row{}
-	for _, q := range found {
-		r := rowOf(q.Entity)
-		for _, v := range q.Values {
-			r.Quotas[v.Key] = v.Value
-		}
-		rows = append(rows, r)
-	}
-	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.flags(), b.flags()) })
-	return rows, err
 }
 
 func alter(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, changes []kadm.AlterClientQuotaOp) error {

@@ -16,7 +16,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/progress"
 	"strandline/admin/report"
-	"strandline/admin/units"
+	ops "strandline/admin/tier"
 	"strandline/internal/cluster"
 	"strandline/tiering/backup"
 )
@@ -90,26 +90,11 @@ func printBackup(w io.Writer, b *report.Backup, damage []report.Damage) {
 	if b == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", LossText(b, damage))
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.LossText(b, damage))
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}
 	for _, t := range b.NotCovered {
 		fmt.Fprintf(w, "not covered: %s: %s\n", t.Topic, t.Reason)
 	}
-}
-
-// LossText says what tiered topics would lose with all disks.
-func LossText(b *report.Backup, damage []report.Damage) string {
-	lost := "no record"
-	if b.UnsavedRecords > 0 {
-		lost = fmt.Sprintf("%s, up to %s old", output.Counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
-	}
-	if b.UnknownPartitions > 0 {
-		lost += ", and an unknown number in " + output.Counted(int64(b.UnknownPartitions), "partition")
-	}
-	if slices.ContainsFunc(damage, func(d report.Damage) bool { return d.Partition >= 0 }) {
-		lost += ", apart from those of the bad objects"
-	}
-	return lost
 }

@@ -16,6 +16,7 @@ import (
 	"strandline/admin/configfile"
 	"strandline/admin/output"
 	"strandline/admin/report"
+	ops "strandline/admin/tier"
 	"strandline/admin/units"
 	"strandline/admin/usage"
 	"strandline/metadata/config"
@@ -110,7 +111,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	if status.Cost != nil {
 		printCost(w, status.Cost)
 	} else {
-		fmt.Fprintf(w, "\n%s\n", WhyNoCost(status.Store.URL))
+		fmt.Fprintf(w, "\n%s\n", ops.WhyNoCost(status.Store.URL))
 	}
 	printZones(w, status.Zones)
 	return w.Flush()

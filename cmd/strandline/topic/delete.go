@@ -8,14 +8,15 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/report"
+	ops "strandline/admin/topic"
 )
 
 func (f *topicFlags) remove(ctx context.Context, name string) error {
-	id, err := Delete(ctx, f.Flags, name, DeleteOptions{Force: f.force, WillWait: f.wait})
+	id, err := ops.Delete(ctx, f.Flags, name, ops.DeleteOptions{Force: f.force, WillWait: f.wait})
 	result := map[string]any{"topic": name, "deleted": true}
 	var unanswered []report.Unanswered
 	if err == nil && f.wait {
-		unanswered, err = f.awaitGone(ctx, idText(id))
+		unanswered, err = f.awaitGone(ctx, ops.IDText(id))
 	}
 	if err != nil {
 		return err

@@ -12,10 +12,11 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	ops "strandline/admin/topic"
 )
 
 func (f *topicFlags) describe(ctx context.Context, name string) error {
-	status, err := Status(ctx, f.Flags, name)
+	status, err := ops.Status(ctx, f.Flags, name)
 	if err != nil {
 		return err
 	}

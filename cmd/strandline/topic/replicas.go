@@ -19,6 +19,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
+	ops "strandline/admin/topic"
 	"strandline/internal/cluster"
 	"strandline/metadata/placement"
 )
@@ -204,7 +205,7 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 	}
 	for _, p := range results.Sorted() {
 		if p.Err != nil {
-			r.failed.Add(p.Topic, p.Partition, errors.New(client.Explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
+			r.failed.Add(p.Topic, p.Partition, errors.New(client.Explain(ops.WithMessage(p.Topic, p.Err, p.ErrMessage))))
 			delete(r.moved, partitionName{p.Topic, p.Partition})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/topic"
 	"strandline/metadata/config"
 )
 
@@ -42,7 +43,7 @@ func setRate(ctx context.Context, conn *client.Connection, topics []string, rate
 			return client.KafkaErrorf(kerr.InvalidConfig, "%s; --rate needs a cluster in which every node has this release", strings.TrimSuffix(t.ErrMessage, "."))
 		}
 		if t.Err != nil {
-			return withMessage(t.Name, t.Err, t.ErrMessage)
+			return ops.WithMessage(t.Name, t.Err, t.ErrMessage)
 		}
 	}
 	return err

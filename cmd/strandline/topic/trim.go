@@ -1,23 +1,17 @@
 package topic
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/topic"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/group"
-	"strandline/metadata/config"
 )
 
 const trimHelp = `Delete the oldest records of a topic, on the disks and in the store. Without
@@ -32,42 +26,8 @@ A time keeps the first record at or after it, and all records that follow. The
 command refuses an offset past the end of a log, a cut inside an open transaction,
 and a topic with cleanup.policy=compact.`
 
-// Trim holds the flags of topic trim that choose the records.
-type Trim struct {
-	Before, OlderThan string  // exactly one is set
-	Partitions        []int32 // empty: all
-}
-
-// TrimPlan is a preview, or what was done.
-type TrimPlan struct {
-	Topic, TopicID string
-	Cuts           []Cut
-	Warnings       []string
-}
-
-// Cut is one line of topic trim.
-type Cut struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Old       int64  `json:"oldStartOffset"`
-	New       int64  `json:"newStartOffset"`
-	End       int64  `json:"endOffset"`
-	Executed  bool   `json:"executed"`
-	Note      string `json:"note,omitempty"`
-}
-
-// Offsets counts what the cut deletes. Compaction and markers leave some offsets without a record.
-func (c Cut) Offsets() int64 { return c.New - c.Old }
-
-func (p TrimPlan) Offsets() (n int64) {
-	for _, c := range p.Cuts {
-		n += c.Offsets()
-	}
-	return n
-}
-
 func newTrim(c *client.Flags) *cobra.Command {
-	var t Trim
+	var t ops.Trim
 	var execute, dryRun bool
 	cmd := &cobra.Command{
 		Use: "trim NAME", Short: "Delete the records before an offset or a time (a dry run without --execute)",
@@ -99,206 +59,7 @@ func newTrim(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (t Trim) position(c *client.Flags) (client.Position, error) {
-	if t.OlderThan != "" {
-		age, err := usage.ParseAge(t.OlderThan)
-		if err != nil {
-			return client.Position{}, usage.Errorf("--older-than %s: %w", t.OlderThan, err)
-		}
-		return client.Position{Kind: client.AtTime, N: max(time.Now().Add(-age).UnixMilli(), 0)}, nil
-	}
-	if at, err := time.Parse(time.RFC3339, t.Before); err == nil {
-		return client.Position{Kind: client.AtTime, N: max(at.UnixMilli(), 0)}, nil
-	}
-	before, err := c.ParsePosition("--before", t.Before)
-	if err != nil {
-		err = usage.Errorf("--before %s: want an offset, a time with its zone as in 2026-01-31T08:00:00Z, @unix-ms, or end", output.ShellWord(t.Before))
-	}
-	return before, err
-}
-
-// logBounds are the offsets of a partition that decide a cut.
-type logBounds struct {
-	start, stable, end int64
-	byTime             output.Known // the first offset at or after the time, if there is one
-}
-
-// cut returns the new log start offset.
-func (b logBounds) cut(before client.Position) (offset int64, note string, err error) {
-	stable := min(max(b.stable, b.start), b.end)
-	switch before.Kind {
-	case client.AtOffset:
-		if offset = before.N; offset > b.end {
-			return 0, "", client.KafkaErrorf(kerr.OffsetOutOfRange, "offset %d is past the end of the log, which is %d; `--before end` deletes every record", offset, b.end)
-		}
-	case client.AtTime:
-		if offset = min(b.byTime.N, b.end); !b.byTime.OK {
-			offset, note = b.end, "no record is that new, so the log becomes empty"
-		}
-	case client.AtLatest:
-		if offset = stable; stable < b.end {
-			note = "the records from the start of an open transaction on stay"
-		}
-	}
-	switch {
-	case offset > stable:
-		return 0, "", fmt.Errorf("a transaction is open from offset %d on, and consumers would get only a part of it; "+
-			"trim before that offset, or after the transaction has ended (see `strandline txn list` and `strandline txn find-hanging`)", stable)
-	case offset <= b.start && b.start == b.end:
-		note = ""
-	}
-	return max(offset, b.start), note, nil
-}
-
-var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation, "a topic with cleanup.policy=compact cannot be trimmed; "+
-	"delete keys with tombstones, or set cleanup.policy=compact,delete, which also applies retention.ms and retention.bytes")
-
-// Preview returns what the trim would delete, and changes nothing.
-func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan TrimPlan, err error) {
-	before, err := t.position(c)
-	if err != nil {
-		return plan, err
-	}
-	if len(t.Partitions) > 0 && slices.Min(t.Partitions) < 0 {
-		return plan, usage.Errorf("--partition %d: want a partition's number; without the flag, all are trimmed", slices.Min(t.Partitions))
-	}
-	detail, err := c.FindTopic(ctx, name)
-	if err != nil {
-		return plan, err
-	}
-	if detail.IsInternal {
-		return plan, client.KafkaErrorf(kerr.InvalidTopicException, "topic %s holds the cluster's own state, and cannot be trimmed", name)
-	}
-	partitions := slices.Compact(slices.Sorted(slices.Values(t.Partitions)))
-	if len(partitions) == 0 {
-		partitions = slices.Sorted(slices.Values(detail.Partitions.Numbers()))
-	} else if last := slices.Max(partitions); int(last) >= len(detail.Partitions) {
-		return plan, client.UnknownPartition(name, last, len(detail.Partitions))
-	}
-	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) (err error) {
-		plan = TrimPlan{Topic: name, TopicID: idText(detail.ID)}
-		// Without DescribeConfigs the policy is unknown, and the broker decides.
-		if settings, err := readSettings(ctx, conn.Admin(), name); err == nil {
-			if policy := config.EffectiveTopic(settings.layers()).CleanupPolicy; !policy.Delete() {
-				return errOnlyCompacted
-			} else if policy.Compact() {
-				plan.Warnings = []string{"the topic is compacted, so a key with no later record is deleted altogether"}
-			}
-		}
-		if plan.Cuts, err = cutsOf(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
-			groups, _ := group.Survey(ctx, conn, group.PageWait) // a trim needs no right to groups
-			plan.Warnings = append(plan.Warnings, plan.unread(groups)...)
-		}
-		return err
-	})
-	return plan, err
-}
-
-// cutsOf lists the ends before it looks the time up. A record that arrives meanwhile is
-// thus never deleted as too old.
-func cutsOf(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []Cut, _ error) {
-	// A leader that does not answer matters only for its own partitions.
-	starts, startErr := adm.ListStartOffsets(ctx, name)
-	ends, endErr := adm.ListEndOffsets(ctx, name)
-	stables, stableErr := adm.ListCommittedOffsets(ctx, name)
-	byTime, timeErr := ends, endErr
-	if before.Kind == client.AtTime {
-		byTime, timeErr = adm.ListOffsetsAfterMilli(ctx, before.N, name)
-	}
-	var refused output.Failures
-	for _, p := range partitions {
-		start, err1 := client.ListedOffset(starts, name, p)
-		end, err2 := client.ListedOffset(ends, name, p)
-		stable, err3 := client.ListedOffset(stables, name, p)
-		found, err4 := client.ListedOffset(byTime, name, p)
-		if err := cmp.Or(err1, err2, err3, err4); err != nil {
-			return nil, cmp.Or(client.OfOneBroker(cmp.Or(startErr, endErr, stableErr, timeErr)), err)
-		}
-		b := logBounds{start.Offset, stable.Offset, end.Offset, output.Known{N: found.Offset, OK: found.Timestamp >= 0}}
-		offset, note, err := b.cut(before)
-		if err != nil {
-			refused.Add(name, p, err)
-		}
-		cuts = append(cuts, Cut{Topic: name, Partition: p, Old: b.start, New: offset, End: b.end, Note: note})
-	}
-	if err := refused.Err(); err != nil {
-		return nil, err
-	}
-	return cuts, nil
-}
-
-// unread names the groups that have yet to read some of the deleted offsets.
-func (p TrimPlan) unread(groups []group.Group) (warnings []string) {
-	cuts := map[int32]Cut{}
-	for _, c := range p.Cuts {
-		cuts[c.Partition] = c
-	}
-	for _, g := range groups {
-		var n int64
-		for _, o := range g.Offsets {
-			if c := cuts[o.Partition]; o.Topic == p.Topic && o.Committed.OK {
-				n += max(c.New-max(c.Old, o.Committed.N), 0)
-			}
-		}
-		if n > 0 {
-			warnings = append(warnings, fmt.Sprintf("group %s has not read %d of these offsets", output.Shown(g.Group), n))
-		}
-	}
-	return warnings
-}
-
-// Apply deletes exactly the previewed records, unless the topic has been created again since.
-// It returns the cuts that were made, also beside an error.
-func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) {
-	cuts := slices.Clone(p.Cuts)
-	err := c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		topics, err := adm.ListTopicsWithInternal(ctx, p.Topic)
-		if err != nil {
-			return err
-		}
-		if detail, err := client.OneTopic(topics, p.Topic); err != nil {
-			return err
-		} else if idText(detail.ID) != p.TopicID {
-			return usage.Errorf("topic %s was deleted and created again since the preview; preview again", p.Topic)
-		}
-		return deleteBefore(ctx, adm, p.Topic, cuts)
-	})
-	p.Cuts = slices.DeleteFunc(cuts, func(c Cut) bool { return !c.Executed })
-	return p, err
-}
-
-// deleteBefore makes the cuts that are not executed yet. It also sends those that delete
-// nothing, since the broker's answer confirms an earlier trim that timed out.
-func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []Cut) error {
-	var offsets kadm.Offsets
-	for _, c := range cuts {
-		if !c.Executed {
-			offsets.AddOffset(name, c.Partition, max(c.New, 0), -1) // -1 would mean the end
-		}
-	}
-	answers, lost := adm.DeleteRecords(ctx, offsets)
-	var failed output.Failures
-	for i, c := range cuts {
-		switch a, ok := answers.Lookup(name, c.Partition); {
-		case c.Executed:
-		case !ok:
-			failed.Add(name, c.Partition, cmp.Or(client.OfOneBroker(lost), client.ErrNoAnswer))
-		case errors.Is(a.Err, kerr.PolicyViolation):
-			return errOnlyCompacted
-		case errors.Is(a.Err, kerr.RequestTimedOut):
-			failed.Add(name, c.Partition, client.KafkaErrorf(kerr.RequestTimedOut, "not every replica has confirmed the new start; see `strandline cluster status`, and trim again"))
-		case client.Denied(a.Err):
-			return client.KafkaErrorf(kerr.TopicAuthorizationFailed, "a trim needs Delete on topic %s", name)
-		case a.Err != nil:
-			failed.Add(name, c.Partition, a.Err)
-		default:
-			cuts[i].Executed = true
-		}
-	}
-	return failed.Err()
-}
-
-func printTrim(c *client.Flags, p TrimPlan, executed bool) error {
+func printTrim(c *client.Flags, p ops.TrimPlan, executed bool) error {
 	if len(p.Cuts) == 0 {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/txn"
 	"strandline/admin/usage"
 )
 
@@ -29,7 +30,7 @@ A transaction that has begun to commit is never aborted.
 // txnAbort is one run of txn abort. Its steps are repeated until the transaction has ended.
 type txnAbort struct {
 	*client.Flags
-	partitionChoice
+	ops.PartitionChoice
 	id          string
 	startOffset int64
 	dryRun      bool
@@ -43,29 +44,29 @@ type txnAbort struct {
 type abortResult struct {
 	// Outcome is "aborted", "planned" with --dry-run, or "ended" if the transaction is
 	// over but its marker was not found.
-	Outcome    string           `json:"outcome"`
-	Hanging    bool             `json:"hanging"`
-	ID         string           `json:"transactionalId"`
-	ProducerID int64            `json:"producerId"`
-	Partitions []TopicPartition `json:"partitions"`
+	Outcome    string               `json:"outcome"`
+	Hanging    bool                 `json:"hanging"`
+	ID         string               `json:"transactionalId"`
+	ProducerID int64                `json:"producerId"`
+	Partitions []ops.TopicPartition `json:"partitions"`
 }
 
 var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes"}
 
 func newTxnAbort(c *client.Flags) *cobra.Command {
-	a := &txnAbort{Flags: c, partitionChoice: partitionChoice{leader: -1}}
+	a := &txnAbort{Flags: c, PartitionChoice: ops.PartitionChoice{Leader: -1}}
 	cmd := &cobra.Command{
 		Use: "abort [ID]", Short: "Abort an open or hanging transaction", Long: txnAbortHelp, Args: a.parse,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := withTxns(cmd.Context(), a.Flags, a.step); err != nil {
+			if err := ops.WithTxns(cmd.Context(), a.Flags, a.step); err != nil {
 				return err
 			}
 			return a.print()
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&a.topic, "topic", "", "topic on which the transaction is open")
-	fl.Int32Var(&a.partition, "partition", -1, "partition of --topic")
+	fl.StringVar(&a.Topic, "topic", "", "topic on which the transaction is open")
+	fl.Int32Var(&a.Partition, "partition", -1, "partition of --topic")
 	fl.Int64Var(&a.startOffset, "start-offset", -1, "first offset of the transaction on that partition")
 	fl.BoolVar(&a.dryRun, "dry-run", false, "show what would be aborted, and change nothing")
 	return cmd
@@ -76,7 +77,7 @@ func (a *txnAbort) parse(cmd *cobra.Command, args []string) error {
 	case len(args) > 0 && !slices.ContainsFunc([]string{"topic", "partition", "start-offset"}, cmd.Flags().Changed):
 		a.id = args[0]
 		return oneTxnID(cmd, args)
-	case len(args) > 0 || a.topic == "" || a.partition < 0 || a.startOffset < 0:
+	case len(args) > 0 || a.Topic == "" || a.Partition < 0 || a.startOffset < 0:
 		return usage.Errorf("want either a transactional id, or all of --topic, --partition and --start-offset; `strandline txn list` and `strandline txn find-hanging` show them")
 	}
 	return nil
@@ -84,14 +85,14 @@ func (a *txnAbort) parse(cmd *cobra.Command, args []string) error {
 
 func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 	if a.id != "" {
-		d, err := describeTxn(ctx, conn, a.id)
+		d, err := ops.DescribeTxn(ctx, conn, a.id)
 		if err != nil {
 			return err
 		}
 		return a.throughCoordinator(ctx, conn, d)
 	}
-	open, err := a.openTxns(ctx, conn)
-	i := slices.IndexFunc(open, func(t openTxn) bool { return t.CurrentTxnStartOffset == a.startOffset })
+	open, err := a.OpenTxns(ctx, conn)
+	i := slices.IndexFunc(open, func(t ops.OpenTxn) bool { return t.CurrentTxnStartOffset == a.startOffset })
 	switch {
 	case err != nil:
 		return err
@@ -100,28 +101,28 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 		return nil
 	case i < 0:
 		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf(
-			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest", a.startOffset, a.topic, a.partition)}
-	case open[i].hanging():
+			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest", a.startOffset, a.Topic, a.Partition)}
+	case open[i].Hanging():
 		return a.onPartition(ctx, conn, open[i])
 	}
-	return a.throughCoordinator(ctx, conn, open[i].owner)
+	return a.throughCoordinator(ctx, conn, open[i].Owner)
 }
 
 // throughCoordinator moves the abort on, given the id's present state. It never touches
 // a later transaction that it sees.
 func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
 	if a.target == nil {
-		if !slices.Contains(txnOpenStates, d.State) {
+		if !slices.Contains(ops.OpenStates, d.State) {
 			return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.Shown(d.TxnID), d.State)}
 		}
 		a.id, a.target = d.TxnID, &d
-		a.result = abortResult{ID: d.TxnID, ProducerID: d.ProducerID, Partitions: txnRowOf(d).Partitions}
-		if !a.dryRun && d.State == txnOngoing {
+		a.result = abortResult{ID: d.TxnID, ProducerID: d.ProducerID, Partitions: ops.RowOf(d).Partitions}
+		if !a.dryRun && d.State == ops.Ongoing {
 			a.marker = markerPlaceOf(ctx, conn, d)
 			return a.step(ctx, conn) // the state may have changed meanwhile
 		}
 	}
-	if d.StartTimestamp != a.target.StartTimestamp || d.State == txnEmpty {
+	if d.StartTimestamp != a.target.StartTimestamp || d.State == ops.Empty {
 		if !a.fenced {
 			a.marker = nil // it may be that of a later transaction
 		}
@@ -130,13 +131,13 @@ func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connecti
 	switch {
 	case d.State == "":
 		a.result.Outcome = "ended"
-	case d.State == txnPrepareCommit || d.State == txnCompleteCommit:
+	case d.State == ops.PrepareCommit || d.State == ops.CompleteCommit:
 		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted", output.Shown(d.TxnID))}
 	case a.dryRun:
 		a.result.Outcome = "planned"
-	case d.State == txnCompleteAbort:
+	case d.State == ops.CompleteAbort:
 		a.result.Outcome = "aborted"
-	case d.State == txnOngoing:
+	case d.State == ops.Ongoing:
 		a.fenced = true
 		return cmp.Or(fenceProducer(ctx, conn, d), error(errAborting))
 	default:
@@ -155,19 +156,19 @@ func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.Describe
 	if err == nil && resp.ErrorCode != kerr.ConcurrentTransactions.Code {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	return txnError(d.TxnID, err)
+	return ops.ErrorOf(d.TxnID, err)
 }
 
 // onPartition writes the abort marker of a hanging transaction.
-func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t openTxn) error {
-	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.owner.TxnID, ProducerID: t.ProducerID, Partitions: []TopicPartition{{t.Topic, t.Partition}}}
+func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t ops.OpenTxn) error {
+	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.Owner.TxnID, ProducerID: t.ProducerID, Partitions: []ops.TopicPartition{{Topic: t.Topic, Partition: t.Partition}}}
 	if a.dryRun {
 		return nil
 	}
-	if t.owner.TxnID != "" && t.owner.ProducerEpoch == t.ProducerEpoch {
+	if t.Owner.TxnID != "" && t.Owner.ProducerEpoch == t.ProducerEpoch {
 		// The marker could cut a new transaction of this epoch in two. After records of a
 		// later epoch, the partition refuses the marker instead.
-		return cmp.Or(fenceProducer(ctx, conn, t.owner), error(errAborting))
+		return cmp.Or(fenceProducer(ctx, conn, t.Owner), error(errAborting))
 	}
 	written, err := conn.Admin().WriteTxnMarkers(ctx, kadm.TxnMarkers{
 		ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
@@ -185,7 +186,7 @@ func (a *txnAbort) print() error {
 	}
 	what := fmt.Sprintf("the transaction of %s on %s", output.Shown(r.ID), output.Counted(int64(len(r.Partitions)), "partition"))
 	if r.Hanging {
-		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.topic, a.partition)
+		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.Topic, a.Partition)
 	}
 	_, err := fmt.Fprintln(output.Stdout, map[string]string{
 		"planned": "would abort " + what,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/txn"
 	"strandline/admin/units"
 	"strandline/admin/usage"
 )
@@ -23,42 +23,7 @@ import (
 // txnIDWidthMax keeps one huge id from widening every row of the table.
 const txnIDWidthMax = 160
 
-// Row is one transactional id in txn list and txn describe.
-type Row struct {
-	ID            string `json:"transactionalId"`
-	State         string `json:"state"`
-	Coordinator   int32  `json:"coordinator"`
-	ProducerID    int64  `json:"producerId"`
-	ProducerEpoch int16  `json:"producerEpoch"`
-	TimeoutMs     int32  `json:"timeoutMs"`
-	// The fields below describe the open transaction, if there is one.
-	StartTimeMs output.Known     `json:"startTimeMs"`
-	DurationMs  output.Known     `json:"durationMs"`
-	Partitions  []TopicPartition `json:"partitions"`
-}
-
-type TopicPartition struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-}
-
-func txnRowOf(d kadm.DescribedTransaction) Row {
-	row := Row{
-		ID: d.TxnID, State: d.State, Coordinator: d.Coordinator, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch,
-		TimeoutMs: d.TimeoutMillis, Partitions: []TopicPartition{},
-	}
-	if d.StartTimestamp >= 0 && slices.Contains(txnOpenStates, d.State) {
-		row.StartTimeMs, row.DurationMs = output.KnownTo(d.StartTimestamp), output.KnownTo(max(0, time.Now().UnixMilli()-d.StartTimestamp))
-	}
-	for _, t := range d.Topics.Sorted() {
-		for _, p := range t.Partitions {
-			row.Partitions = append(row.Partitions, TopicPartition{t.Topic, p})
-		}
-	}
-	return row
-}
-
-func openFor(r Row) string {
+func openFor(r ops.Row) string {
 	if !r.DurationMs.OK {
 		return "-"
 	}
@@ -80,11 +45,11 @@ func newTxnList(c *client.Flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
 	fl := cmd.Flags()
-	fl.StringSliceVar(&f.states, "state", nil, "ids in this state only ("+strings.Join(txnStates, ", ")+"); comma-separated or repeated")
+	fl.StringSliceVar(&f.states, "state", nil, "ids in this state only ("+strings.Join(ops.States, ", ")+"); comma-separated or repeated")
 	fl.Int64SliceVar(&f.producers, "producer-id", nil, "ids with this producer `id` only; comma-separated or repeated")
 	fl.Var((*usage.AgeFlag)(&f.olderThan), "older-than", "transactions that have been open for longer than this only, as in 5m")
 	fl.StringVar(&f.pattern, "pattern", "", "ids that match this regular expression as a whole only, as in 'billing-.*'")
-	usage.CompleteWith(cmd, "state", txnStates...)
+	usage.CompleteWith(cmd, "state", ops.States...)
 	return cmd
 }
 
@@ -96,38 +61,15 @@ func (f *txnListFlags) filter() (kmsg.ListTransactionsRequest, error) {
 	if f.pattern != "" {
 		req.TransactionalIDPattern = &f.pattern
 	}
-	states, err := usage.OneOf("--state", f.states, txnStates)
+	states, err := usage.OneOf("--state", f.states, ops.States)
 	if f.olderThan > 0 {
 		req.DurationFilterMillis = f.olderThan.Milliseconds()
 		if len(states) == 0 { // the broker's filter also passes transactions that have ended
-			states = txnOpenStates
+			states = ops.OpenStates
 		}
 	}
 	req.StateFilters, req.ProducerIDFilters = states, f.producers
 	return req, err
-}
-
-// Open returns the transactions that their coordinators hold open. With an error, it
-// returns those of the coordinators that answered.
-func Open(ctx context.Context, c *client.Flags) ([]Row, error) {
-	filter := kmsg.NewListTransactionsRequest()
-	filter.StateFilters = txnOpenStates
-	return list(ctx, c, filter)
-}
-
-func list(ctx context.Context, c *client.Flags, filter kmsg.ListTransactionsRequest) (rows []Row, err error) {
-	var found []kadm.DescribedTransaction
-	err = withTxns(ctx, c, func(ctx context.Context, conn *client.Connection) (err error) {
-		found, err = findTxns(ctx, conn, filter)
-		return err
-	})
-	for _, d := range found {
-		// The state may have changed since the id was listed.
-		if len(filter.StateFilters) == 0 || slices.Contains(filter.StateFilters, d.State) {
-			rows = append(rows, txnRowOf(d))
-		}
-	}
-	return rows, err
 }
 
 // run prints the ids of the coordinators that answer, and fails if any does not.
@@ -136,7 +78,7 @@ func (f *txnListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows, err := list(ctx, f.Flags, filter)
+	rows, err := ops.List(ctx, f.Flags, filter)
 	if err != nil && len(rows) == 0 {
 		return err
 	}
@@ -159,8 +101,8 @@ func newTxnDescribe(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "describe ID", Short: "Show a transactional id's state, timeout and partitions", Args: oneTxnID,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withTxns(cmd.Context(), c, func(ctx context.Context, conn *client.Connection) error {
-				d, err := describeTxn(ctx, conn, args[0])
+			return ops.WithTxns(cmd.Context(), c, func(ctx context.Context, conn *client.Connection) error {
+				d, err := ops.DescribeTxn(ctx, conn, args[0])
 				if err != nil {
 					return err
 				}
@@ -171,9 +113,9 @@ func newTxnDescribe(c *client.Flags) *cobra.Command {
 }
 
 func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
-	r := txnRowOf(d)
+	r := ops.RowOf(d)
 	if c.JSON() {
-		return output.PrintJSON([]Row{r})
+		return output.PrintJSON([]ops.Row{r})
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
+	ops "strandline/admin/txn"
 )
 
 // markerSearchMax bounds each part of the search for a marker. An abort works without it.
@@ -18,7 +19,7 @@ const markerSearchMax = 5 * time.Second
 // The coordinator forgets how a transaction ended when it fences the producer, so only
 // the marker shows whether a commit came first.
 type markerPlace struct {
-	TopicPartition
+	ops.TopicPartition
 	producer, offset int64
 }
 
@@ -28,10 +29,10 @@ func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.Describe
 	defer cancel()
 	// One partition is enough, so errors of the others do not matter.
 	ends, _ := conn.Admin().ListEndOffsets(ctx, d.Topics.Topics()...)
-	open, _ := openProducers(ctx, conn, d.Topics)
+	open, _ := ops.OpenProducers(ctx, conn, d.Topics)
 	for _, p := range open {
 		if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil && p.ProducerID == d.ProducerID {
-			return &markerPlace{TopicPartition{p.Topic, p.Partition}, d.ProducerID, end.Offset}
+			return &markerPlace{ops.TopicPartition{Topic: p.Topic, Partition: p.Partition}, d.ProducerID, end.Offset}
 		}
 	}
 	return nil
@@ -55,9 +56,9 @@ func (m *markerPlace) outcome(ctx context.Context, c *client.Flags) string {
 			switch {
 			case !r.Attrs.IsControl() || r.ProducerID != m.producer:
 			case slices.Equal(r.Key, []byte{0, 0, 0, 0}): // version 0, type abort
-				return txnCompleteAbort
+				return ops.CompleteAbort
 			default:
-				return txnCompleteCommit
+				return ops.CompleteCommit
 			}
 		}
 	}

@@ -1,22 +1,12 @@
 package txn
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
-	"strandline/admin/output"
 	"strandline/admin/usage"
-	"strandline/internal/cluster"
 )
 
 const txnHelp = `Inspect and abort transactions.
@@ -32,161 +22,11 @@ open until you abort it.
   strandline txn find-hanging
   strandline txn abort --topic orders --partition 0 --start-offset 4711`
 
-// States of a transactional id, as Apache Kafka writes them.
-const (
-	txnEmpty          = "Empty"
-	txnOngoing        = "Ongoing"
-	txnPrepareCommit  = "PrepareCommit"
-	txnPrepareAbort   = "PrepareAbort"
-	txnPrepareFence   = "PrepareEpochFence"
-	txnCompleteCommit = "CompleteCommit"
-	txnCompleteAbort  = "CompleteAbort"
-)
-
-var (
-	txnOpenStates = []string{txnOngoing, txnPrepareCommit, txnPrepareAbort, txnPrepareFence}
-	txnStates     = slices.Concat([]string{txnEmpty}, txnOpenStates, []string{txnCompleteCommit, txnCompleteAbort, "Dead"})
-)
-
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "txn", Short: "List, describe and abort transactions", Long: txnHelp})
 	c.AddTo(cmd)
 	cmd.AddCommand(newTxnList(c), newTxnDescribe(c), newTxnFindHanging(c), newTxnAbort(c))
 	return cmd
-}
-
-// withTxns is WithConn for transaction coordinators. It repeats do while a coordinator
-// is loading or a transaction is changing its state.
-func withTxns(ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error) error {
-	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		var last error
-		for {
-			err := do(ctx, conn)
-			if err != nil && ctx.Err() != nil {
-				return cmp.Or(last, err)
-			}
-			passing := errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.ConcurrentTransactions)
-			if last = err; !passing || !client.Pause(ctx, client.RetryPause/2) {
-				return err
-			}
-		}
-	})
-}
-
-// tenure is a partition's leader with its leader epoch.
-type tenure struct{ leader, epoch int32 }
-
-// txnCoordinators returns the leaders of the transaction log by partition. There are
-// none until transactions are used. Unlike FindCoordinator, asking does not start them.
-func txnCoordinators(ctx context.Context, broker kmsg.Requestor) (map[int32]tenure, error) {
-	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(cluster.TransactionsTopic)}}}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	tenures := map[int32]tenure{}
-	for _, t := range resp.Topics {
-		if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-			return nil, client.TopicError(cluster.TransactionsTopic, kerr.ErrorForCode(t.ErrorCode))
-		}
-		for _, p := range t.Partitions {
-			tenures[p.Partition] = tenure{p.Leader, p.LeaderEpoch}
-		}
-	}
-	return tenures, nil
-}
-
-// findTxns describes the transactional ids that match a filter. Without an error, every
-// partition of the transaction log has answered, so an id that is missing does not exist.
-func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTransactionsRequest) (found []kadm.DescribedTransaction, failed error) {
-	tenures, err := txnCoordinators(ctx, conn)
-	if err != nil {
-		return nil, err
-	}
-	var ids []string
-	asked := map[int32]bool{}
-	for partition, t := range tenures {
-		if t.leader < 0 {
-			failed = noTxnCoordinator(partition)
-		} else if !asked[t.leader] {
-			asked[t.leader] = true
-			some, err := listTxnsOf(ctx, conn.Broker(int(t.leader)), filter, tenures)
-			ids, failed = append(ids, some...), cmp.Or(failed, err)
-		}
-	}
-	slices.Sort(ids)
-	for some := range slices.Chunk(ids, 1000) {
-		described, err := conn.Admin().DescribeTransactions(ctx, some...)
-		failed = cmp.Or(failed, client.OfOneBroker(err))
-		for _, d := range described.Sorted() {
-			if d.Err == nil {
-				found = append(found, d)
-			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // it has just expired
-				failed = cmp.Or(failed, txnError(d.TxnID, d.Err))
-			}
-		}
-	}
-	return found, failed
-}
-
-func noTxnCoordinator(partition int32) error {
-	return &client.ExplainedError{Err: fmt.Errorf("%s: partition %d of %s has no leader, so its transactions are unknown; see `strandline cluster status`",
-		kerr.CoordinatorNotAvailable.Message, partition, cluster.TransactionsTopic)}
-}
-
-// listTxnsOf asks one coordinator. ListTransactions does not say which partitions it
-// covers, so the broker must agree with tenures before and after it.
-func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, tenures map[int32]tenure) (ids []string, err error) {
-	agrees := func() error {
-		own, err := txnCoordinators(ctx, broker)
-		if err == nil && !maps.Equal(own, tenures) {
-			return &client.KafkaError{Kafka: kerr.NotCoordinator, Sentence: "transactions are moving to other coordinators; try again in a moment"}
-		}
-		return err
-	}
-	if err := agrees(); err != nil {
-		return nil, err
-	}
-	resp, err := filter.RequestWith(ctx, broker)
-	switch {
-	case err != nil:
-		return nil, err
-	case resp.ErrorCode != 0:
-		return nil, fmt.Errorf("listing transactions: %w", kerr.ErrorForCode(resp.ErrorCode))
-	case resp.Version < 1 && filter.DurationFilterMillis >= 0, resp.Version < 2 && filter.TransactionalIDPattern != nil:
-		return nil, &client.KafkaError{Kafka: kerr.UnsupportedVersion, Sentence: "the broker is too old for this filter; leave out --older-than and --pattern"}
-	}
-	for _, t := range resp.TransactionStates {
-		ids = append(ids, t.TransactionalID)
-	}
-	return ids, agrees()
-}
-
-// describeTxn asks the coordinator of one transactional id.
-func describeTxn(ctx context.Context, conn *client.Connection, id string) (d kadm.DescribedTransaction, err error) {
-	tenures, err := txnCoordinators(ctx, conn)
-	if len(tenures) == 0 {
-		return d, cmp.Or(err, txnError(id, kerr.TransactionalIDNotFound))
-	}
-	if partition := cluster.CoordinatorPartition(id, int32(len(tenures))); tenures[partition].leader < 0 {
-		return d, noTxnCoordinator(partition)
-	}
-	described, err := conn.Admin().DescribeTransactions(ctx, id)
-	if err == nil {
-		d, err = described.On(id, nil)
-	}
-	return d, txnError(id, cmp.Or(client.OfOneBroker(err), d.Err))
-}
-
-// txnError adds the transactional id to its error.
-func txnError(id string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, kerr.TransactionalIDNotFound):
-		return &client.KafkaError{Kafka: kerr.TransactionalIDNotFound, Sentence: fmt.Sprintf("there is no transactional id %s; `strandline txn list` lists them", output.Shown(id))}
-	}
-	return fmt.Errorf("transactional id %s: %w", output.Shown(id), err)
 }
 
 // oneTxnID requires exactly one transactional id.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -16,6 +15,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
+	ops "strandline/admin/user"
 	"strandline/metadata/access"
 )
 
@@ -52,17 +52,6 @@ func oneName(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// Row is one user in the output.
-type Row struct {
-	User        string          `json:"user"`
-	Credentials []credentialRow `json:"credentials,omitempty"`
-}
-
-type credentialRow struct {
-	Mechanism  string `json:"mechanism"`
-	Iterations int32  `json:"iterations"`
-}
-
 func newSet(c *client.Flags) *cobra.Command {
 	var (
 		file       string
@@ -83,7 +72,7 @@ func newSet(c *client.Flags) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return c.Print(Row{User: args[0]}, "set the password of user "+output.Shown(args[0]))
+			return c.Print(ops.Row{User: args[0]}, "set the password of user "+output.Shown(args[0]))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "read the password from this `file`; - is standard input")
@@ -149,7 +138,7 @@ func newDelete(c *client.Flags) *cobra.Command {
 			if !found {
 				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.Shown(args[0]))
 			}
-			return c.Print(Row{User: args[0]}, "deleted user "+output.Shown(args[0]))
+			return c.Print(ops.Row{User: args[0]}, "deleted user "+output.Shown(args[0]))
 		},
 	}
 }
@@ -158,7 +147,7 @@ func newList(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users with their mechanisms", Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := List(cmd.Context(), c)
+			rows, err := ops.List(cmd.Context(), c)
 			if err != nil {
 				return err
 			}
@@ -167,27 +156,7 @@ func newList(c *client.Flags) *cobra.Command {
 	}
 }
 
-// List returns the SCRAM users, sorted by name.
-func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
-	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		resp, err := new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, conn)
-		if err != nil {
-			return err
-		}
-		for _, u := range resp.Results {
-			row := Row{User: u.User}
-			for _, info := range u.CredentialInfos {
-				row.Credentials = append(row.Credentials, credentialRow{access.Mechanism(info.Mechanism).String(), info.Iterations})
-			}
-			rows = append(rows, row)
-		}
-		return client.Answered(resp.ErrorCode, resp.ErrorMessage)
-	})
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.User, b.User) })
-	return rows, err
-}
-
-func printUsers(c *client.Flags, rows []Row) error {
+func printUsers(c *client.Flags, rows []ops.Row) error {
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/cmd/strandline/acl"
-	"strandline/cmd/strandline/quota"
-	"strandline/cmd/strandline/user"
+	"strandline/admin/acl"
+	"strandline/admin/quota"
+	"strandline/admin/user"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/group"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
+	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/units"
-	"strandline/cmd/strandline/group"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"strandline/admin/client"
+	"strandline/admin/group"
 	"strandline/admin/output"
-	"strandline/cmd/strandline/group"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

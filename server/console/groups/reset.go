@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/group"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

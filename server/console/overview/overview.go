@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/client"
+	"strandline/admin/cluster"
 	"strandline/admin/report"
-	"strandline/cmd/strandline/cluster"
 	metadata "strandline/internal/cluster"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/admin/produce"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/produce"
 	"strandline/server/console/page"
 	"strandline/server/console/records/scan"
 )

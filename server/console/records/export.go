@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
-	"strandline/cmd/strandline/consume"
+	"strandline/admin/consume"
 	"strandline/server/console/page"
 	"strandline/server/console/records/scan"
 	"strandline/server/console/visit"

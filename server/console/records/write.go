@@ -12,8 +12,8 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	"strandline/admin/produce"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/produce"
 	"strandline/schema/serde"
 	"strandline/server/console/page"
 	"strandline/server/console/schemas"

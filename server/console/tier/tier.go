@@ -10,7 +10,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
-	"strandline/cmd/strandline/tier"
+	"strandline/admin/tier"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 	"strandline/tiering/billing"

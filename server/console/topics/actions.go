@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"strandline/admin/client"
+	"strandline/admin/topic"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/topic"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

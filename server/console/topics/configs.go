@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/output"
+	"strandline/admin/topic"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/topic"
 	"strandline/metadata/config"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"

@@ -9,7 +9,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
-	"strandline/cmd/strandline/topic"
+	"strandline/admin/topic"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

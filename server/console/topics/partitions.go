@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/client"
+	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/report"
-	"strandline/cmd/strandline/group"
-	"strandline/cmd/strandline/topic"
+	"strandline/admin/topic"
 	"strandline/metadata/config"
 	"strandline/server/console/page"
 	"strandline/server/console/schemas"

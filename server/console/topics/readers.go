@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"strandline/admin/client"
+	"strandline/admin/group"
 	"strandline/admin/output"
-	"strandline/cmd/strandline/group"
 	"strandline/server/console/visit"
 )
 

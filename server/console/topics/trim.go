@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"strandline/admin/output"
+	"strandline/admin/topic"
 	"strandline/admin/usage"
-	"strandline/cmd/strandline/topic"
 	"strandline/server/console/page"
 )
 

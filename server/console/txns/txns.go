@@ -11,7 +11,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/report"
-	"strandline/cmd/strandline/txn"
+	"strandline/admin/txn"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	"strandline/admin/consume"
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/strandline/consume"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
+	"strandline/admin/consume"
 	"strandline/broker/storage/recordbatch"
-	"strandline/cmd/strandline/consume"
 	"strandline/internal/cluster"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
-	"strandline/cmd/strandline/consume"
+	"strandline/admin/consume"
 )
 
 // storeMax is how long a leader may take for a request that can need the object store.

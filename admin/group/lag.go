@@ -20,9 +20,6 @@ import (
 // PageWait is how long a page of the console waits for each step of a Survey.
 const PageWait = 2 * time.Second
 
-// lagWait is how long a list of groups waits for each step of their lag: 5 s by default.
-func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
-
 // Lag returns the sum over the partitions with a known lag, if there are any.
 func (d *Group) Lag() output.Known {
 	return output.Known{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
@@ -51,13 +48,13 @@ func namesOf(groups []Group) (names []string) {
 	return names
 }
 
-// addLag fills in the committed offsets, the lag and the partitions without a commit. It
+// AddLag fills in the committed offsets, the lag and the partitions without a commit. It
 // asks the coordinators and then the leaders, and wait bounds each of the two steps. Groups
 // and their offsets say what is unknown. lost is also set if a leader gave no answer.
 //
 // A group that was only listed also gets its members, since they may read a topic in which
 // it has committed nothing.
-func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) (lost error) {
+func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) (lost error) {
 	fetching, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var (
@@ -121,7 +118,7 @@ func membersOf(ctx context.Context, conn *client.Connection, wait time.Duration,
 		}
 	}
 	if len(listed) > 0 {
-		for _, g := range withMembers(ctx, conn, wait, listed) {
+		for _, g := range WithMembers(ctx, conn, wait, listed) {
 			members[g.Group] = g.Members
 		}
 	}

@@ -29,19 +29,19 @@ type Single struct {
 func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	opts, err := options(c, s.Partition, "all", "none", fail)
-	headers, headersErr := parseHeaders(s.Headers)
+	opts, err := Options(c, s.Partition, "all", "none", fail)
+	headers, headersErr := ParseHeaders(s.Headers)
 	if err := cmp.Or(err, headersErr); err != nil {
 		return nil, err
 	}
 	if _, err := c.FindTopic(ctx, s.Topic); err != nil {
 		return nil, err
 	}
-	limits, err := askLimits(ctx, c, s.Topic)
+	limits, err := AskLimits(ctx, c, s.Topic)
 	if err != nil {
 		return nil, err
 	}
-	ctx, conn, err := c.Connect(ctx, append(opts, kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))...)
+	ctx, conn, err := c.Connect(ctx, append(opts, kgo.ProducerBatchMaxBytes(int32(limits.ClientBytes())))...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 	case errors.Is(err, kerr.InvalidRecord) && s.Key == nil && limits.compacted:
 		return nil, client.KafkaErrorf(kerr.InvalidRecord, "a compacted topic takes no record without a key")
 	}
-	return nil, cmp.Or(conn.Failure(), withRemedy(s.Topic, s.Partition, "the record", cmp.Or(context.Cause(ctx), err)))
+	return nil, cmp.Or(conn.Failure(), WithRemedy(s.Topic, s.Partition, "the record", cmp.Or(context.Cause(ctx), err)))
 }
 
 // Arguments returns the standard input and the arguments, quoted for a shell, with which

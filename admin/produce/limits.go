@@ -34,9 +34,9 @@ type TopicLimits struct {
 	messageBytes, segmentBytes int
 }
 
-// askLimits reads the topic's settings. For a topic that the first record will
+// AskLimits reads the topic's settings. For a topic that the first record will
 // create, it reads a broker's defaults.
-func askLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
+func AskLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
 	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeTopicConfigs(ctx, topic)
 		if err != nil {
@@ -98,10 +98,10 @@ func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 	}
 }
 
-// clientBytes is the limit to give the client library. It is never lowered to the
+// ClientBytes is the limit to give the client library. It is never lowered to the
 // topic's: the library applies it before compression, and so would refuse lines that
 // the topic takes.
-func (l TopicLimits) clientBytes() int {
+func (l TopicLimits) ClientBytes() int {
 	if l.messageBytes <= brokerBatchBytes {
 		return clientBatchBytes
 	}
@@ -110,7 +110,7 @@ func (l TopicLimits) clientBytes() int {
 
 // batchBytes is the size up to which a batch is sure to be taken.
 func (l TopicLimits) batchBytes() int {
-	return min(l.clientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
+	return min(l.ClientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
 }
 
 func recordBytes(r *kgo.Record) int {
@@ -121,26 +121,26 @@ func recordBytes(r *kgo.Record) int {
 	return n
 }
 
-// mayRefuse reports whether the topic may refuse r even in a batch of its own.
-func (l TopicLimits) mayRefuse(r *kgo.Record) bool {
+// MayRefuse reports whether the topic may refuse r even in a batch of its own.
+func (l TopicLimits) MayRefuse(r *kgo.Record) bool {
 	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.batchBytes()
 }
 
-// pacer keeps batches within a topic's limit where the client library's is higher.
+// Pacer keeps batches within a topic's limit where the client library's is higher.
 // No batch can be larger than what is sent between two flushes.
 //
 // A record that may be refused is sent alone, so a failure is exactly at its line.
-type pacer struct {
+type Pacer struct {
 	TopicLimits
 	unflushed int  // bytes
 	alone     bool // the previous record is sent alone
 }
 
-// flushBefore counts r, and reports whether the earlier records must be flushed first.
-func (p *pacer) flushBefore(r *kgo.Record) bool {
+// FlushBefore counts r, and reports whether the earlier records must be flushed first.
+func (p *Pacer) FlushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), p.batchBytes()
-	alone := p.mayRefuse(r)
-	flush := alone || p.alone || limit < p.clientBytes() && batchOverhead+p.unflushed+size > limit
+	alone := p.MayRefuse(r)
+	flush := alone || p.alone || limit < p.ClientBytes() && batchOverhead+p.unflushed+size > limit
 	if p.alone = alone; flush {
 		p.unflushed = 0
 	}

@@ -33,7 +33,7 @@ func readSettings(ctx context.Context, adm *kadm.Client, name string) (Settings,
 		err = r.Err
 	}
 	slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
-	return r.Configs, withMessage(name, err, r.ErrMessage)
+	return r.Configs, WithMessage(name, err, r.ErrMessage)
 }
 
 // Change is what `topic alter` does to a topic, apart from its replicas.

@@ -21,36 +21,21 @@ type Notes []Note
 func NotesOf(nodes []report.Node) (all Notes) {
 	for _, n := range nodes {
 		for _, f := range n.Findings {
-			all.add(n.ID, f.Text)
+			all.Add(n.ID, f.Text)
 		}
 		if n.Findings == nil {
-			all.add(n.ID, n.Note)
+			all.Add(n.ID, n.Note)
 		}
 	}
 	return all
 }
 
-func (all *Notes) add(id cluster.BrokerID, text string) {
+func (all *Notes) Add(id cluster.BrokerID, text string) {
 	if at := slices.IndexFunc(*all, func(n Note) bool { return n.Text == text }); at >= 0 {
 		(*all)[at].Nodes = append((*all)[at].Nodes, id)
 	} else if text != "" {
 		*all = append(*all, Note{[]cluster.BrokerID{id}, text})
 	}
-}
-
-// storeNote names the brokers that cannot use the store, with the first one's error. Their
-// errors differ in the request that failed, even where the cause is the same.
-func storeNote(nodes []report.Node) (all Notes) {
-	text := ""
-	for _, n := range nodes {
-		if n.StoreError != "" && n.StoreError != n.Recovery {
-			if text == "" {
-				text = "the object store cannot be used: " + n.StoreError
-			}
-			all.add(n.ID, text)
-		}
-	}
-	return all
 }
 
 func (n Note) String() string {

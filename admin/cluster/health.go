@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,37 +28,30 @@ var stateRemedies = map[string]string{
 	report.Sidelined:   "Check its inter-broker listener and the speed of its disks. It returns by itself when the fault ends.",
 }
 
-func unhealthy(s *report.Cluster) error {
-	if t := firstTrouble(s); t != nil {
-		return errors.New("not healthy: " + t.Cause)
-	}
-	return nil
-}
-
 // TroubleOf returns the verdict of `cluster status --check`, or nil if the cluster is healthy.
 // command turns arguments into a command line.
 func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
-	t := firstTrouble(s)
+	t := FirstTrouble(s)
 	offline := slices.DeleteFunc(slices.Clone(s.Partitions), func(p report.Partition) bool { return !p.Offline() || p.Recovering })
 	if t == nil || len(offline) == 0 {
 		return t
 	}
-	if wait := startingRemedy(s, offline); wait != "" {
+	if wait := StartingRemedy(s, offline); wait != "" {
 		t.Remedy = strings.TrimSpace(t.Remedy + " " + wait)
 		return t
 	}
-	t.Remedy = strings.TrimSpace(t.Remedy + " " + offlineRemedy)
-	if args := electArgs(offline); args != "" {
+	t.Remedy = strings.TrimSpace(t.Remedy + " " + OfflineRemedy)
+	if args := ElectArgs(offline); args != "" {
 		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.", command(args))
 	}
 	return t
 }
 
-const offlineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
+const OfflineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
 
-// startingRemedy names the starting brokers that have replicas of offline partitions, or
+// StartingRemedy names the starting brokers that have replicas of offline partitions, or
 // returns "". While there are any, an election would give up records that are about to return.
-func startingRemedy(s *report.Cluster, offline []report.Partition) string {
+func StartingRemedy(s *report.Cluster, offline []report.Partition) string {
 	var starting []cluster.BrokerID
 	for _, n := range s.Nodes {
 		if n.State == report.Starting && slices.ContainsFunc(offline, func(p report.Partition) bool { return slices.Contains(p.Replicas, n.ID) }) {
@@ -72,10 +64,10 @@ func startingRemedy(s *report.Cluster, offline []report.Partition) string {
 	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.", output.IDList(starting))
 }
 
-// firstTrouble ignores the note of an active node: it may be momentary, as after a topic is created.
-func firstTrouble(s *report.Cluster) *Trouble {
+// FirstTrouble ignores the note of an active node: it may be momentary, as after a topic is created.
+func FirstTrouble(s *report.Cluster) *Trouble {
 	if !s.Quorum {
-		return &Trouble{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, whyNoQuorum(s))}
+		return &Trouble{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, WhyNoQuorum(s))}
 	}
 	for _, n := range s.Nodes {
 		if t := nodeTrouble(n); t != nil {
@@ -83,7 +75,7 @@ func firstTrouble(s *report.Cluster) *Trouble {
 		}
 	}
 	if len(s.MissingVoters) > 0 {
-		return &Trouble{Cause: missingVoters(s)}
+		return &Trouble{Cause: MissingVoters(s)}
 	}
 	t := Trouble{Cause: output.FullDisk(s)}
 	switch {
@@ -99,15 +91,15 @@ func firstTrouble(s *report.Cluster) *Trouble {
 	case count > 0:
 		t.Cause = output.Counted(int64(count), "partition") + " not in sync or moving"
 	case s.Moves != nil:
-		t.Cause = movesText(s.Moves)
+		t.Cause = MovesText(s.Moves)
 	case t.Cause == "":
-		return cmp.Or(damageTrouble(s), bundleTrouble(s))
+		return cmp.Or(DamageTrouble(s), bundleTrouble(s))
 	}
 	return &t
 }
 
-// damageTrouble comes last, because bad objects do not keep a node from stopping.
-func damageTrouble(s *report.Cluster) *Trouble {
+// DamageTrouble comes last, because bad objects do not keep a node from stopping.
+func DamageTrouble(s *report.Cluster) *Trouble {
 	objects := 0
 	for _, n := range s.Nodes {
 		objects = max(objects, n.BadObjects)
@@ -180,4 +172,28 @@ func PartitionState(p report.Partition) string {
 		states = append(states, fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
 	}
 	return strings.Join(states, "; ")
+}
+
+// ElectArgs returns the one command for those offline partitions that have a
+// survivor, or "".
+func ElectArgs(offline []report.Partition) (args string) {
+	var without []cluster.BrokerID
+	for _, p := range offline {
+		best, unknown := p.Longest()
+		switch {
+		case best == nil:
+			continue
+		case args == "" && p.Topic[0] != '-':
+			args = fmt.Sprintf("cluster elect %s --partition %d", p.Topic, p.Partition)
+		default:
+			args = "cluster elect --all"
+		}
+		for _, c := range unknown {
+			without = append(without, c.Broker)
+		}
+	}
+	if slices.Sort(without); len(without) > 0 {
+		args += " --without " + output.IDList(slices.Compact(without))
+	}
+	return args
 }

@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
-	"strandline/admin/output"
 )
 
 // Tasks are those of a member of a Streams group. A task is named as in the application's
@@ -137,15 +134,4 @@ func taskNames(tasks []kmsg.TaskIDs) []string {
 		}
 	}
 	return names
-}
-
-func printTasks(w *tabwriter.Writer, d Group) {
-	if d.Type != "streams" {
-		return
-	}
-	text := func(names []string) string { return output.OrDash(output.Shown(strings.Join(names, ","))) }
-	fmt.Fprintln(w, "\nmember\tprocess\tactive tasks\tstandby tasks")
-	for _, m := range d.Members {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(&m.Tasks.ProcessID), text(m.Tasks.Active), text(m.Tasks.Standby))
-	}
 }

@@ -1,0 +1,3 @@
+// Package acl lists a cluster's ACLs.
+// The console and `strandline acl` share it.
+package acl

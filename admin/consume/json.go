@@ -1,0 +1,105 @@
+package consume
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// jsonRecord is one line of -o json. A key or value that is not UTF-8 is encoded in
+// base64, and its Base64 field is true. One that --decode has decoded is JSON, not a string.
+type jsonRecord struct {
+	Partition   int32        `json:"partition"`
+	Offset      int64        `json:"offset"`
+	Timestamp   int64        `json:"timestamp"`
+	Key         any          `json:"key"`
+	Value       any          `json:"value"`
+	Headers     []jsonHeader `json:"headers"`
+	KeyBase64   bool         `json:"keyBase64,omitempty"`
+	ValueBase64 bool         `json:"valueBase64,omitempty"`
+	// DeliveryCount is 1 for a share group's first attempt.
+	DeliveryCount int32 `json:"deliveryCount,omitempty"`
+	// Only --decode sets the fields below.
+	KeySchemaID   *int   `json:"keySchemaId,omitempty"`
+	ValueSchemaID *int   `json:"valueSchemaId,omitempty"`
+	KeyMessage    string `json:"keyMessage,omitempty"`
+	ValueMessage  string `json:"valueMessage,omitempty"`
+	KeyError      string `json:"keyError,omitempty"`
+	ValueError    string `json:"valueError,omitempty"`
+}
+
+type jsonHeader struct {
+	Key         string  `json:"key"`
+	Value       *string `json:"value"`
+	ValueBase64 bool    `json:"valueBase64,omitempty"`
+}
+
+func text(b []byte) (s *string, isBase64 bool) {
+	if b == nil {
+		return nil, false
+	}
+	v := string(b)
+	if !utf8.Valid(b) {
+		v, isBase64 = base64.StdEncoding.EncodeToString(b), true
+	}
+	return &v, isBase64
+}
+
+func (p Decoding) json(b []byte) (value any, isBase64 bool) {
+	if p.Decoded {
+		return json.RawMessage(b), false
+	}
+	return text(b)
+}
+
+func NewJSONRecord(r ShownRecord) jsonRecord {
+	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
+	j.Key, j.KeyBase64 = r.KeyDecoding.json(r.Key)
+	j.Value, j.ValueBase64 = r.ValueDecoding.json(r.Value)
+	j.KeySchemaID, j.KeyError, j.ValueSchemaID, j.ValueError = r.KeyDecoding.SchemaID, r.KeyDecoding.Reason, r.ValueDecoding.SchemaID, r.ValueDecoding.Reason
+	j.KeyMessage, j.ValueMessage = r.KeyDecoding.Message, r.ValueDecoding.Message
+	for _, h := range r.Headers {
+		v, isBase64 := text(h.Value)
+		j.Headers = append(j.Headers, jsonHeader{Key: h.Key, Value: v, ValueBase64: isBase64})
+	}
+	return j
+}
+
+// Decoding is what --decode found in a key or a value.
+type Decoding struct {
+	SchemaID *int
+	Decoded  bool
+	Reason   string // why it did not decode
+	Message  string // the Protobuf type
+}
+
+// ShownRecord is a record as it is printed. A part that has decoded holds JSON.
+type ShownRecord struct {
+	*kgo.Record
+	KeyDecoding, ValueDecoding Decoding
+}
+
+// Decoded is a key or value with a schema id: its JSON, or else the reason why it has none.
+type Decoded struct {
+	SchemaID int
+	JSON     []byte
+	Reason   string
+	Message  string // the Protobuf type
+}
+
+// WriteJSON writes a record as a line of --decode -o json. A nil key or value keeps the bytes.
+func WriteJSON(w io.Writer, r kgo.Record, key, value *Decoded) error {
+	apply := func(d *Decoded, data *[]byte) Decoding {
+		if d == nil {
+			return Decoding{}
+		}
+		if d.JSON != nil {
+			*data = d.JSON
+		}
+		return Decoding{&d.SchemaID, d.JSON != nil, d.Reason, d.Message}
+	}
+	return json.NewEncoder(w).Encode(NewJSONRecord(ShownRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
+}

@@ -1,0 +1,250 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+)
+
+// Group is one line of group describe. Classic groups have no epochs.
+type Group struct {
+	Group           string      `json:"group"`
+	Type            string      `json:"type"`
+	State           string      `json:"state"`
+	ProtocolType    string      `json:"protocolType"`
+	Assignor        string      `json:"assignor"`
+	Epoch           *int32      `json:"epoch,omitempty"`
+	AssignmentEpoch *int32      `json:"assignmentEpoch,omitempty"`
+	Coordinator     Coordinator `json:"coordinator"`
+	Members         []Member    `json:"members"`
+	Offsets         []Offset    `json:"offsets"`
+	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
+	// Uncommitted has what TotalLag leaves out of the topics that the group has committed or reads.
+	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	// Queue sums the queues of a share group. QueueError says why it is missing or incomplete.
+	Queue      *report.QueueWork `json:"queue,omitempty"`
+	QueueError string            `json:"queueError,omitempty"`
+	// Error says why the members or the offsets of a listed group are unknown.
+	Error string `json:"error,omitempty"`
+	// OffsetsErr is set if the committed offsets are unknown.
+	OffsetsErr error `json:"-"`
+	// UncommittedErr is set if Uncommitted is unknown.
+	UncommittedErr error `json:"-"`
+}
+
+type Coordinator struct {
+	ID   int32  `json:"id"`
+	Host string `json:"host"`
+	Port int32  `json:"port"`
+}
+
+type Member struct {
+	MemberID         string       `json:"memberId"`
+	InstanceID       *string      `json:"instanceId"`
+	ClientID         string       `json:"clientId"`
+	Host             string       `json:"host"`
+	Epoch            *int32       `json:"epoch,omitempty"`
+	Assignment       []Assignment `json:"assignment"`
+	TargetAssignment []Assignment `json:"targetAssignment,omitempty"`
+	Tasks            *Tasks       `json:"tasks,omitempty"`
+}
+
+type Assignment struct {
+	Topic      string  `json:"topic"`
+	Partitions []int32 `json:"partitions"`
+}
+
+// Offset is a group's position in one partition. Lag needs both Committed and
+// LogEnd. Error says why one of them could not be read.
+type Offset struct {
+	Topic       string       `json:"topic"`
+	Partition   int32        `json:"partition"`
+	Committed   output.Known `json:"committedOffset"`
+	LeaderEpoch output.Known `json:"leaderEpoch"`
+	Metadata    string       `json:"metadata"`
+	LogEnd      output.Known `json:"logEndOffset"`
+	Lag         output.Known `json:"lag"`
+	MemberID    *string      `json:"memberId"`
+	InstanceID  *string      `json:"instanceId"`
+	ClientID    *string      `json:"clientId"`
+	Host        *string      `json:"host"`
+	Error       string       `json:"error,omitempty"`
+	Unread      Unread       `json:"-"` // set by AddAges
+	// Queue is set for a share group. Committed is then the start offset.
+	Queue *report.QueueWork `json:"queue,omitempty"`
+}
+
+// Describe returns one group with its members and lag. wait bounds each step of the lag.
+func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, name string) (Group, error) {
+	groups, failed, err := DescribeGroups(ctx, conn, []string{name})
+	if len(groups) == 0 {
+		return Group{}, cmp.Or(err, failed)
+	}
+	_ = AddLag(ctx, conn, wait, groups) // the group says what is unknown
+	AddQueues(ctx, conn, wait, groups)
+	return groups[0], nil
+}
+
+// WithMembers returns the descriptions of listed groups. It drops those that have
+// been deleted since.
+func WithMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	// One denied group would fail the library's whole request, so those are left out.
+	coordinators := conn.Admin().FindGroupCoordinators(ctx, namesOf(listed)...)
+	var names []string
+	for _, g := range listed {
+		if coordinators[g.Group].Err == nil {
+			names = append(names, g.Group)
+		}
+	}
+	described, refused, err := describeEach(ctx, conn, names)
+	for _, g := range listed {
+		if d, ok := described[g.Group]; ok {
+			groups = append(groups, d)
+		} else if why := cmp.Or(client.GroupError(g.Group, coordinators[g.Group].Err, ""), refused[g.Group], err); !errors.Is(why, kerr.GroupIDNotFound) {
+			g.Error = client.Explain(why)
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// DescribeGroups describes groups of any type, in the order of names. failed holds
+// the errors of single groups.
+func DescribeGroups(ctx context.Context, conn *client.Connection, names []string) (groups []Group, failed, err error) {
+	described, refused, err := describeEach(ctx, conn, names)
+	if err != nil {
+		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
+	}
+	for _, name := range names {
+		switch g, ok := described[name]; {
+		case ok:
+			groups = append(groups, g)
+		case errors.Is(refused[name], kerr.GroupIDNotFound):
+			failed = errors.Join(failed, client.GroupError(name, kerr.GroupIDNotFound, ""))
+		default:
+			failed = errors.Join(failed, refused[name])
+		}
+	}
+	return groups, failed, nil
+}
+
+// describeEach puts each group into described or refused, unless it fails as a whole.
+func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
+	described, refused = map[string]Group{}, map[string]error{}
+	if len(names) == 0 { // the library would describe all groups
+		return described, refused, nil
+	}
+	// A broker without KIP-848 refuses the request: its groups are classic.
+	consumers, err := conn.Admin().DescribeConsumerGroups(ctx, names...)
+	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.OfOneBroker(err)) {
+		return nil, nil, client.OfOneBroker(err)
+	}
+	var rest []string
+	for _, name := range names {
+		g, ok := consumers[name]
+		switch {
+		case !ok || errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.UnsupportedVersion):
+			rest = append(rest, name)
+		case g.Err != nil:
+			refused[name] = client.GroupError(name, g.Err, "")
+		default:
+			described[name] = consumerGroup(g)
+		}
+	}
+	if len(rest) == 0 {
+		return described, refused, nil
+	}
+	classics, err := conn.Admin().DescribeGroups(ctx, rest...)
+	if err != nil && len(classics) == 0 {
+		return described, refused, client.OfOneBroker(err)
+	}
+	for _, name := range rest {
+		g, ok := classics[name]
+		switch {
+		case !ok:
+			refused[name] = client.GroupError(name, cmp.Or(err, error(kerr.CoordinatorNotAvailable)), "")
+		case g.Err == nil && g.State == "Dead":
+			refused[name] = kerr.GroupIDNotFound
+		case g.Err != nil:
+			refused[name] = client.GroupError(name, g.Err, g.ErrMessage)
+		default:
+			described[name] = classicGroup(g)
+		}
+	}
+	describeShares(ctx, conn, described, refused)
+	describeStreams(ctx, conn, described, refused)
+	return described, refused, nil
+}
+
+func classicGroup(g kadm.DescribedGroup) Group {
+	d := Group{
+		Group: g.Group, Type: "classic", State: g.State, ProtocolType: g.ProtocolType, Assignor: g.Protocol,
+		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+	}
+	for _, m := range g.Members {
+		set := kadm.TopicsSet{}
+		if assigned, ok := m.Assigned.AsConsumer(); ok {
+			for _, t := range assigned.Topics {
+				set.Add(t.Topic, t.Partitions...)
+			}
+		}
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil})
+	}
+	return d
+}
+
+func consumerGroup(g kadm.DescribedConsumerGroup) Group {
+	d := Group{
+		Group: g.Group, Type: "consumer", State: g.State, ProtocolType: "consumer", Assignor: g.AssignorName,
+		Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch,
+		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+	}
+	for _, m := range g.Members {
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment), nil})
+	}
+	return d
+}
+
+func assignment(set kadm.TopicsSet) []Assignment {
+	all := []Assignment{}
+	for _, t := range set.Sorted() {
+		all = append(all, Assignment{t.Topic, t.Partitions})
+	}
+	return all
+}
+
+// LagText formats the total lag and counts the partitions whose lag is unknown.
+func (d *Group) LagText() string {
+	without := map[place]bool{}
+	for _, o := range d.Offsets {
+		if !o.Lag.OK {
+			without[place{o.Topic, o.Partition}] = true
+		}
+	}
+	for _, u := range d.Uncommitted {
+		for _, p := range u.Partitions {
+			without[place{u.Topic, p}] = true
+		}
+	}
+	unknown := int64(len(without))
+	switch {
+	case unknown == 0:
+		return strconv.FormatInt(d.TotalLag, 10)
+	case !d.Lag().OK:
+		return "-"
+	}
+	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))
+}

@@ -1,0 +1,185 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+)
+
+// IsShare reports whether the group is a share group. Its start offsets stand in for
+// committed offsets.
+func (d *Group) IsShare() bool { return d.Type == "share" }
+
+// describeShares describes those of the refused groups that are share groups.
+func describeShares(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(refused)), func(name string) bool { return !errors.Is(refused[name], kerr.GroupIDNotFound) })
+	if len(names) == 0 { // the library would describe all groups
+		return
+	}
+	shares, err := conn.Admin().DescribeShareGroups(ctx, names...)
+	for _, name := range names {
+		switch g, ok := shares[name]; {
+		case !ok:
+			// Any other error comes from a broker that lacks the API, and has no such groups.
+			if err = client.OfOneBroker(err); err != nil && (ctx.Err() != nil || client.ConnectionLost(err) || client.Denied(err) || kerr.IsRetriable(err)) {
+				refused[name] = client.GroupError(name, err, "")
+			}
+		case g.Err == nil:
+			delete(refused, name)
+			described[name] = shareGroup(g)
+		case !errors.Is(g.Err, kerr.UnsupportedVersion):
+			refused[name] = client.GroupError(name, g.Err, "")
+		}
+	}
+}
+
+func shareGroup(g kadm.DescribedShareGroup) Group {
+	d := Group{
+		Group: g.GroupID, Type: "share", State: g.GroupState, ProtocolType: "share", Assignor: g.Assignor,
+		Epoch: &g.GroupEpoch, AssignmentEpoch: &g.AssignmentEpoch,
+		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+	}
+	for _, m := range g.Members {
+		d.Members = append(d.Members, Member{MemberID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch, Assignment: assignment(m.Assignment)})
+	}
+	return d
+}
+
+// fetchPositions returns the committed offsets or start offsets of the groups. starts has the
+// share groups alone.
+func fetchPositions(ctx context.Context, conn *client.Connection, groups []Group) (commits kadm.FetchOffsetsResponses, starts map[string]client.QueueStarts) {
+	names := map[bool][]string{}
+	for _, g := range groups {
+		names[g.IsShare()] = append(names[g.IsShare()], g.Group)
+	}
+	var asking sync.WaitGroup
+	asking.Go(func() { starts = conn.FetchQueueStarts(ctx, names[true]...) })
+	commits = conn.Admin().FetchManyOffsets(ctx, names[false]...)
+	asking.Wait()
+	for name, s := range starts {
+		commits[name] = s.FetchOffsetsResponse
+	}
+	return commits, starts
+}
+
+// Positions is fetchPositions for one group.
+func Positions(ctx context.Context, conn *client.Connection, group string, share bool) (kadm.OffsetResponses, error) {
+	if !share {
+		return conn.Admin().FetchOffsets(ctx, group)
+	}
+	s := conn.FetchQueueStarts(ctx, group)[group]
+	if errors.Is(s.Err, kerr.GroupIDNotFound) {
+		return nil, nil
+	}
+	return s.Fetched, s.Err
+}
+
+// setQueueLag corrects what addOffsets assumes: records after a start offset may be
+// finished, and a partition has no single reader.
+func (d *Group) setQueueLag(lags map[string]map[int32]int64) {
+	d.TotalLag = 0
+	for i := range d.Offsets {
+		o := &d.Offsets[i]
+		o.MemberID, o.InstanceID, o.ClientID, o.Host = nil, nil, nil, nil
+		if o.Lag.N, o.Lag.OK = lags[o.Topic][o.Partition]; !o.Lag.OK && o.Committed.OK {
+			o.Error = cmp.Or(o.Error, "the coordinator does not know the lag")
+		}
+		d.TotalLag += o.Lag.N
+	}
+}
+
+// AddQueues asks the coordinators of the share groups for the state of their queues.
+// Apache Kafka has no such page.
+func AddQueues(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	byCoordinator := map[int32][]*Group{}
+	for i := range groups {
+		if g := &groups[i]; g.IsShare() && g.OffsetsErr == nil {
+			byCoordinator[g.Coordinator.ID] = append(byCoordinator[g.Coordinator.ID], g)
+		}
+	}
+	var asking sync.WaitGroup
+	for coordinator, groups := range byCoordinator {
+		asking.Go(func() {
+			query := url.Values{}
+			for _, g := range groups {
+				query.Add("group", g.Group)
+			}
+			var page []report.Queues
+			err := conn.PageOf(ctx, coordinator, report.QueuesPath+"?"+query.Encode(), &page)
+			for i, g := range groups {
+				if i < len(page) {
+					g.setQueues(page[i])
+				} else if err != nil {
+					g.QueueError = client.Explain(unanswered(err, "the coordinator"))
+				}
+			}
+		})
+	}
+	asking.Wait()
+}
+
+func (d *Group) setQueues(queues report.Queues) {
+	at := map[place]*report.Queue{}
+	for i, q := range queues {
+		at[place{q.Topic, q.Partition}] = &queues[i]
+	}
+	sum := &report.QueueWork{Held: map[string]int64{}}
+	for i := range d.Offsets {
+		o := &d.Offsets[i]
+		q := at[place{o.Topic, o.Partition}]
+		if q == nil {
+			continue
+		}
+		if o.Queue = &q.QueueWork; q.Lag == nil {
+			d.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.Shown(o.Topic), o.Partition)
+		}
+		if age := q.OldestAgeMs; age != nil {
+			o.Unread = Unread{AgeMs: output.KnownTo(*age), Offset: q.Start}
+		}
+		for member, n := range q.Held {
+			sum.Held[member] += n
+		}
+		sum.AwaitingRetry += q.AwaitingRetry
+		sum.AwaitingDeadLetter += q.AwaitingDeadLetter
+		sum.Retries += q.Retries
+		sum.DeadLetters += q.DeadLetters
+		sum.Expired += q.Expired
+		sum.Dropped += q.Dropped
+		sum.DeadLetterTopic = q.DeadLetterTopic
+		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
+	}
+	if d.Queue = sum; d.Age().Ms.OK {
+		sum.OldestAgeMs = new(d.Age().Ms.N)
+	}
+}
+
+// HeldRecords sums the records that members hold.
+func HeldRecords(q *report.QueueWork) (held int64) {
+	for _, n := range q.Held {
+		held += n
+	}
+	return held
+}
+
+// HeldBy returns the number of records that a member of a share group holds.
+func (d *Group) HeldBy(member string) output.Known {
+	if d.Queue == nil {
+		return output.Known{}
+	}
+	return output.KnownTo(d.Queue.Held[member])
+}

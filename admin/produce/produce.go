@@ -1,0 +1,88 @@
+package produce
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/usage"
+)
+
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
+// Options turns the flags into client options. The partitioner calls refuse if
+// --partition does not exist.
+func Options(c *client.Flags, partition int32, acks, compression string, refuse func(error)) ([]kgo.Opt, error) {
+	if err := usage.CheckPartition(partition); err != nil {
+		return nil, err
+	}
+	codec, ok := codecs[strings.ToLower(compression)]
+	if !ok {
+		return nil, usage.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", compression)
+	}
+	opts := []kgo.Opt{
+		kgo.ProducerBatchCompression(codec),
+		kgo.UnknownTopicRetries(10), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
+		// The watchdog fires first, unless one partition is stuck while others advance.
+		kgo.RecordDeliveryTimeout(c.Timeout + time.Second),
+	}
+	switch strings.ToLower(acks) {
+	case "all", "-1":
+		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, usage.Errorf("--acks %s: want all, 1 or 0", acks)
+	}
+	if partition >= 0 {
+		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
+			return func(r *kgo.Record, n int) int {
+				if int(r.Partition) >= n {
+					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Counted(int64(n), "partition"), r.Partition))
+				}
+				return int(r.Partition)
+			}
+		})))
+	}
+	return opts, nil
+}
+
+// ParseHeaders reads KEY=VALUE pairs.
+func ParseHeaders(pairs []string) (headers []kgo.RecordHeader, _ error) {
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return nil, usage.Errorf("--header %s: want KEY=VALUE", output.ShellWord(pair))
+		}
+		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+	}
+	return headers, nil
+}
+
+// WithRemedy adds advice to the error of a record. large names what was sent, such as "line 3".
+func WithRemedy(topic string, partition int32, large string, cause error) error {
+	switch {
+	case errors.Is(cause, kerr.MessageTooLarge):
+		return client.KafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", large, topic)
+	case errors.Is(cause, kerr.RecordListTooLarge):
+		return client.KafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", large, topic)
+	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:
+		return client.TopicError(topic, cause)
+	case cause != nil && errors.As(cause, new(*kerr.Error)):
+		return cause
+	case cause != nil:
+		return fmt.Errorf("producing to %s: %w", topic, cause)
+	}
+	return nil
+}

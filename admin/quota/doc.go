@@ -1,0 +1,3 @@
+// Package quota lists a cluster's client quotas.
+// The console and `strandline quota` share it.
+package quota

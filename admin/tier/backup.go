@@ -1,0 +1,25 @@
+package tier
+
+import (
+	"fmt"
+	"slices"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/units"
+)
+
+// LossText says what tiered topics would lose with all disks.
+func LossText(b *report.Backup, damage []report.Damage) string {
+	lost := "no record"
+	if b.UnsavedRecords > 0 {
+		lost = fmt.Sprintf("%s, up to %s old", output.Counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
+	}
+	if b.UnknownPartitions > 0 {
+		lost += ", and an unknown number in " + output.Counted(int64(b.UnknownPartitions), "partition")
+	}
+	if slices.ContainsFunc(damage, func(d report.Damage) bool { return d.Partition >= 0 }) {
+		lost += ", apart from those of the bad objects"
+	}
+	return lost
+}

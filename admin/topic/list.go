@@ -1,0 +1,140 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/admin/report"
+)
+
+// Listed is one row of topic list. LocalBytes covers all replicas.
+type Listed struct {
+	ID          string       `json:"id"`
+	Internal    bool         `json:"internal"`
+	Partitions  int          `json:"partitions"`
+	Topic       string       `json:"topic"`
+	LocalBytes  output.Known `json:"localBytes"`
+	RemoteBytes output.Known `json:"remoteBytes"`
+
+	ReplicationFactor int `json:"replicationFactor"`
+	// In and Out are bytes a second. They are known after SetTraffic.
+	In  output.Known `json:"inBytesPerSecond,omitzero"`
+	Out output.Known `json:"outBytesPerSecond,omitzero"`
+
+	Offline         int `json:"-"` // partitions without a leader
+	UnderReplicated int `json:"-"` // other partitions with a replica that is not in sync
+}
+
+// Listing is the topics by name, and the reasons for sizes that are missing.
+type Listing struct {
+	Topics              []Listed
+	LocalErr, RemoteErr error
+	Unanswered          []report.Unanswered
+}
+
+// List reads the topics that the caller may see, with their sizes if withSizes is set.
+func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err error) {
+	var topics kadm.TopicDetails
+	var local, remote map[string]int64
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
+		if topics, err = adm.ListTopicsWithInternal(ctx); err != nil || !withSizes || len(topics) == 0 {
+			return err
+		}
+		var sizes report.Sizes
+		switch err := c.GetPage(ctx, report.SizesPath, &sizes); {
+		case errors.Is(err, client.ErrNoPage):
+			local, l.LocalErr = localSizes(ctx, adm)
+			remote, l.RemoteErr = remoteSizes(ctx, c, adm)
+		default:
+			local, remote = byName(topics, sizes.Local), byName(topics, sizes.Remote)
+			l.LocalErr, l.RemoteErr, l.Unanswered = err, err, sizes.Unanswered
+		}
+		return nil
+	})
+	for _, t := range topics.Sorted() {
+		row := Listed{
+			ID: IDText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
+			LocalBytes:  output.Known{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
+			RemoteBytes: output.Known{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
+		}
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				row.Offline++
+			} else if len(p.ISR) < len(p.Replicas) {
+				row.UnderReplicated++
+			}
+		}
+		l.Topics = append(l.Topics, row)
+	}
+	return l, err
+}
+
+// Traffic reads the rates of all topics.
+func Traffic(ctx context.Context, c *client.Flags) (t report.Traffic, err error) {
+	if err = c.GetPage(ctx, report.TrafficPath, &t); errors.Is(err, client.ErrNoPage) {
+		err = &client.ExplainedError{Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker")}
+	}
+	return t, err
+}
+
+// SetTraffic gives each topic its rates.
+func (l *Listing) SetTraffic(t report.Traffic) {
+	for i := range l.Topics {
+		row := &l.Topics[i]
+		row.In, row.Out = output.KnownTo(int64(math.Ceil(t.Topics[row.ID].In))), output.KnownTo(int64(math.Ceil(t.Topics[row.ID].Out)))
+	}
+	l.Unanswered = WithTrafficGaps(l.Unanswered, t)
+}
+
+// WithTrafficGaps adds the brokers of which only the traffic is missing.
+func WithTrafficGaps(gaps []report.Unanswered, t report.Traffic) []report.Unanswered {
+	for _, u := range t.Unanswered {
+		if !slices.ContainsFunc(gaps, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {
+			gaps = append(gaps, report.Unanswered{Broker: u.Broker, Error: "this concerns only traffic; " + u.Error})
+		}
+	}
+	return gaps
+}
+
+func byName(topics kadm.TopicDetails, byID map[string]int64) map[string]int64 {
+	sizes := map[string]int64{}
+	for name, t := range topics {
+		sizes[name] = byID[IDText(t.ID)]
+	}
+	return sizes
+}
+
+func localSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error) {
+	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
+	sizes := map[string]int64{}
+	dirs.Each(func(d kadm.DescribedLogDir) {
+		if d.Err != nil {
+			err = fmt.Errorf("log directory %s: %w", d.Dir, d.Err)
+		}
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
+	})
+	return sizes, client.OfOneBroker(err)
+}
+
+func remoteSizes(ctx context.Context, c *client.Flags, adm *kadm.Client) (map[string]int64, error) {
+	// A firewall in front of the admin listener must not hold up the list for long.
+	ctx, cancel := context.WithTimeout(ctx, max(c.Timeout/6, c.Patience()))
+	defer cancel()
+	if err := c.FindAdmin(ctx, adm); err != nil {
+		return nil, err
+	}
+	var status struct{ Partitions []report.TierPartition }
+	err := c.GetJSON(ctx, report.TierPath, &status)
+	sizes := map[string]int64{}
+	for _, p := range status.Partitions {
+		sizes[p.Topic] += p.RemoteBytes
+	}
+	return sizes, err
+}

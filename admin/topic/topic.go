@@ -1,0 +1,231 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/admin/client"
+	"strandline/admin/report"
+	"strandline/admin/usage"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
+
+// keyValues reads k=v pairs.
+func keyValues(pairs []string) (map[string]*string, error) {
+	m := map[string]*string{}
+	for _, p := range pairs {
+		k, v, ok := strings.Cut(p, "=")
+		if !ok || k == "" {
+			return nil, usage.Errorf("--config %s: want k=v", p)
+		}
+		m[k] = &v
+	}
+	return m, nil
+}
+
+// WithMessage adds the broker's sentence to a Kafka error of a topic.
+func WithMessage(name string, err error, message string) error {
+	switch k, ok := errors.AsType[*kerr.Error](err); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return client.TopicError(name, err)
+	case ok && message != "":
+		return &client.KafkaError{Kafka: k, Sentence: message}
+	}
+	return err
+}
+
+// refusedConfig is withMessage for rejected configs. It suggests a key for the first unknown one.
+func refusedConfig(topic string, configs map[string]*string, err error, message string) error {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if _, known := config.TopicKey(name); !known && errors.Is(err, kerr.InvalidConfig) {
+			if near := config.Nearest(name, config.TopicScope); near != "" {
+				message += " (did you mean " + near + "?)"
+			}
+			break
+		}
+	}
+	return WithMessage(topic, err, message)
+}
+
+// Create creates a topic with the KEY=VALUE pairs in settings. A count of -1 is the cluster's default.
+func Create(ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string) (r kadm.CreateTopicResponse, err error) {
+	configs, err := keyValues(settings)
+	if err != nil {
+		return r, err
+	}
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.CreateTopics(ctx, partitions, replication, configs, name)
+		if err != nil {
+			return err
+		}
+		if r, err = resp.On(name, nil); err == nil {
+			err = r.Err
+		}
+		return refusedConfig(name, configs, err, r.ErrMessage)
+	})
+	return r, err
+}
+
+// IDText is a topic id as Kafka writes it.
+func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
+
+// guardInternal runs before a topic is deleted or gets partitions. Coordinators find an
+// id by its hash over the partitions of their topic, so either change loses their state.
+// The broker allows both, as Apache Kafka does.
+func guardInternal(c *client.Flags, name string, force bool) error {
+	switch loss := InternalLoss(name); {
+	case name == cluster.TransactionsTopic && !force:
+		return usage.Errorf("after this change of %s, %s; add --force to do it anyway", name, loss)
+	case name == "__consumer_offsets":
+		c.Notef("warning: after this change of %s, %s", name, loss)
+	}
+	return nil
+}
+
+// InternalLoss says what else is lost if a topic is deleted or gets partitions, or returns "".
+func InternalLoss(name string) string {
+	switch name {
+	case cluster.TransactionsTopic:
+		return "the coordinators lose track of transactional ids and open transactions hang"
+	case "__consumer_offsets":
+		return "groups lose their committed offsets"
+	}
+	return ""
+}
+
+// Alter applies a change to a topic.
+func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
+	if change.Partitions >= 0 {
+		if err := guardInternal(c, name, change.Force); err != nil {
+			return err
+		}
+	}
+	set, err := keyValues(change.Set)
+	if err != nil {
+		return err
+	}
+	var ops []kadm.AlterConfig
+	for k, v := range set {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
+	}
+	for _, k := range change.Reset {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
+	}
+	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		if err := checkDeleted(ctx, adm, name, change.Reset); err != nil {
+			return err
+		}
+		if len(ops) > 0 {
+			resp, err := adm.AlterTopicConfigs(ctx, ops, name)
+			if err != nil {
+				return err
+			}
+			r, err := resp.On(name, nil)
+			if err == nil {
+				err = r.Err
+			}
+			if err != nil {
+				return refusedConfig(name, set, err, r.ErrMessage)
+			}
+		}
+		if change.Partitions >= 0 {
+			resp, err := adm.UpdatePartitions(ctx, int(change.Partitions), name)
+			if err != nil {
+				return err
+			}
+			r, err := resp.On(name, nil)
+			if err == nil {
+				err = r.Err
+			}
+			if err != nil {
+				return WithMessage(name, err, r.ErrMessage)
+			}
+		}
+		return nil
+	})
+}
+
+// checkDeleted rejects --delete-config with an unknown key. Brokers accept such a
+// key, so a typo would leave the intended setting in place.
+func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	settings, err := readSettings(ctx, adm, name)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if !slices.ContainsFunc(settings, func(c kadm.Config) bool { return c.Key == key }) {
+			hint := ""
+			if near := config.Nearest(key, config.TopicScope); near != "" {
+				hint = " (did you mean " + near + "?)"
+			}
+			return client.KafkaErrorf(kerr.InvalidConfig, "--delete-config %s: topics have no such key%s", key, hint)
+		}
+	}
+	return nil
+}
+
+// Status reads a topic's status page. With the admin listener, comparing topic ids
+// detects the wrong cluster even if an older broker sends no cluster id.
+func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
+	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
+	if c.Admin == "" {
+		if err = c.GetPage(ctx, path, &s); !errors.Is(err, client.ErrNoPage) {
+			return s, err
+		}
+	}
+	t, err := c.FindTopic(ctx, name)
+	if err != nil {
+		return s, err
+	}
+	err = c.GetFromAdmin(ctx, path, &s)
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return s, err
+	}
+	if err != nil || s.ID != IDText(t.ID) {
+		return s, &client.ExplainedError{Err: fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", c.Admin, name, c.Bootstrap)}
+	}
+	return s, nil
+}
+
+// DeleteOptions changes the checks that precede a deletion.
+type DeleteOptions struct {
+	Force    bool // delete even the transaction log
+	WillWait bool // the caller will wait until the topic's objects are deleted
+}
+
+// Delete deletes a topic. It does not wait for the objects in the tier.
+func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (id kadm.TopicID, err error) {
+	if err := guardInternal(c, name, opts.Force); err != nil {
+		return id, err
+	}
+	if opts.WillWait { // check that the wait is possible before deleting anything
+		if _, err := Status(ctx, c, name); err != nil {
+			return id, err
+		}
+	}
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.DeleteTopics(ctx, name)
+		if err != nil {
+			return err
+		}
+		r, err := resp.On(name, nil)
+		if err == nil {
+			err = r.Err
+		}
+		id = r.ID
+		return WithMessage(name, err, r.ErrMessage)
+	})
+	return id, err
+}

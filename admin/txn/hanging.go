@@ -1,0 +1,154 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/internal/cluster"
+)
+
+// OpenTxn is a transaction that is open on one partition.
+type OpenTxn struct {
+	kadm.DescribedProducer
+	Owner kadm.DescribedTransaction // zero if no coordinator knows the producer
+}
+
+// Hanging reports whether no coordinator is going to end the transaction.
+func (t OpenTxn) Hanging() bool { return !t.Owner.Topics.Lookup(t.Topic, t.Partition) }
+
+// OpenProducers returns the producers that have a transaction open on the partitions.
+func OpenProducers(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (open []kadm.DescribedProducer, err error) {
+	if len(partitions) == 0 {
+		return nil, nil
+	}
+	described, err := conn.Admin().DescribeProducers(ctx, partitions)
+	if err != nil {
+		return nil, fmt.Errorf("describing producers: %w", client.OfOneBroker(err))
+	}
+	var failed output.Failures
+	for _, p := range described.SortedPartitions() {
+		if p.Err != nil {
+			failed.Add(p.Topic, p.Partition, p.Err)
+		}
+	}
+	return slices.DeleteFunc(described.SortedProducers(), func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset < 0 }), failed.Err()
+}
+
+// openTxns returns the transactions that were open both before and after the
+// coordinators answered. One that ends in between would otherwise seem to hang.
+func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (open []OpenTxn, err error) {
+	before, err := OpenProducers(ctx, conn, partitions)
+	if err != nil || len(before) == 0 {
+		return nil, err
+	}
+	type start struct {
+		TopicPartition
+		offset int64
+	}
+	filter, affected, seen := kmsg.NewListTransactionsRequest(), kadm.TopicsSet{}, map[start]bool{}
+	for _, p := range before {
+		filter.ProducerIDFilters = append(filter.ProducerIDFilters, p.ProducerID)
+		affected.Add(p.Topic, p.Partition)
+		seen[start{TopicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] = true
+	}
+	slices.Sort(filter.ProducerIDFilters)
+	filter.ProducerIDFilters = slices.Compact(filter.ProducerIDFilters)
+	found, err := findTxns(ctx, conn, filter)
+	if err != nil {
+		return nil, err
+	}
+	owners := map[int64]kadm.DescribedTransaction{}
+	for _, d := range found {
+		owners[d.ProducerID] = d
+	}
+	after, err := OpenProducers(ctx, conn, affected)
+	for _, p := range after {
+		if seen[start{TopicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] {
+			open = append(open, OpenTxn{p, owners[p.ProducerID]})
+		}
+	}
+	return open, err
+}
+
+// PartitionChoice selects partitions. An empty topic and negative numbers select all.
+type PartitionChoice struct {
+	Topic             string
+	Partition, Leader int32
+}
+
+func (c PartitionChoice) OpenTxns(ctx context.Context, conn *client.Connection) ([]OpenTxn, error) {
+	meta, err := conn.Admin().Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if c.Leader >= 0 && !slices.Contains(meta.Brokers.NodeIDs(), c.Leader) {
+		return nil, &client.ExplainedError{Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`", kerr.BrokerNotAvailable.Message, c.Leader)}
+	}
+	if c.Topic != "" {
+		t, err := client.OneTopic(meta.Topics, c.Topic)
+		if err != nil {
+			return nil, err
+		}
+		if int(c.Partition) >= len(t.Partitions) {
+			return nil, client.UnknownPartition(c.Topic, c.Partition, len(t.Partitions))
+		}
+		meta.Topics = kadm.TopicDetails{c.Topic: t}
+	}
+	chosen := kadm.TopicsSet{}
+	meta.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Topic == cluster.TransactionsTopic || c.Partition >= 0 && p.Partition != c.Partition || c.Leader >= 0 && p.Leader != c.Leader {
+			return
+		}
+		if chosen.Add(p.Topic, p.Partition); p.Leader < 0 {
+			err = &client.KafkaError{Kafka: kerr.LeaderNotAvailable, Sentence: fmt.Sprintf("topic %s partition %d has no leader; see `strandline cluster status`", p.Topic, p.Partition)}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return openTxns(ctx, conn, chosen)
+}
+
+// Hanging is one line of txn find-hanging.
+type Hanging struct {
+	TopicPartition
+	StartOffset      int64  `json:"startOffset"`
+	ProducerID       int64  `json:"producerId"`
+	ProducerEpoch    int16  `json:"producerEpoch"`
+	CoordinatorEpoch int32  `json:"coordinatorEpoch"`
+	LastTimestamp    int64  `json:"lastTimestamp"`
+	ID               string `json:"transactionalId"` // empty if unknown
+}
+
+// AbortArgs returns the command that aborts the transaction, without the program's name.
+func (r Hanging) AbortArgs() string {
+	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellWord(r.Topic), r.Partition, r.StartOffset)
+}
+
+// FindHanging searches all partitions for hanging transactions.
+func FindHanging(ctx context.Context, conn *client.Connection) ([]Hanging, error) {
+	return PartitionChoice{Partition: -1, Leader: -1}.Hanging(ctx, conn)
+}
+
+func (c PartitionChoice) Hanging(ctx context.Context, conn *client.Connection) (rows []Hanging, err error) {
+	open, err := c.OpenTxns(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range open {
+		if t.Hanging() {
+			rows = append(rows, Hanging{
+				TopicPartition: TopicPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
+				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.Owner.TxnID,
+			})
+		}
+	}
+	return rows, nil
+}

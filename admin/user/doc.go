@@ -1,0 +1,3 @@
+// Package user lists a cluster's SCRAM users.
+// The console and `strandline user` share it.
+package user
