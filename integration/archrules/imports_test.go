@@ -155,7 +155,7 @@ var table = map[string][]string{
 	"server/console": append([]string{
 		"broker/api", "broker/storage/recordbatch", "tiering/billing", "admin/cluster", "admin/consume", "admin/group",
 		"admin/produce", "admin/tier", "admin/topic", "admin/txn", "admin/acl", "admin/quota", "admin/user",
-		"schema/format", "schema/serde",
+		"schema/format", "schema/serde", "server/httpauth",
 	}, family...),
 	"server/console/page":  append([]string{"server/console/visit"}, family...),
 	"server/console/visit": family,
