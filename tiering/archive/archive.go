@@ -31,9 +31,8 @@ type Replica interface {
 	Topic() string
 	Settings() config.Topic
 	LogStartOffset() cluster.Offset
-	// Archivable returns the sealed segments that reach past from and may leave
-	// (I6), in order, and the leader epoch to publish them under; none where
-	// this replica does not lead.
+	// Archivable returns, in order, the sealed segments that end after from and may be
+	// uploaded (I6), and the leader epoch to publish them under. A follower returns none.
 	Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch)
 	OpenSealed(base cluster.Offset) (*locallog.SealedView, error)
 	// AbortedTxns returns the aborted transactions that overlap [from, to),
@@ -78,29 +77,29 @@ type Config struct {
 	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
-	// Replicas yields the partitions hosted here, Replica finds one.
+	// Replicas yields this broker's replicas, and Replica looks one up by partition.
 	Replicas func() iter.Seq[Replica]
 	Replica  func(tp cluster.TopicPartition) (Replica, bool)
-	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
+	// Due queues a partition whenever its replica, its topic or its catalog entry changes.
 	Due *due.Queue
 	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
 	// Nil: uploads are always permitted.
 	Permit func() error
 	// Limit bounds the bytes of segments that are uploaded. Nil: no limit.
 	Limit *ratelimit.Limiter
-	// Scratch returns a temporary file for a key block of at most so many bytes. Closing
+	// Scratch returns a temporary file for a key block of at most the given size. Closing
 	// the file removes it. If it is nil or fails, the object has no key block.
 	Scratch func(bytes int64) (disk.File, error)
-	// Ahead reports whether the catalog takes the intent of a segment before the previous
-	// one is published. Nil: it does not.
+	// AllowsOverlap reports whether a segment's upload may be registered in the catalog
+	// before the previous segment is published. Nil means false.
 	Ahead func() bool
 	// Workers bounds the partitions that upload at a time. They share 2 * (Workers - 1)
-	// places for further uploads.
+	// slots for extra parallel uploads.
 	Workers int
-	// Interval is how often the partitions that are due are looked at, and how long after
-	// Start that begins (remote.log.manager.task.interval.ms).
+	// Interval is the time between checks of the due partitions, and before the first
+	// check (remote.log.manager.task.interval.ms).
 	Interval time.Duration
-	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
+	// UploadDeadline is how long an upload may run. The upload's intent stays in the catalog longer.
 	UploadDeadline time.Duration
 	// ProbeInterval is how often the store is probed while no request fails.
 	ProbeInterval time.Duration
@@ -146,21 +145,21 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// task is the work on one partition. Its fields are guarded by Archiver.mu,
-// except intents, stretch, stall and ledUnder, which belong to the running worker.
+// partitionTask is the work on one partition. Its fields are guarded by Archiver.mu,
+// except intents, timeout, stall and plantedEpoch, which belong to the running worker.
 type task struct {
 	tp       cluster.TopicPartition
 	queued   bool
 	running  bool
-	again    bool // woken while running
+	again    bool
 	failures int
-	timer    *time.Timer // of the pause after a failure
+	timer    *time.Timer // ends the backoff after a failure
 	lastErr  error
 	// intents are left from uploads that failed or were cancelled, for the next attempt.
 	intents []*intent
 	stretch upload.Stretch
 	stall   stall
-	// rechecks counts the looks at a sealed segment that was not replicated yet.
+	// rechecks counts how often a sealed segment was checked and found not yet replicated.
 	rechecks int
 	recheck  *time.Timer
 	ledUnder *cluster.LeaderEpoch // only for planted.PublishUnderOldEpoch
@@ -174,7 +173,7 @@ func (t *task) stopTimers() {
 	}
 }
 
-// Archiver copies segments up.
+// Archiver uploads sealed segments to the object store.
 type Archiver struct {
 	cfg    Config
 	ctx    context.Context
@@ -183,15 +182,15 @@ type Archiver struct {
 	health *health
 	rescan chan struct{}
 	counts counts
-	urgent sync.Map // by partition, the offset given to Urge
+	urgent sync.Map // partition -> the offset passed to ExpediteUpload
 
 	mu     sync.Mutex
-	work   *sync.Cond // ready or closed changed
+	work   *sync.Cond // signalled when ready or closed changes
 	closed bool
 	tasks  map[cluster.TopicPartition]*task
-	ready  []*task // first come, first served
-	turns  int     // tasks that are running
-	lent   int     // places for further uploads that are taken
+	ready  []*task // tasks that wait for a worker, oldest first
+	turns  int
+	lent   int // slots in use for extra parallel uploads
 }
 
 // New returns an Archiver that does nothing before Start.
@@ -204,7 +203,7 @@ func New(cfg Config) *Archiver {
 	return a
 }
 
-// Start begins to work. It returns at once, whatever the store does.
+// Start launches the scheduler and the workers. It does not wait for the object store.
 func (a *Archiver) Start() {
 	a.done.Go(a.schedule)
 	a.done.Go(func() { a.health.run(a.ctx) })
@@ -231,7 +230,7 @@ func (a *Archiver) Close() error {
 	return nil
 }
 
-// Wake says that a partition has sealed a segment or may offer more than before.
+// Wake schedules a partition that has sealed a segment or may have more to upload.
 func (a *Archiver) Wake(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -245,7 +244,7 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 	}
 }
 
-// Urge is Wake, and ends the delay of remote.copy.lag.* for the records below an offset.
+// ExpediteUpload wakes a partition, and skips the delay of remote.copy.lag.* for records below an offset.
 func (a *Archiver) Urge(tp cluster.TopicPartition, below cluster.Offset) {
 	a.urgent.Store(tp, below)
 	a.Wake(tp)
@@ -280,8 +279,8 @@ func (a *Archiver) recheckSoon(t *task) {
 	t.rechecks++
 }
 
-// Rescan makes every partition with work be looked at now, pauses after failures
-// notwithstanding.
+// Rescan checks every partition with pending uploads now, even those that back off
+// after a failure.
 func (a *Archiver) Rescan() {
 	select {
 	case a.rescan <- struct{}{}:
@@ -325,7 +324,7 @@ func (a *Archiver) replica(tp cluster.TopicPartition) (Replica, bool) {
 	return r, ok && r.Withheld() == nil
 }
 
-// look wakes a partition that has work. It stays due until its segments are uploaded.
+// checkPartition wakes a partition with pending uploads, and keeps it due until they are done.
 func (a *Archiver) look(tp cluster.TopicPartition, eager bool) time.Time {
 	r, hosted := a.cfg.Replica(tp)
 	switch {
@@ -345,7 +344,7 @@ func (a *Archiver) look(tp cluster.TopicPartition, eager bool) time.Time {
 	return a.cfg.Now()
 }
 
-// forget drops a task, unless it has a turn. The end of that turn makes it due again.
+// dropTask removes a partition's task. A task that has a worker turn stays, and is due again afterwards.
 func (a *Archiver) forget(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -374,7 +373,7 @@ func (a *Archiver) hasWork(r Replica) bool {
 	return len(now.offered) > 0 || now.importDue()
 }
 
-// labour is one worker: it gives one partition at a time a turn.
+// runWorker takes queued partitions one at a time and uploads their segments.
 func (a *Archiver) labour() {
 	for {
 		a.mu.Lock()
@@ -395,15 +394,15 @@ func (a *Archiver) labour() {
 	}
 }
 
-// contended reports whether a partition waits for a turn that no free worker can give it.
+// workersContended reports whether more partitions are queued than free workers can take.
 func (a *Archiver) contended() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.turns+len(a.ready) > a.cfg.Workers
 }
 
-// borrow takes a place for a further upload of a turn that has so many already. The turns
-// get equal shares (A5).
+// acquireUploadSlot reserves a slot for one more parallel upload of a partition; has
+// counts its current uploads. Running partitions get equal shares of the slots (A5).
 func (a *Archiver) borrow(has int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -415,7 +414,6 @@ func (a *Archiver) borrow(has int) bool {
 	return true
 }
 
-// giveBack undoes one borrow.
 func (a *Archiver) giveBack() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -437,7 +435,7 @@ func pause(failures int, err error) time.Duration {
 	return p/2 + rand.N(p/2)
 }
 
-// succeeded clears a task's failures in the middle of a turn, which may last long.
+// clearFailures resets a task's failures after a successful upload, since the task may run much longer.
 func (a *Archiver) succeeded(t *task) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -445,7 +443,7 @@ func (a *Archiver) succeeded(t *task) {
 }
 
 func (a *Archiver) finish(t *task, more bool, err error) {
-	topic := "" // of one that left meanwhile
+	topic := "" // stays empty if the replica has left this broker
 	if err != nil {
 		if r, ok := a.replica(t.tp); ok {
 			topic = r.Topic()

@@ -13,14 +13,14 @@ import (
 // ErrGap means that RemoteEndOffset is not a batch boundary of the local log.
 var ErrGap = errors.New("local segments do not continue the remote ones")
 
-// situation holds the inputs of an upload decision.
+// uploadState holds the inputs of an upload decision.
 type situation struct {
 	now      time.Time
 	settings config.Topic
 	summary  catalog.Summary
 	logStart cluster.Offset
-	// offered are the sealed segments that may leave, in order; tailBytes is
-	// the size of the local log past the last of them.
+	// archivable lists the sealed segments that may be uploaded, in order. tailBytes is
+	// the size of the local log after the last of them.
 	offered   []locallog.SegmentInfo
 	tailBytes int64
 	// urgentBelow is the end of the records that a flush waits for.
@@ -35,18 +35,17 @@ type situation struct {
 	compactedBelow, tombstonesBelow cluster.Offset
 }
 
-// action is the next step for a partition.
+// uploadAction is the next step for a partition.
 type action int8
 
 const (
 	nothing action = iota
 	align          // tell the catalog where the log starts
-	send           // the first segment offered, from RemoteEndOffset on
-	begin          // an import of this replica's log
+	send           // upload the first archivable segment, from RemoteEndOffset on
+	begin          // begin an import of this replica's log
 	refuse         // an import is due, and this replica lacks the head of the log
 )
 
-// decide gives the next action.
 func decide(s situation) action {
 	if !s.settings.Tiered || s.settings.TierCopyDisabled {
 		return nothing
@@ -96,20 +95,20 @@ func (s situation) importDue() bool {
 	return s.tombstonesBelow > end && s.whole() && sum.Floor <= sum.LogStart
 }
 
-// whole reports whether the replica has the log from its start.
+// hasWholeLog reports whether the replica has the log from its start.
 func (s situation) whole() bool { return s.localStart <= max(s.logStart, s.summary.LogStart) }
 
-// lostBatch tells whether the batch is gone at whose start uploads were to go on,
-// with nothing above the log start lost: the local log was, and began anew at the
-// log start in its middle.
+// resumeBatchIsLost reports whether the batch at which uploads should resume is gone,
+// although no record above the log start is. That happens when a lost local log
+// restarts at a log start offset in the middle of that batch.
 func (s situation) lostBatch(firstLocal cluster.Offset) bool {
 	return s.summary.RemoteEnd < firstLocal && firstLocal <= s.logStart
 }
 
-// waits tells whether the segment's upload is put off (remote.copy.lag): until
-// it is old enough, or enough of the log follows it, whatever comes first, and
-// at the latest until local retention wants it gone. later is the size of the
-// log after it. Imports and max.compaction.lag.ms do not wait.
+// delaysUpload tells whether the segment's upload is put off (remote.copy.lag): until
+// it is old enough, or enough of the log follows it, whatever comes first, and at the
+// latest until local retention wants it gone. later is the size of the log after it.
+// Imports and max.compaction.lag.ms do not wait.
 func (s situation) waits(segment locallog.SegmentInfo, later int64) bool {
 	lag, bytes := s.settings.TierCopyLag, s.settings.TierCopyLagBytes
 	erases := s.settings.TierCompacted && s.settings.MaxCompactionLag < config.Forever
@@ -139,8 +138,7 @@ func (s situation) expired(segment locallog.SegmentInfo, later int64) bool {
 		return false
 	}
 	now, cutoff := s.now.UnixMilli(), s.now.Add(-s.settings.RetentionTime).UnixMilli()
-	// Stamps of the future say nothing about age: those stay for retention to
-	// judge.
+	// A future timestamp says nothing about age, so such a segment is left to retention.
 	old := func(stamp int64) bool { return stamp >= 0 && stamp <= now && stamp < cutoff }
 	return old(segment.MaxTimestamp) && (s.summary.LiveCount == 0 || old(s.summary.MaxTimestamp))
 }

@@ -11,13 +11,13 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// uploadFailureLasts is how long a failed upload, with none that followed, makes
-// the store count as failing.
+// uploadFailureTTL is how long the store counts as failing after the most recent
+// upload has failed.
 const uploadFailureLasts = time.Minute
 
-// health tracks whether the store can be used. It probes the store rarely, and
-// at once when an upload or a renewal of the claim fails. The renewals never pause,
-// so they show an outage to an idle broker. monitor.go adds what the guard observes.
+// storeHealth tracks whether the store can be used. It probes the store rarely, and at
+// once when an upload or a renewal of the claim fails. The renewals never pause, so
+// they show an outage to an idle broker. monitor.go adds what the guard observes.
 type health struct {
 	ownership    *location.Ownership
 	store        objstore.Store
@@ -25,7 +25,7 @@ type health struct {
 	logger       *slog.Logger
 	recovered    func()
 	readFailures func() int64
-	again        chan struct{}   // probe now
+	again        chan struct{}
 	guard        *objstore.Guard // the store; nil if it is a bare driver
 	usable       chan struct{}   // signalled by a probe that succeeds
 
@@ -36,7 +36,7 @@ type health struct {
 	putAt    time.Time
 	lastErr  error
 	lastAt   time.Time
-	down     bool // as logged
+	down     bool // the last log line reported the store as unusable
 	hanging  bool
 	logged   objstore.Traits
 }
@@ -52,14 +52,14 @@ func newHealth(cfg Config, recovered func()) *health {
 	return h
 }
 
-// Err is why the store is not worth an upload now.
+// Err returns the error of the last probe of the store, or nil.
 func (h *health) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.probeErr
 }
 
-// run probes until ctx ends.
+// run probes the object store periodically until ctx ends.
 func (h *health) run(ctx context.Context) {
 	lost := h.ownership.Lost()
 	for failures := 0; ; {
@@ -107,7 +107,6 @@ func (h *health) probe(err error) {
 	}
 }
 
-// failed records an ownership check that failed elsewhere.
 func (h *health) failed(err error) { h.probe(err) }
 
 // putFailed records an upload that the store failed.
@@ -121,7 +120,7 @@ func (h *health) putFailed(err error) {
 	}
 }
 
-// signal wakes the reader of a channel with room for one, and never blocks.
+// signal sends on a channel with a buffer of one, and never blocks.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -140,14 +139,14 @@ func (h *health) okLocked() bool {
 	return h.probed && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureLasts)
 }
 
-// noteLocked keeps the last error and logs when the store goes and comes back.
+// recordOutcomeLocked keeps the last error, and logs when the store becomes unusable or usable again.
 func (h *health) noteLocked(err error) {
 	if err != nil {
 		h.lastErr, h.lastAt = err, time.Now()
 	}
 	where := h.store.Location()
 	switch ok := h.okLocked(); {
-	case errors.Is(err, location.ErrCopy): // the lease has logged it
+	case errors.Is(err, location.ErrCopy): // tiering/location has already logged this error
 		h.down = true
 	case err != nil && !h.down:
 		h.down = true

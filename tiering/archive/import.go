@@ -18,7 +18,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 	}
 	end, epoch, err := r.SealForImport()
 	if errors.Is(err, partition.ErrNotLeader) || err == nil && epoch != s.epoch {
-		return true, nil // decide again
+		return true, nil // the caller chooses the next action afresh
 	}
 	if err == nil {
 		a.abandon(ctx, t.tp, t.intents...)
@@ -27,7 +27,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 	}
 	switch {
 	case errors.Is(err, request.ErrFencedLeaderEpoch):
-		return false, nil // the next leader begins its own
+		return false, nil // the next leader begins its own import
 	case err != nil:
 		return false, fmt.Errorf("begin the import of the compacted log: %w", err)
 	}
@@ -36,8 +36,8 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 	return true, nil
 }
 
-// errShortLeader explains why an import cannot begin. Going on would lose offsets that
-// another replica may have.
+// errLeaderLacksLogStart explains why an import cannot begin. Going on would lose
+// offsets that another replica may have.
 func errShortLeader(s situation) error {
 	return fmt.Errorf("the import of the compacted log waits, because this replica lacks the offsets %d to %d: "+
 		"elect a replica that has them; if none does, add delete to cleanup.policy and delete the records below offset %d",

@@ -7,9 +7,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// admit waits until Config.Limit allows a segment's upload. It must come before the
+// awaitRateLimit waits until Config.Limit allows a segment's upload. It must come before the
 // intent, so that no deadline runs meanwhile. A wait can take hours. If the upload is no
-// longer due after it, admit returns false and charges nothing, and the caller decides again.
+// longer due after it, it returns false and charges nothing, and the caller decides again.
 func (a *Archiver) admit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
 	turn := a.cfg.Limit.Take(segment.Bytes)
 	if turn.HasBegun() {

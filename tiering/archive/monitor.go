@@ -8,10 +8,10 @@ import (
 	"strandline/internal/backoff"
 )
 
-// watchEvery is how often the guard's findings are read. No request is sent.
+// guardPollInterval is how often objstore.Guard is asked for hangs and traits. That sends no request.
 const watchEvery = 500 * time.Millisecond
 
-// doubtEvery bounds the probes that failed reads cause. A lost object fails every read.
+// readFailureProbeInterval spaces out the probes that failed reads trigger. A lost object fails every read.
 const doubtEvery = 30 * time.Second
 
 // sleep waits, and reports false if ctx ends first.
@@ -24,8 +24,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// inspect tries the store's abilities once the location is known to be ours.
-// Uploads do not wait for it.
+// inspectStore tests which features the store supports, once this cluster is known to
+// own it. Uploads do not wait for the result.
 func (h *health) inspect(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -47,7 +47,7 @@ func (h *health) inspect(ctx context.Context) {
 	}
 }
 
-// watch carries the guard's findings into the status and the log.
+// pollGuard copies the hangs and traits that objstore.Guard observes into the status and the log.
 func (h *health) watch(ctx context.Context) {
 	var (
 		failures int64

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// flightBytesEnough is the size of a partition's uploads that keeps every stream to the
+	// inFlightBytesTarget is the size of a partition's uploads that keeps every stream to the
 	// store busy. Beyond it only a second upload starts, to fill the pauses of the first.
 	flightBytesEnough = 1 << 30
-	// deadlineShare is how many times a partition's uploads must fit into the deadline.
+	// deadlineSafetyFactor limits a partition's uploads in flight to 1/8 of what the deadline allows.
 	deadlineShare = 8
 )
 
-// pipeline is the uploads of one turn of a partition. They run at once and are published
-// in order (A2). Only the worker that has the turn calls its methods.
+// uploadPipeline runs several uploads of one partition at once, and publishes them in
+// order (A2). Only the worker that runs the partition calls its methods.
 type pipeline struct {
 	a         *Archiver
 	t         *task
@@ -29,11 +29,11 @@ type pipeline struct {
 	epoch     cluster.LeaderEpoch
 	importing bool
 
-	published cluster.Offset // the first flight starts here
-	flights   []*flight      // each but the first has a borrowed place
-	bytes     int64          // of the flights
+	published cluster.Offset // end of the published records, where the oldest attempt starts
+	flights   []*flight      // uploads in flight; each but the first holds an extra upload slot
+	bytes     int64          // total size of the uploads in flight
 	// budget is how many bytes may be in flight at the speed last seen (A10). It starts at
-	// zero, so the first segment of a turn goes alone.
+	// zero, so the first segment is uploaded alone.
 	budget float64
 }
 
@@ -67,7 +67,7 @@ func (p *pipeline) run(ctx context.Context, first locallog.SegmentInfo) error {
 	return nil
 }
 
-// end is the offset at which the next flight starts.
+// nextOffset returns the offset at which the next upload starts.
 func (p *pipeline) end() cluster.Offset {
 	if n := len(p.flights); n > 0 {
 		return p.flights[n-1].in.span.End
@@ -75,8 +75,8 @@ func (p *pipeline) end() cluster.Offset {
 	return p.published
 }
 
-// fill launches the uploads that are due and have room. It leaves every obstacle to the
-// next turn, which reports it.
+// startDueUploads starts as many due uploads as the limits allow. It stops silently at
+// any error, which the partition's next worker turn reports.
 func (p *pipeline) fill(ctx context.Context) {
 	a := p.a
 	if _, hosted := a.replica(p.t.tp); !hosted || a.contended() || a.health.Err() != nil || a.cfg.Permit() != nil {
@@ -93,7 +93,7 @@ func (p *pipeline) fill(ctx context.Context) {
 		for len(s.offered) > 0 && s.offered[0].Next <= from {
 			s.offered = s.offered[1:]
 		}
-		// An object is marked as imported when it is built, so no turn crosses an import's end.
+		// An object is marked as imported when it is built, so no pipeline crosses an import's end.
 		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || decide(s) != send {
 			return
 		}
@@ -105,13 +105,13 @@ func (p *pipeline) fill(ctx context.Context) {
 	}
 }
 
-// hasRoom tells whether a further upload of that size is of use, and safe from the deadline.
+// hasRoom reports whether one more parallel upload of this size adds throughput and meets the deadline.
 func (p *pipeline) hasRoom(bytes int64) bool {
 	useful := len(p.flights) < 2 || p.a.cfg.Ahead() && p.bytes < flightBytesEnough
 	return useful && float64(p.bytes+bytes) <= p.budget
 }
 
-// launch starts the upload of [p.end(), segment.Next).
+// startUpload starts the upload of [p.nextOffset(), segment.Next).
 func (p *pipeline) launch(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
 	p.bytes += segment.Bytes
 	f := &flight{
@@ -147,7 +147,7 @@ func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, 
 		switch {
 		case old.span.Base >= end:
 			return false
-		case old.span.Base < base: // published, though the answer was lost; or the log start passed it
+		case old.span.Base < base: // the segment was published and the response lost, or it is below the log start
 		case old.span.Base == base && old.span.End == end && old.usable(p.epoch, layout.Location):
 			in = old
 		default:
@@ -159,7 +159,7 @@ func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, 
 	return in
 }
 
-// land waits for the first flight to end, and removes it.
+// awaitOldest waits for the oldest upload to end, and removes it from the pipeline.
 func (p *pipeline) land() *flight {
 	f := p.flights[0]
 	<-f.done
@@ -170,8 +170,8 @@ func (p *pipeline) land() *flight {
 	return f
 }
 
-// keepIntent saves the intent of an unpublished flight for the next attempt, which then
-// finds the object if the store has it.
+// keepIntent saves the intent of an unpublished upload for the next attempt, which
+// then finds the object if the store has it.
 func (p *pipeline) keepIntent(ctx context.Context, f *flight) {
 	switch {
 	case f.spent:
@@ -181,8 +181,8 @@ func (p *pipeline) keepIntent(ctx context.Context, f *flight) {
 	}
 }
 
-// publish makes the segment of the first flight live, with those after it that are
-// uploaded. One round trip for each would bound the speed of small segments.
+// publish makes the oldest upload's segment live in the catalog, with the finished uploads
+// that follow it. A round trip for each would limit the throughput of small segments.
 func (p *pipeline) publish(ctx context.Context) error {
 	var ready []request.PublishSegment
 	for _, f := range p.flights {
@@ -193,7 +193,7 @@ func (p *pipeline) publish(ctx context.Context) error {
 		ready = append(ready, request.PublishSegment{Partition: p.t.tp, LeaderEpoch: p.epoch, ID: f.in.span.ID, Object: f.object})
 	}
 	var req request.Request = ready[0]
-	if len(ready) > 1 { // only flights that went ahead, so the controller knows the request
+	if len(ready) > 1 { // happens only with Config.AllowsOverlap, so the controller supports this request
 		req = request.PublishSegments{Segments: ready}
 	}
 	if err := p.a.submit(ctx, req); err != nil {
@@ -208,7 +208,7 @@ func (p *pipeline) publish(ctx context.Context) error {
 	return nil
 }
 
-// account takes note of a flight that was published.
+// recordPublished updates the byte budget, the timeout and the metrics after a segment is published.
 func (p *pipeline) account(f *flight) {
 	a, span, took := p.a, f.in.span, time.Since(f.began)
 	close(f.published)

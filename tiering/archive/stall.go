@@ -9,11 +9,11 @@ import (
 )
 
 // stallTime is how long the decided records must end at one offset before a part of a
-// segment is uploaded. Followers usually have the rest within milliseconds.
+// segment is uploaded. Followers usually have the whole segment within milliseconds.
 const stallTime = 500 * time.Millisecond
 
-// stall notices that the end of a sealed segment stays undecided. Followers with full disks
-// cannot copy that end before the store has the records that they hold.
+// stallDetector notices that the end of a sealed segment stays undecided. Followers with
+// full disks cannot copy that end before the store has the records that they hold.
 type stall struct {
 	at    cluster.Offset
 	since time.Time

@@ -30,7 +30,7 @@ type PartitionStatus struct {
 	// Pending segments are sealed and not in the tier yet.
 	PendingSegments int
 	PendingBytes    int64
-	// OldestPending is when the oldest of them was last written; zero: none.
+	// OldestPending is when the oldest pending segment was last written, or zero if none is pending.
 	OldestPending time.Time
 	LastError     string
 	Uploading     bool

@@ -17,27 +17,27 @@ import (
 	"strandline/tiering/upload"
 )
 
-// submitTimeout bounds the wait for one command.
+// submitTimeout bounds the wait for the controller to commit one request.
 const submitTimeout = 30 * time.Second
 
-// uploadMinTime is how much of an intent's time must be left to try it again.
+// uploadMinTime is the least time that must remain before an intent's deadline to retry its upload.
 const uploadMinTime = 50 * time.Millisecond
 
-// keyBlockShare is how many times larger than its key block a segment is at least.
+// segmentToKeyBlockRatio is the least ratio of a segment's size to its key block's.
 const keyBlockShare = 5
 
-// errWithheld wraps a refusal of Config.Permit.
+// errUploadNotPermitted wraps a refusal of Config.Permit.
 var errWithheld = errors.New("uploads wait")
 
-// errNotDue ends a turn whose situation changed during a wait for Config.Limit.
+// errNotDue means that an upload became unnecessary while it waited for Config.Limit.
 var errNotDue = errors.New("the upload is no longer due")
 
-// intent is an upload as the catalog knows it.
+// uploadIntent is the catalog's record of an upload, made before the upload begins.
 type intent struct {
 	span    request.SegmentSpan
 	epoch   cluster.LeaderEpoch
 	created time.Time
-	// giveUp is when the upload is cancelled, by the monotonic clock. It is zero until
+	// cancelAt is when the upload is cancelled, by the monotonic clock. It is zero until
 	// the catalog has the intent.
 	giveUp time.Time
 }
@@ -47,7 +47,7 @@ func (i *intent) usable(epoch cluster.LeaderEpoch, location string) bool {
 	return i.epoch == epoch && i.span.Location == location && time.Until(i.giveUp) > uploadMinTime
 }
 
-// step is one turn of a partition; more tells that there may be work left.
+// archivePartition carries out a partition's next action. more reports that work may be left.
 func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	r, ok := a.replica(t.tp)
 	if !ok {
@@ -112,14 +112,14 @@ func (a *Archiver) situationOf(r Replica) situation {
 	s.urgentBelow = a.urgentBelow(r.TopicPartition())
 	s.offered, s.epoch = r.Archivable(s.summary.RemoteEnd)
 	epoch, leads := r.Leading()
-	if s.leading = leads; epoch != s.epoch { // elected or deposed in between
+	if s.leading = leads; epoch != s.epoch { // leadership changed between the two reads
 		s.leading, s.offered = false, nil
 	}
 	return s
 }
 
-// overtaken reports whether a planned upload has become unnecessary. Its records
-// or replica were deleted, or it was published and the response was lost.
+// uploadIsObsolete reports whether a planned upload has become unnecessary. Its
+// records or replica were deleted, or it was published and the response was lost.
 func (a *Archiver) overtaken(tp cluster.TopicPartition, from cluster.Offset) bool {
 	if _, hosted := a.replica(tp); !hosted {
 		return true
@@ -146,8 +146,8 @@ func (a *Archiver) submit(ctx context.Context, req request.Request) error {
 	return err
 }
 
-// align tells the catalog the log start offset of a partition that had one
-// before it became tiered; where nothing is remote, uploads begin there.
+// submitLogStart tells the catalog the log start offset of a partition that was trimmed
+// before it became tiered. If nothing is remote yet, uploads begin at that offset.
 func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, start cluster.Offset) error {
 	base, err := r.BatchBase(start)
 	if err != nil {
@@ -160,31 +160,31 @@ func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpo
 	return nil
 }
 
-// flight is one attempt to upload a segment. Its goroutine owns the results until it
-// closes done.
+// uploadAttempt is one attempt to upload a segment. Its goroutine owns the results
+// until it closes done.
 type flight struct {
 	in       *intent
 	segment  locallog.SegmentInfo
 	imported bool
-	deadline time.Duration // for a new intent
+	deadline time.Duration // the upload timeout, used if the intent is new
 	began    time.Time
-	// load is the size of the segment and of those that were in flight before it.
+	// bytesInFlight is the size of the segment and of those that were in flight before it.
 	load int64
-	// ahead tells that the previous segment may be unpublished when this one is announced.
+	// ahead is set if this upload's intent may be submitted before the previous segment is published.
 	ahead bool
-	// These are closed when the flight has passed Config.Limit, has ended, and is live.
+	// These channels close when the upload has passed Config.Limit, has ended, and is published.
 	admitted, done, published chan struct{}
-	// These belong to the previous flight, if there is one to wait for. A partition thus
-	// has one place in the limit's queue.
+	// These are the previous upload's channels, or nil if there is nothing to wait for. So
+	// at most one upload of a partition queues for the rate limit.
 	admitAfter, announceAfter <-chan struct{}
 
-	// The results.
+	// The results of the upload, valid once done is closed.
 	object request.ObjectSummary
 	err    error
-	spent  bool // the intent is of no use to another attempt
+	spent  bool // a retry needs a new intent
 }
 
-// uploaded reports whether the flight has ended, and the store has its object.
+// uploaded reports whether the attempt has ended, and the store has its object.
 func (f *flight) uploaded() bool {
 	select {
 	case <-f.done:
@@ -250,7 +250,7 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
 	return nil
 }
 
-// await waits until c is closed. A nil channel counts as closed.
+// awaitClosed waits until c is closed. A nil channel counts as closed.
 func await(ctx context.Context, c <-chan struct{}) error {
 	if c != nil {
 		select {
@@ -267,7 +267,7 @@ func retriableOutcome(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// announce puts a flight's intent into the catalog (A1), and starts its deadline.
+// submitIntent puts an upload's intent into the catalog (A1), and starts its deadline.
 func (a *Archiver) announce(ctx context.Context, tp cluster.TopicPartition, f *flight) error {
 	in, giveUp := f.in, time.Now().Add(f.deadline)
 	lasts := upload.IntentLasts(f.deadline)
@@ -281,8 +281,8 @@ func (a *Archiver) announce(ctx context.Context, tp cluster.TopicPartition, f *f
 	return nil
 }
 
-// abandon gives up intents. Where the catalog cannot be told, the sweeper finds them by
-// their deadlines.
+// abandonIntents gives up intents. Where the catalog cannot be told, the sweeper finds
+// them by their deadlines.
 func (a *Archiver) abandon(ctx context.Context, tp cluster.TopicPartition, intents ...*intent) {
 	for _, in := range intents {
 		err := a.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: in.epoch, ID: in.span.ID})
@@ -294,7 +294,7 @@ func (a *Archiver) abandon(ctx context.Context, tp cluster.TopicPartition, inten
 	}
 }
 
-// build makes the object. It takes only KeyScratch and Imported from form.
+// buildObject makes the object. It takes only KeyScratch and Imported from form.
 func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedView, in *intent, form segmentobject.Source) (*segmentobject.Object, error) {
 	file := view.Handle.File()
 	position, err := positionOf(file, view.Bytes, max(in.span.Base, view.Base))
@@ -350,7 +350,7 @@ func firstWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Of
 	return locallog.SegmentInfo{}, false, nil
 }
 
-// positionOf finds the first batch at or after an offset, which must not cut one (A2).
+// positionOf returns the position of the first batch at or after an offset, which must not lie inside a batch (A2).
 func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error) {
 	var header [recordbatch.HeaderBytes]byte
 	for position := int64(0); position+recordbatch.HeaderBytes <= size; {

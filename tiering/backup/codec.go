@@ -14,8 +14,8 @@ import (
 const (
 	magic         = "SLBK"
 	formatVersion = 1
-	// queuesVersion is that of an Offsets with queues. A release that would ignore
-	// them, and so skip their records, refuses the object.
+	// queuesVersion is the format version of an Offsets with share group queues. A release
+	// that would ignore them, and so skip their records, refuses the object.
 	queuesVersion = 2
 	headerBytes   = len(magic) + 1
 	sumBytes      = 4

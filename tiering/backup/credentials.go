@@ -20,7 +20,7 @@ const (
 	declines = "strandline.backup.credentials.off"
 )
 
-// WithConsent adds a broker's setting to the features that it registers.
+// WithCredentialsFeature adds remote.backup.credentials.enable to the features that a broker registers.
 func WithConsent(features map[string]request.FeatureRange, b config.Broker) map[string]request.FeatureRange {
 	name := declines
 	if b.BackupCredentials {
@@ -30,7 +30,7 @@ func WithConsent(features map[string]request.FeatureRange, b config.Broker) map[
 	return features
 }
 
-// consent sorts the registered brokers by their setting. An older release registers none.
+// credentialSettings groups the brokers by remote.backup.credentials.enable. Older releases are unknown.
 type consent struct{ on, off, unknown []cluster.BrokerID }
 
 func consentOf(img *image.Image, self config.Broker) (c consent) {
@@ -50,8 +50,8 @@ func consentOf(img *image.Image, self config.Broker) (c consent) {
 	return c
 }
 
-// describeAgreed is Describe with only the credentials that may be in the store (B7). last
-// is the Access of the store's last snapshot.
+// snapshotWithAllowedCredentials is SnapshotOf with only the credentials that may be
+// in the store (B7). last is the Access of the store's last snapshot.
 func describeAgreed(img *image.Image, self config.Broker, last []byte) *Snapshot {
 	s, c := Describe(img, self), consentOf(img, self)
 	if !self.BackupCredentials || len(c.off)+len(c.unknown) == 0 {
@@ -59,15 +59,15 @@ func describeAgreed(img *image.Image, self config.Broker, last []byte) *Snapshot
 	}
 	var stored access.Tables
 	if len(c.off) == 0 { // a rolling upgrade must not empty the backup
-		rows, _ := access.Import(last) // a snapshot without access has none
+		rows, _ := access.Import(last) // an empty Access gives no rows
 		stored, _ = stored.Apply(rows)
 	}
 	s.setAccess(img.Access(), &stored)
 	return s
 }
 
-// setAccess gives the snapshot the tables. Unless only is nil, it leaves out the credentials
-// that only lacks.
+// setAccess stores users, ACLs and quotas in the snapshot. If the argument only is not
+// nil, credentials that are missing from it are left out.
 func (s *Snapshot) setAccess(tables access.Tables, only *access.Tables) {
 	s.Access, s.UsersLeftOut, s.UserNames = nil, 0, nil
 	if only != nil {

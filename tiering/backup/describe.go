@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// Describe returns the snapshot of an image, with the defaults of one broker. CreatedMs
-// stays 0, so equal images give equal bytes.
+// SnapshotOf returns the snapshot of an image, with the defaults of one broker.
+// CreatedMs stays 0, so equal images give equal bytes.
 func Describe(img *image.Image, b config.Broker) *Snapshot {
 	s := &Snapshot{
 		ClusterID: img.ClusterID(), Features: img.Features(), NextProducerID: img.NextProducerID(),

@@ -21,7 +21,7 @@
 //     a broker of an older release is registered, a snapshot repeats those of the last one.
 //
 // Goroutines: one seals segments, three write objects, and one flushes for full disks;
-// Keeper.Close waits for them.
+// Writer.Close waits for them.
 //
 // Errors: those of the store. Damaged and newer objects give the errors of tiering/manifest.
 package backup

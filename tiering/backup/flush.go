@@ -19,17 +19,17 @@ import (
 	"strandline/tiering/location"
 )
 
-// FlushPath is the action behind `tier flush`. Its query has run, which is unique, and perhaps topic.
+// FlushPath is the route behind `tier flush`. Its query parameters are run, a unique id, and optionally topic.
 const FlushPath = "/tier/flush"
 
 const (
-	// flushPatience is how long a flush waits for an open transaction, an election or a repair.
+	// blockedItemTimeout is how long a flush waits for an open transaction, an election or a repair.
 	flushPatience = 5 * time.Second
-	// runKept is how long a flush is remembered after its last request.
+	// flushRunTTL is how long a flush is remembered after its last request.
 	runKept = 5 * time.Minute
 )
 
-// Gap names records that a flush did not cover.
+// FlushGap names records that a flush did not cover.
 type Gap struct {
 	Topic string `json:"topic"`
 	// Partition is -1 for the whole topic.
@@ -39,27 +39,26 @@ type Gap struct {
 	Offline bool `json:"offline,omitempty"`
 }
 
-// Flushed is the state of a flush.
 type Flushed struct {
 	Done bool `json:"done"`
-	// Partitions counts those that are wholly in the store.
+	// Partitions counts the partitions that are wholly in the store.
 	Partitions int64 `json:"partitions"`
 	Bytes      int64 `json:"bytes"`
 	TotalBytes int64 `json:"totalBytes"`
 	NotCovered []Gap `json:"notCovered"`
-	// Left counts the open items, and Waiting describes one of them.
+	// Left counts the unfinished flush items, and Waiting describes one of them.
 	Left    int    `json:"left,omitempty"`
 	Waiting string `json:"waiting,omitempty"`
 }
 
-// Flushes leads flushes across all brokers. Each request takes its run one step further.
+// Flusher coordinates `tier flush` across all brokers. Each request advances its flush by one step.
 type Flushes struct {
 	Keeper *Keeper
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp  func(context.Context) error
 	Mesh     *peer.Mesh
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
-	// OnFullDisks describes the replicas for which MakeRoom flushes.
+	// OnFullDisks describes the replicas for which FlushFullDisks flushes.
 	OnFullDisks func() []partition.Status
 
 	mu   sync.Mutex
@@ -67,17 +66,17 @@ type Flushes struct {
 }
 
 type flush struct {
-	asked time.Time // guarded by Flushes.mu
+	asked time.Time // guarded by Flusher.mu
 
 	mu      sync.Mutex
 	planned bool
 	open    []Item
-	// stuck says since when an item has been held or without a leader.
+	// blockedSince records since when each item has been blocked or without a leader.
 	stuck map[Item]time.Time
 	state Flushed
 }
 
-// Flush begins or continues a run, and returns a Flushed.
+// Flush begins or continues the flush that the query names, and returns a FlushProgress.
 func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 	run := f.run(query.Get("run"))
 	run.mu.Lock()
@@ -87,7 +86,7 @@ func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 			return nil, fmt.Errorf("the flush cannot begin: %w", err)
 		}
 		if _, err := f.Keeper.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrForeign) || errors.Is(err, location.ErrCopy) {
-			return nil, err // waiting does not help
+			return nil, err // the store belongs to someone else, so waiting does not help
 		}
 		if err := run.plan(f.Keeper, query.Get("topic")); err != nil {
 			return nil, err
@@ -126,7 +125,7 @@ func (f *Flushes) SaveRecovered(ctx context.Context) error {
 	return nil
 }
 
-// begin brings the image up to date, or returns why a flush is in vain.
+// prepareFlush brings the metadata up to date, or returns why a flush cannot succeed.
 func (f *Flushes) begin(ctx context.Context) error {
 	if err := f.Keeper.cfg.Guard.Ahead(); err != nil {
 		return err
@@ -187,7 +186,7 @@ func (it Item) locate(img *image.Image, offsetsTopic string) (Gap, cluster.Broke
 	return Gap{}, snapshotWriter(img)
 }
 
-// advance asks all brokers at once.
+// advanceOnBrokers sends each open item to its broker, in parallel, and returns the updated items.
 func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (after []Item) {
 	shares := map[cluster.BrokerID][]Item{}
 	for _, it := range open {
@@ -229,7 +228,7 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 	return after
 }
 
-// settle takes the brokers' answers.
+// applyResults updates the flush's progress and open items from the items that the brokers returned.
 func (run *flush) settle(img *image.Image, offsetsTopic string, items []Item, now time.Time) {
 	s, left, cause := &run.state, int64(0), ""
 	run.open, s.Waiting = nil, ""

@@ -12,19 +12,19 @@ import (
 	"strandline/internal/peer"
 )
 
-// Item is one piece of a flush: a partition's records, or a series. The broker that
-// works on it keeps no state, so a new leader continues where the old one stopped.
+// FlushItem is one piece of a flush: a partition's records, the metadata snapshot or group offsets. The
+// broker that works on it keeps no state, so a new leader continues where the old one stopped.
 type Item struct {
-	// Partition has a zero topic for a series.
+	// Partition has a zero topic if the item is the snapshot or group offsets.
 	Partition cluster.TopicPartition `json:"partition"`
 	Series    Series                 `json:"series"`
-	// Recovery says that a recovery asks for the series, as its last step.
+	// Recovery is set if `tier recover` requests this write as its last step.
 	Recovery bool `json:"recovery,omitempty"`
 	// Sealed says that Start and End are set: the log's range when the flush reached it.
 	Sealed bool           `json:"sealed"`
 	Start  cluster.Offset `json:"start"`
 	End    cluster.Offset `json:"end"`
-	// Generation is the catalog's at that moment. An older manifest would bring erased values back.
+	// Generation is the catalog's generation at sealing. An older manifest would bring erased values back.
 	Generation int64 `json:"generation,omitempty"`
 	// Damaged says that the last step met a bad object. The manifest must then name its repair.
 	Damaged bool `json:"damaged,omitempty"`
@@ -32,14 +32,14 @@ type Item struct {
 	// Bytes is the size of the segments that are still to upload.
 	Bytes int64 `json:"bytes"`
 	Done  bool  `json:"done"`
-	// Held says that the store has all that it can get for now. Why gives the reason.
+	// Held is set if the item is blocked: nothing more can be uploaded for now. Why gives the reason.
 	Held bool   `json:"held"`
 	Why  string `json:"why"`
 }
 
 const methodFlush = "backup.flush"
 
-// Answer begins to advance the items that other brokers send.
+// RegisterHandler starts serving the flush requests of other brokers.
 func (f *Flushes) Answer() {
 	peer.Handle(f.Mesh, methodFlush, peer.InterBroker, func(ctx context.Context, _ peer.Identity, items []Item) ([]Item, error) {
 		if err := f.CatchUp(ctx); err != nil {
@@ -49,7 +49,7 @@ func (f *Flushes) Answer() {
 	})
 }
 
-// ask calls Keeper.Advance on another broker.
+// advanceOnBroker calls Writer.AdvanceFlush on another broker.
 func (f *Flushes) ask(ctx context.Context, broker cluster.BrokerID, items []Item) ([]Item, error) {
 	to, ok := f.Endpoint(broker)
 	if !ok {
@@ -58,10 +58,9 @@ func (f *Flushes) ask(ctx context.Context, broker cluster.BrokerID, items []Item
 	return peer.Call[[]Item](ctx, f.Mesh, to, methodFlush, items)
 }
 
-// advanceMax bounds one call of Advance.
 const advanceMax = 20 * time.Second
 
-// Advance takes each item one step further, and returns them in order. It does not wait for uploads.
+// AdvanceFlush takes each item one step further, and returns them in order. It does not wait for uploads.
 func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
 	ctx, cancel := context.WithTimeout(ctx, advanceMax)
 	defer cancel()
@@ -90,7 +89,7 @@ func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
 			return nil
 		})
 	}
-	_ = steps.Wait() // the items hold the errors
+	_ = steps.Wait() // each item records its own error
 	return items
 }
 

@@ -18,7 +18,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Replica is the part of a hosted partition that a Keeper uses.
+// Replica is the part of a hosted partition that a Writer uses.
 type Replica interface {
 	TopicPartition() cluster.TopicPartition
 	Settings() config.Topic
@@ -29,7 +29,7 @@ type Replica interface {
 	Roll() error
 }
 
-// Config configures a Keeper.
+// Config configures a Writer.
 type Config struct {
 	Broker    config.Broker
 	Store     objstore.Store
@@ -38,7 +38,7 @@ type Config struct {
 	Catalog   watch.Catalog
 	Replicas  func() iter.Seq[Replica]
 	Replica   func(cluster.TopicPartition) (Replica, bool)
-	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
+	// Due queues a partition whenever its replica, its topic or its catalog entry changes.
 	Due   *due.Queue
 	Gate  Gate
 	Guard Guard
@@ -49,33 +49,33 @@ type Config struct {
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
 	OffsetsTopic string
-	// Urge has the sealed records below an offset uploaded.
+	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
 	Urge func(tp cluster.TopicPartition, below cluster.Offset)
 	// UploadError returns why a partition's last upload failed, or "".
 	UploadError func(cluster.TopicPartition) string
 	// Damage names a bad object of a partition, or returns nil.
 	Damage func(cluster.TopicPartition) error
-	// Manifested is that of the sweeper.
+	// ManifestCovers reports whether a written manifest covers these offsets; see sweep.Sweeper.
 	Manifested func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error)
 	Logger     *slog.Logger
 	Now        func() time.Time
 }
 
-// Keeper does one broker's part of keeping the store close behind the cluster.
+// Writer saves metadata and group offsets to the store, and seals segments for remote.copy.max.lag.ms.
 type Keeper struct {
 	cfg    Config
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
-	tenures map[cluster.TopicPartition]*tenure // belongs to sealDue
-	// groupConfigs has a value after the configs of a group have changed.
+	tenures map[cluster.TopicPartition]*tenure // used only by sealDueSegments
+	// groupConfigs is signalled after the configs of a group have changed.
 	groupConfigs chan struct{}
 
 	mu     sync.Mutex
 	series map[Series]*series
 }
 
-// NewKeeper returns a Keeper that does nothing by itself before Start.
+// NewWriter returns a Writer that does nothing by itself before Start.
 func NewKeeper(cfg Config) *Keeper {
 	return &Keeper{cfg: cfg, cancel: func() {}, tenures: map[cluster.TopicPartition]*tenure{}, series: map[Series]*series{}, groupConfigs: make(chan struct{}, 1)}
 }
@@ -114,7 +114,7 @@ func (k *Keeper) Close() {
 
 func (k *Keeper) self() cluster.BrokerID { return cluster.BrokerID(k.cfg.Broker.NodeID) }
 
-// layers returns a topic's configs as this broker sees them.
+// configLayers returns a topic's configs as this broker sees them.
 func (k *Keeper) layers(img *image.Image, t *image.Topic) config.Layers {
 	return config.Layers{
 		Topic: t.Configs, Broker: img.BrokerConfig(k.self()), Cluster: img.BrokerConfig(cluster.NoBroker),

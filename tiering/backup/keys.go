@@ -7,19 +7,19 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// Series names the objects that replace each other: a partition of __consumer_offsets,
-// or Cluster.
+// Series identifies a sequence of backup objects, each replacing the one before. It is
+// a partition number of __consumer_offsets, or SnapshotSeries.
 type Series int32
 
-// Cluster is the series of snapshots.
+// SnapshotSeries is the series of metadata snapshots.
 const Cluster Series = -1
 
-// Name identifies an object. Within a generation and a series, keys sort by epoch and sequence.
+// ObjectName identifies an object. Within a generation and a series, keys sort by epoch and sequence.
 type Name struct {
-	// Generation is that of the writer's owner object.
+	// Generation is the owner generation of the cluster that wrote the object.
 	Generation uint64
 	Series     Series
-	// Epoch rises when a cluster finds objects that are ahead of it (B4).
+	// Epoch rises when a cluster finds backup objects newer than its own state (B4).
 	Epoch    uint64
 	Sequence uint64
 }
@@ -40,7 +40,7 @@ func (n Name) Key(l manifest.Layout) string {
 	return fmt.Sprintf("%s%020d-%020d", n.SeriesPrefix(l), n.Epoch, n.Sequence)
 }
 
-// ParseKey is the inverse of Name.Key.
+// ParseKey is the inverse of ObjectName.Key.
 func ParseKey(l manifest.Layout, key string) (Name, bool) {
 	n, rest := Name{Series: Cluster}, strings.TrimPrefix(key, Prefix(l))
 	_, err := fmt.Sscanf(rest, "%d/cluster-%d-%d", &n.Generation, &n.Epoch, &n.Sequence)

@@ -12,12 +12,12 @@ import (
 
 const (
 	sealInterval = time.Second
-	// graceShare is the part of the lag that is kept in reserve. A new leader cannot know
-	// the age of the records that it inherits, and seals them within this reserve.
+	// lagReserveDivisor keeps 1/60 of remote.copy.max.lag.ms in reserve. A new leader cannot
+	// know the age of the records that it inherits, and seals them within this reserve.
 	graceShare = 60
 )
 
-// Unbounded returns why remote.copy.max.lag.ms does not apply to a topic, or "".
+// WhyLagUnbounded returns why remote.copy.max.lag.ms does not apply to a topic, or "".
 func Unbounded(s config.Topic) string {
 	switch {
 	case neverUploads(s) != "":
@@ -40,18 +40,18 @@ func neverUploads(s config.Topic) string {
 	return ""
 }
 
-// Exposure is the part of a partition's decided records that the store lacks.
+// UnsavedRecords is the part of a partition's decided records that the store lacks.
 type Exposure struct {
 	// Records counts offsets, so it includes markers and aborted records.
 	Records int64
-	// Since is when the local segment with the first of them was begun.
+	// Since is when the local segment with the first unsaved record was begun.
 	Since time.Time
 }
 
 // savedEnd is the offset below which the store lacks nothing.
 func savedEnd(s *partition.Status) cluster.Offset { return max(s.RemoteEndOffset, s.LogStartOffset) }
 
-// Exposure returns what a loss of all disks would take from a partition.
+// UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
 func (k *Keeper) Exposure(s *partition.Status) Exposure {
 	t, ok := k.cfg.Image().TopicByID(s.Partition.Topic)
 	if !ok {
@@ -60,7 +60,7 @@ func (k *Keeper) Exposure(s *partition.Status) Exposure {
 	return exposureOf(s, time.UnixMilli(t.CreatedMs))
 }
 
-// exposureOf needs the topic's creation, because a restart dates a segment by a producer's timestamp.
+// unsavedRecordsOf needs topicCreated as a lower bound: after a restart, a producer's timestamp dates a segment.
 func exposureOf(s *partition.Status, topicCreated time.Time) Exposure {
 	from := savedEnd(s)
 	for _, segment := range s.Segments {
@@ -75,7 +75,7 @@ func exposureOf(s *partition.Status, topicCreated time.Time) Exposure {
 	return Exposure{}
 }
 
-// SealsBy returns when the lag seals a partition's active segment at the latest, or zero.
+// SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
 func (k *Keeper) SealsBy(s *partition.Status, settings config.Topic) time.Time {
 	e := k.Exposure(s)
 	if e.Records == 0 || Unbounded(settings) != "" {
@@ -84,16 +84,16 @@ func (k *Keeper) SealsBy(s *partition.Status, settings config.Topic) time.Time {
 	return (&tenure{lag: settings.TierCopyMaxLag}).due(savedEnd(s), e.Since)
 }
 
-// tenure is what a leader remembers of a partition in one leader epoch.
+// leadership is what a leader remembers of a partition in one leader epoch.
 type tenure struct {
 	epoch cluster.LeaderEpoch
 	began time.Time
-	// inherited is the log end offset at that time.
+	// inherited is the log end offset when this leadership began.
 	inherited cluster.Offset
 	lag       time.Duration
 }
 
-// due returns when exposed records from an offset on must leave (B3).
+// uploadDueAt returns when the unsaved records from an offset on must be uploaded (B3).
 func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
 	grace := t.lag / graceShare
 	at := since.Add(t.lag - grace - sealInterval)
@@ -103,7 +103,7 @@ func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
 	return at
 }
 
-// sealDue sends the records on their way that are about to exceed their topic's lag.
+// sealDueSegments seals and uploads the records that are about to exceed remote.copy.max.lag.ms.
 func (k *Keeper) sealDue(ctx context.Context) {
 	k.cfg.Due.Visit(k.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
 		if r, ok := k.cfg.Replica(tp); ok && ctx.Err() == nil {
@@ -117,7 +117,7 @@ func (k *Keeper) sealDue(ctx context.Context) {
 	})
 }
 
-// sealIfDue returns when the partition's exposed records must leave.
+// sealIfDue seals and uploads a partition's unsaved records if they are due, and returns their due time.
 func (k *Keeper) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
 	tp, now := r.TopicPartition(), k.cfg.Now()
 	if r.Withheld() != nil {

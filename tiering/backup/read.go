@@ -25,11 +25,11 @@ type Backup struct {
 	Snapshot *Snapshot
 	// Offsets has the last intact object of each series.
 	Offsets []*Offsets
-	// Damaged lists the objects that were passed over.
+	// Damaged lists the unreadable objects that were skipped.
 	Damaged []Damage
 }
 
-// Damage is an object that cannot be read.
+// DamagedObject is an object that cannot be read.
 type Damage struct {
 	Name
 	Key string
@@ -95,7 +95,7 @@ func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout
 	return b, err
 }
 
-// lastIntact reads a series from its end (B1).
+// lastIntact returns the newest intact object of a series, and the damaged objects after it (B1).
 func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []Name) (content *T, damaged []Damage, _ error) {
 	for _, n := range slices.Backward(series) {
 		data, err := objstore.ReadAll(ctx, store, n.Key(l), objectBytesMax)

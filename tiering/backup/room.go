@@ -6,19 +6,19 @@ import (
 	"strandline/broker/partition"
 )
 
-// roomBytesMin is the least that uploads must be able to free before a full disk asks for
+// freeableBytesMin is the least that uploads must be able to free before a full disk asks for
 // them. A disk that other files have filled would otherwise cause an object for every batch.
 const roomBytesMin = 1 << 20
 
-// MakeRoom takes a flush of this broker's replicas on full disks one step further. A replica
-// may remove only what the store has, and only its leader uploads.
+// FlushFullDisks takes a flush of this broker's replicas on full disks one step
+// further. A replica may remove only what the store has, and only its leader uploads.
 func (f *Flushes) MakeRoom(ctx context.Context) {
 	if items := unsaved(f.OnFullDisks()); len(items) > 0 {
 		f.advance(ctx, f.Keeper.cfg.Image(), items)
 	}
 }
 
-// unsaved returns an item for each tiered replica with records that the store lacks. It
+// unsavedItems returns an item for each tiered replica with records that the store lacks. It
 // ends where that replica does, so repeating it seals no further segment on the leader.
 func unsaved(replicas []partition.Status) (items []Item) {
 	var bytes int64

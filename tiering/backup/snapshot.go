@@ -21,15 +21,15 @@ type Snapshot struct {
 	Access []byte `json:"access,omitempty"`
 	// UsersLeftOut counts the SCRAM credentials that Access lacks.
 	UsersLeftOut int `json:"usersLeftOut,omitempty"`
-	// UserNames are the users of those credentials.
+	// UserNames lists the users whose SCRAM credentials Access lacks.
 	UserNames []string `json:"userNames,omitempty"`
 	// TopicDefaults has every default for topics that the brokers set, under the broker's
 	// key. It is nil only in snapshots of releases that wrote just Topic.Inherited.
 	TopicDefaults map[string]string `json:"topicDefaults"`
 	// Deleted has the settings of topics that may still be undeleted.
 	Deleted map[TopicID]image.DeletedTopic `json:"deleted,omitempty"`
-	// RestWaits says that the previous snapshot's cluster is not wholly recovered. What that
-	// snapshot has still counts, apart from Settled.
+	// PartlyRecovered is set if this cluster has recovered only part of a lost cluster.
+	// The lost cluster's snapshot then still applies, except for the items in Settled.
 	RestWaits bool         `json:"restWaits,omitempty"`
 	Settled   []image.Mark `json:"settled,omitempty"`
 }
@@ -67,7 +67,7 @@ type Topic struct {
 type Offsets struct {
 	CreatedMs int64   `json:"createdMs"`
 	Groups    []Group `json:"groups"`
-	// Queues are those of the share groups in the same partition, ordered by group.
+	// Queues holds the share groups' state in this partition of __consumer_offsets, ordered by group.
 	Queues []Queue `json:"queues,omitempty"`
 }
 
@@ -76,7 +76,7 @@ type Queue struct {
 	Group     string  `json:"group"`
 	Topic     TopicID `json:"topicId"`
 	Partition int32   `json:"partition"`
-	// Start is -1 while it is undecided.
+	// Start is the share partition's start offset, or -1 if it is not initialized yet.
 	Start       cluster.Offset `json:"start"`
 	Runs        []Run          `json:"runs,omitempty"`
 	Retries     int64          `json:"retries,omitempty"`
@@ -85,7 +85,7 @@ type Queue struct {
 	Dropped     int64          `json:"dropped,omitempty"`
 }
 
-// Run is a group.Run.
+// QueueRun is a range of offsets with one delivery state: the JSON form of group.Run.
 type Run struct {
 	First      cluster.Offset `json:"first"`
 	Last       cluster.Offset `json:"last"`

@@ -34,31 +34,31 @@ var (
 	errRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
 )
 
-// occasion is why a series is saved.
+// saveTrigger says why a snapshot or group offsets are saved.
 type occasion int
 
 const (
-	onTick     occasion = iota // a series whose log has not moved is not read
-	onFlush                    // it is always read
-	onRecovery                 // it is also written although the recovery has not ended
+	onTick     occasion = iota // periodic: skips a series whose log has not advanced
+	onFlush                    // `tier flush`: always reads the series
+	onRecovery                 // `tier recover`: writes the series although the recovery has not ended
 )
 
-// premature reports whether a series must wait for a recovery (B6).
+// mustAwaitRecovery reports whether a series must wait for a recovery (B6).
 func (o occasion) premature(img *image.Image, id Series) bool {
 	return o != onRecovery && (img.Recovering() || id == Cluster && len(img.Held(cluster.HoldOffline)) > 0)
 }
 
-// renews reports whether a series is written although it has not changed. A plan shows the
-// snapshot's date, and an old date after a flush would read as a failure.
+// forcesWrite reports whether a series is written although it has not changed. A plan
+// shows the snapshot's date, and an old date after a flush would read as a failure.
 func (o occasion) renews(id Series) bool { return o == onFlush && id == Cluster }
 
 type digest [sha256.Size]byte
 
-// content is a Snapshot or an Offsets, read at one position.
+// seriesContent is a Snapshot or an Offsets, read at one position.
 type content struct {
 	sum    digest
 	empty  bool
-	access []byte // of a Snapshot
+	access []byte // Snapshot.Access; nil for group offsets
 	encode func(now time.Time) ([]byte, error)
 }
 
@@ -71,26 +71,26 @@ func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) content
 	}}
 }
 
-// place says where the writer of a series stands. term changes whenever another broker
-// may have written. position is the metadata's index, or the offsets partition's end.
+// writerPosition says where the writer of a series stands. term changes whenever another
+// broker may have written. position is the metadata's index, or the offsets partition's end.
 type place struct {
 	term     int64
 	position uint64
 }
 
-// series is what the writer knows of its objects.
+// seriesState is what this broker knows of the stored objects of one Series.
 type series struct {
 	turn chan struct{} // guards the fields up to checks
 	// names, sum and access describe the store during at.term, if known is set.
 	known  bool
 	names  []Name
 	sum    digest
-	access []byte // of the last snapshot
+	access []byte // the Access field of the last stored snapshot
 	at     place
-	// checks counts the saves at this place. A coordinator's view may trail its log at the first.
+	// checks counts the saves at this position. At the first save, the coordinator may still lag behind its log.
 	checks int
 
-	// Guarded by Keeper.mu.
+	// Guarded by Writer.mu.
 	failingSince time.Time
 	err          error
 }
@@ -106,7 +106,7 @@ func snapshotWriter(img *image.Image) cluster.BrokerID {
 	return writer
 }
 
-// placeOf reports whether this broker writes a series, and where it stands.
+// writerPositionOf returns this broker's position in a series, or false if another broker writes the series.
 func (k *Keeper) placeOf(id Series) (place, bool) {
 	img := k.cfg.Image()
 	if id == Cluster {
@@ -157,12 +157,12 @@ func (k *Keeper) saveAll(ctx context.Context) {
 			saves.Go(func() error { return save(Series(i)) })
 		}
 	}
-	_ = saves.Wait() // Behind reports failures
+	_ = saves.Wait() // FailingFor reports the errors
 	_ = save(Cluster)
 }
 
-// saveFirst writes a snapshot at a new cluster's first upload, if that precedes the first tick.
-// A recovery takes records without a snapshot for a loss.
+// saveFirstSnapshot writes a snapshot at a new cluster's first upload, if that
+// precedes the first tick. A recovery takes records without a snapshot for a loss.
 func (k *Keeper) saveFirst(ctx context.Context) {
 	if k.hasUploads() {
 		return
@@ -216,7 +216,7 @@ func (k *Keeper) saveNewQueues(ctx context.Context) {
 	}
 }
 
-// Follow takes in a change of the metadata. It does not block.
+// MetadataChanged schedules a snapshot if group configs have changed. It does not block.
 func (k *Keeper) Follow(_ *image.Image, d *image.Delta) {
 	if len(d.Groups) > 0 && d.From.Index() > 0 { // the first delta has the whole image
 		select {
@@ -294,8 +294,8 @@ func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) 
 	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.write(ctx, layout, id, s, on) })
 }
 
-// write adds an object unless the last one has the same content. The listing precedes
-// the confirmation, so an object past this broker's position is not a successor's.
+// writeIfChanged adds an object unless the last one has the same content. The listing
+// precedes the confirmation, so an object past this broker's position is not a successor's.
 func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s *series, on occasion) error {
 	first := Name{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
@@ -364,7 +364,7 @@ func (k *Keeper) prune(ctx context.Context, layout manifest.Layout, s *series) {
 	}
 }
 
-// learn lists a series and reads its last object. A damaged one equals no content.
+// loadSeries lists a series and reads its last object. A damaged one equals no content.
 func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, s *series) error {
 	s.names, s.sum, s.access = nil, digest{}, nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
@@ -390,7 +390,7 @@ func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, 
 	return err
 }
 
-// Behind returns for how long this broker has failed to write metadata or group offsets, and why.
+// FailingFor returns for how long this broker has failed to write metadata or group offsets, and why.
 func (k *Keeper) Behind() (longest time.Duration, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

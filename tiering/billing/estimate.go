@@ -16,7 +16,7 @@ type Estimate struct {
 	Coverage
 }
 
-// Coverage says what a projection rests on.
+// Coverage says which brokers, and how much time, a monthly projection is based on.
 type Coverage struct {
 	// ObservedSeconds is the shortest observation of a broker.
 	ObservedSeconds float64 `json:"observedSeconds"`
@@ -28,7 +28,7 @@ type Coverage struct {
 	Missing  []cluster.BrokerID `json:"missingBrokers,omitempty"`
 }
 
-// observe notes how long a broker has observed.
+// observe records for how many seconds a broker has measured its usage.
 func (c *Coverage) observe(id cluster.BrokerID, seconds float64) {
 	if seconds < observedMin.Seconds() {
 		c.Starting = append(c.Starting, id)
@@ -42,7 +42,6 @@ func (c *Coverage) finish() { c.Rough = c.ObservedSeconds < window.Seconds() || 
 // Complete reports whether the projection has every broker.
 func (c Coverage) Complete() bool { return len(c.Missing)+len(c.Starting) == 0 }
 
-// Line is one item of an Estimate.
 type Line struct {
 	Item            string  `json:"item"`
 	SinceStart      float64 `json:"sinceStart"` // requests or bytes; 0 for storage
@@ -51,7 +50,7 @@ type Line struct {
 	DollarsPerMonth float64 `json:"dollarsPerMonth"`
 }
 
-// NewEstimate sums the brokers' readings. A broker that gave none maps to nil.
+// NewEstimate sums the brokers' readings. A broker without a reading has a nil entry.
 func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, prices config.Prices) *Estimate {
 	e := &Estimate{}
 	sinceStart, perMonth := Amounts{}, Amounts{Storage: float64(storedBytes)}
@@ -85,7 +84,7 @@ func (e *Estimate) StorageCost(bytes int64) float64 {
 	return 0
 }
 
-// Reprice applies other prices. An item that they lack keeps its price.
+// Reprice recomputes the estimate. An item that is missing from prices keeps its price.
 func (e *Estimate) Reprice(prices config.Prices) {
 	e.DollarsPerMonth = 0
 	for i := range e.Items {

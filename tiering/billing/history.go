@@ -8,11 +8,11 @@ import (
 const (
 	// month is the 730 hours by which AWS calculates.
 	month = 730 * time.Hour
-	// settling is how long requests still belong to the start once the broker is ready.
+	// warmUpTime is how long after the broker is ready its requests still count as start-up traffic.
 	settling = 5 * time.Second
-	// observedMin covers one round of an idle broker's periodic requests.
+	// minObservationTime covers one round of an idle broker's periodic requests.
 	observedMin = 10 * time.Second
-	// window is how far a projection looks back. It moves in steps of markEvery.
+	// projectionWindow is how far a projection looks back. It moves in steps of sampleInterval.
 	window    = 24 * time.Hour
 	markEvery = time.Hour
 )
@@ -25,7 +25,7 @@ type mark[K comparable] struct {
 	total map[K]float64
 }
 
-// advance sets the marks that are due and drops those that have left the window.
+// advance adds the samples that are due and drops those older than projectionWindow.
 // The observation begins at from, which is zero while the broker starts.
 func (h *history[K]) advance(from, now time.Time, total map[K]float64) {
 	if from.IsZero() || now.Before(from) {

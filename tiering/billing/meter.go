@@ -11,7 +11,7 @@ import (
 type Reading struct {
 	// SinceStart counts everything, the requests of the start included.
 	SinceStart Amounts `json:"sinceStart"`
-	// PerMonth projects the last ObservedSeconds. It is nil while those are too few.
+	// PerMonth extrapolates the last ObservedSeconds to a month. It is nil while that time is too short.
 	PerMonth        Amounts `json:"perMonth"`
 	ObservedSeconds float64 `json:"observedSeconds"`
 }

@@ -10,13 +10,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// referenceShare is the size of a reference, as a share of a batch of 16 KiB.
+// referenceSizeRatio is the size of a bundle reference divided by that of a 16 KiB batch.
 const referenceShare = 0.01
 
 // The reasons why a topic would write no bundle.
 const (
 	OneZone      = "oneZone"      // no partition has replicas in two zones
-	SmallBundles = "smallBundles" // they would stay below bucket.write.min.bytes
+	SmallBundles = "smallBundles" // the bundles would stay below bucket.write.min.bytes
 )
 
 // Saving is what write.path=bucket would change in a month. It assumes a steady rate that
@@ -30,7 +30,7 @@ type Saving struct {
 	AvoidedBytes float64 `json:"avoidedBytes"`
 	// Store is the use of the store beyond that of the present bucket topics.
 	Store Amounts `json:"store"`
-	// UntunedShare is the share of the produced bytes that would go direct, and save nothing.
+	// UntunedShare is the share of the produced bytes that would bypass bundles, and save nothing.
 	UntunedShare float64 `json:"untunedShare,omitempty"`
 	// NoBundles is OneZone, SmallBundles or "".
 	NoBundles string `json:"noBundles,omitempty"`
@@ -44,16 +44,16 @@ func (s *Saving) reprice(prices config.Prices) {
 	s.DollarsPerMonth = s.TrafficDollars - s.StoreDollars
 }
 
-// load describes an ordinary topic. Its amounts are bytes a month.
+// topicTraffic describes an ordinary topic. Its amounts are bytes a month.
 type load struct {
-	brokers  []cluster.BrokerID // with replicas; none if the topic would take the ordinary path
-	produced float64            // without untuned
-	untuned  float64            // produced by clients that would go direct
-	bundled  float64            // between zones, which bundles would avoid
-	steered  float64            // between zones, which consumers would read in their own
+	brokers  []cluster.BrokerID // brokers with replicas; empty if no partition spans two zones
+	produced float64            // produced bytes, not counting untuned
+	untuned  float64            // bytes from producers that would bypass bundles
+	bundled  float64            // cross-zone bytes that bundles would avoid
+	steered  float64            // cross-zone bytes that consumers would read in their own zone instead
 }
 
-// planner knows the cluster into which a topic would be switched.
+// savingEstimator estimates what switching topics to write.path=bucket would save in a cluster.
 type planner struct {
 	bucket   config.Bucket
 	racks    map[cluster.BrokerID]string
@@ -114,7 +114,7 @@ func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
 	return l
 }
 
-// bundles returns how many bundles a month a broker writes that receives these bytes a month.
+// bundlesPerMonth returns how many bundles a broker writes for the given monthly bytes.
 func (p planner) bundles(bytes float64) float64 {
 	n := max(month.Seconds()/max(p.bucket.Linger, time.Millisecond).Seconds(), bytes/float64(p.bucket.MaxBytes))
 	if bytes == 0 || bytes/n < float64(p.bucket.MinBytes) {
@@ -123,7 +123,7 @@ func (p planner) bundles(bytes float64) float64 {
 	return n
 }
 
-// saving switches the topics together. A broker's topics share its bundles.
+// saving estimates the effect of switching all these topics at once. A broker's topics share its bundles.
 func (p planner) saving(loads ...load) *Saving {
 	added, readers := map[cluster.BrokerID]float64{}, map[cluster.BrokerID]int{}
 	for _, l := range loads {

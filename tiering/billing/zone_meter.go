@@ -10,11 +10,11 @@ import (
 	"strandline/broker/bucket/traffic"
 )
 
-// clientsSent is how many clients a broker reports. The cluster's ten largest are among
-// them unless many clients are about as large.
+// reportedClientsMax is how many clients a broker reports. The cluster's ten largest
+// are among them unless many clients are about as large.
 const clientsSent = 100
 
-// Bytes is a count and its projection.
+// Bytes is a byte count since the broker's start, and its projection to a month.
 type Bytes struct {
 	SinceStart float64 `json:"sinceStart"`
 	PerMonth   float64 `json:"perMonth"`
@@ -34,7 +34,7 @@ type ZoneReading struct {
 	Flows    []FlowBytes  `json:"flows"`
 	Clients  []ZoneClient `json:"clients"`
 	HeldBack []ZoneClient `json:"heldBack,omitempty"`
-	// Direct has the bytes of bucket topics that took no bundle, by reason.
+	// Direct has the bytes of bucket topics that bypassed bundles, by reason.
 	Direct map[string]Bytes `json:"direct"`
 	// ObservedSeconds is 0 while the observation is too short for a projection.
 	ObservedSeconds float64 `json:"observedSeconds"`
@@ -59,7 +59,7 @@ type ZoneMeter struct {
 	direct            history[string]
 }
 
-// Run reads the counters at each mark until ctx ends. Call it once the broker is ready.
+// Run reads the counters every sampleInterval until ctx ends. Call it once the broker is ready.
 func (m *ZoneMeter) Run(ctx context.Context) {
 	next := time.Now().Add(settling)
 	m.mu.Lock()

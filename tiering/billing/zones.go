@@ -14,10 +14,10 @@ import (
 // Zone is the key of config.Prices for a GiB between zones. It is no item of the store's bill.
 const Zone = "zone"
 
-// Unknown is the cause of all bytes of clients without a zone. They may or may not cross zones.
+// UnknownCause labels the traffic of clients whose zone is unknown. It may or may not cross zones.
 const Unknown = "unknown"
 
-// clientsNamed is how many clients each list of an estimate names.
+// listedClientsMax is how many clients each list of an estimate names.
 const clientsNamed = 10
 
 // ZoneCauses lists the causes of bytes between zones, in the order of a bill.
@@ -44,9 +44,9 @@ type Priced struct {
 
 // ZoneCost is the traffic of one topic or of many.
 type ZoneCost struct {
-	// DollarsPerMonth leaves out the cause Unknown.
+	// DollarsPerMonth leaves out the traffic of clients whose zone is unknown.
 	DollarsPerMonth float64            `json:"dollarsPerMonth"`
-	Causes          map[string]*Priced `json:"causes"` // has each of ZoneCauses
+	Causes          map[string]*Priced `json:"causes"` // has an entry for each of ZoneCauses
 	// Switch is what write.path=bucket would change for the ordinary topics. It is nil without
 	// such topics, and while the projection lacks a broker.
 	Switch *Saving `json:"switch,omitempty"`
@@ -67,16 +67,16 @@ type ZoneClient struct {
 
 // ZoneEstimate is a month's bill for traffic between zones. Scripts rely on the field names.
 type ZoneEstimate struct {
-	ZoneCost              // of Topics
-	Topics   []*ZoneTopic `json:"topics"`                       // with such traffic, the largest first
-	Clients  []ZoneClient `json:"clientsWithoutZone,omitempty"` // the largest
-	// HeldBack are the largest clients that go direct because the store held them back.
+	ZoneCost              // the sum over Topics
+	Topics   []*ZoneTopic `json:"topics"`                       // topics with cross-zone traffic, largest first
+	Clients  []ZoneClient `json:"clientsWithoutZone,omitempty"` // the largest clients whose zone is unknown
+	// HeldBack are the largest clients that bypass bundles because the store slowed them down.
 	HeldBack []ZoneClient `json:"clientsHeldBack,omitempty"`
-	// Direct has the bytes of all bucket topics that took no bundle, by reason.
+	// Direct has the bytes of all bucket topics that bypassed bundles, by reason.
 	Direct map[string]Bytes `json:"direct,omitempty"`
 	Prices config.Prices    `json:"prices"`
 	Coverage
-	// WithoutRack are the brokers that count nothing, and that no other broker's count includes.
+	// WithoutRack lists the brokers without broker.rack. No broker counts their traffic.
 	WithoutRack []cluster.BrokerID `json:"brokersWithoutRack,omitempty"`
 }
 
@@ -164,7 +164,7 @@ func (c *ZoneCost) total() (sum Bytes) {
 	return sum
 }
 
-// Reprice applies other prices. An item that they lack keeps its price.
+// Reprice recomputes the estimate. An item that is missing from prices keeps its price.
 func (e *ZoneEstimate) Reprice(prices config.Prices) {
 	maps.Copy(e.Prices, prices)
 	e.reprice(e.Prices)

@@ -8,30 +8,30 @@ import (
 
 const (
 	// The first probe after a failure waits between these bounds. The wait doubles each time
-	// that the store fails again before it has served trustAfter requests in a row.
+	// that the store fails again before it has served successesToResetBackoff requests in a row.
 	holdMin    = 500 * time.Millisecond
 	holdMax    = time.Minute
 	trustAfter = 8
 	// probeEvery is the pause after a failed probe.
 	probeEvery = time.Second
-	// wantedFor is how long a refused call counts as demand, for the metric.
+	// refusalMetricWindow is how long the metric reports the breaker as refusing after a refused call.
 	wantedFor = time.Minute
 )
 
-// breaker decides whether requests of one verb are sent (U2). Its zero value sends them.
+// circuitBreaker decides whether requests of one verb are sent (U2). Its zero value sends them.
 type breaker struct {
 	cause error // why requests are not sent; nil while they are
 	// period counts the changes of state. The outcome of a request counts only within the
 	// period in which it began.
 	period    int
 	strikes   int
-	successes int // in a row
+	successes int // consecutive successful requests
 	probing   bool
 	probeAt   time.Time
 	refused   time.Time // the last call that was refused
 }
 
-// record notes the outcome of a request, and reports whether it stops further ones.
+// record notes the outcome of a request, and reports whether that trips the breaker.
 func (b *breaker) record(period int, err error, now time.Time) (tripped bool) {
 	switch {
 	case period != b.period:
@@ -47,7 +47,7 @@ func (b *breaker) record(period int, err error, now time.Time) (tripped bool) {
 	return false
 }
 
-// refuse notes a refused call, and reports whether the caller must start a probe.
+// recordRefusal notes a refused call, and reports whether the caller must start a probe.
 func (b *breaker) refuse(now time.Time) (probe bool) {
 	b.refused = now
 	probe = !b.probing && !now.Before(b.probeAt)

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// keepFor is how long a span stays in memory. A leader keeps its references as long.
+	// cacheTTL is how long a bundle's byte range stays cached. A leader keeps its references as long.
 	keepFor = 30 * time.Second
-	// entryBytes is charged for an entry besides its bytes.
+	// entryOverheadBytes is charged for an entry besides its bytes.
 	entryBytes = 512
 )
 
-// entry is a span in memory or on its way. This broker's own bundles are held whole, under a
-// span without a position and a length.
+// cacheEntry is a bundle's byte range, cached or being downloaded. This broker's own
+// bundles are held whole, under a span without a position and a length.
 type entry struct {
 	span    bundle.Span
 	added   time.Time
@@ -46,7 +46,7 @@ type cache struct {
 	limit, used int
 	entries     map[bundle.Span]*entry
 	order       list.List   // oldest first
-	timer       *time.Timer // nil while it is not running
+	timer       *time.Timer // the expiry timer; nil while it is not running
 }
 
 // add evicts the oldest finished entries to make room. It returns nil, and evicts nothing, if
@@ -86,7 +86,7 @@ func (c *cache) remove(e *entry) {
 	}
 }
 
-// expire removes old entries, and returns the time until the next one is old.
+// expire removes the entries older than cacheTTL, and returns the time until the next entry expires.
 func (c *cache) expire(now time.Time) (wait time.Duration, left bool) {
 	for c.order.Len() > 0 {
 		e := c.order.Front().Value.(*entry)

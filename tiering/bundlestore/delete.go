@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	// While bundles exist, they are listed so many times within their retention.
+	// While bundles exist, they are listed this many times within their retention.
 	passesPerRetention = 10
 	passEveryMin       = 500 * time.Millisecond
-	// idleEveryMin bounds the listings of an idle cluster with a short retention.
+	// idleListIntervalMin bounds the listings of an idle cluster with a short retention.
 	idleEveryMin = 10 * time.Second
-	// claimCheckEvery is how often a broker without its claim checks for it. That sends no request.
+	// claimCheckEvery is how often a broker without the right to delete checks for it. That sends no request.
 	claimCheckEvery = time.Second
-	// stampPrecision is the coarsest unit of a store's modification times.
+	// modTimePrecision is the coarsest unit of a store's modification times.
 	stampPrecision = time.Second
 	deleteBatch    = 1000
-	// listAllEvery is how often a listing includes the minutes that were emptied.
+	// listAllEvery is how often a listing includes the per-minute prefixes that were already emptied.
 	listAllEvery = 24 * time.Hour
-	// reportAfter is how long deletion must fail before DeletionError says so.
+	// deletionErrorDelay is how long deletion must fail before DeletionError says so.
 	reportAfter = 10 * time.Second
 )
 
@@ -64,7 +64,7 @@ type deleter struct {
 	s       *Store
 	clock   storeClock
 	listed  time.Time // when the last pass began that found no bundle; zero after any other pass
-	uses    uint64    // Store.uses at that time
+	uses    uint64    // the value of Store.uses when listed was set
 	failing time.Time // since when every pass has failed; zero after a success
 	found   bool      // bundles were listed or used since the store was last seen without any
 	// from is the minute at which listings start, in Unix minutes; 0 lists everything. In a
@@ -121,7 +121,7 @@ func (d *deleter) run(ctx context.Context) {
 	}
 }
 
-// report logs the first of a series of failures, and sets DeletionError if they last.
+// reportOutcome logs the first of a series of failures, and sets DeletionError if they last.
 func (d *deleter) report(err error) {
 	var lasting error
 	switch {
@@ -138,8 +138,8 @@ func (d *deleter) report(err error) {
 	d.s.deletionErr = lasting
 }
 
-// due reports whether the store may hold bundles. Brokers write some that this one never
-// reads, so even an idle one lists now and then.
+// listingDue reports whether the store may hold bundles. Brokers write some that this
+// one never reads, so even an idle one lists now and then.
 func (d *deleter) due() bool {
 	return d.listed.IsZero() || d.uses != d.s.uses.Load() ||
 		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleEveryMin)
@@ -157,7 +157,7 @@ func (d *deleter) startAfter(prefix string) string {
 	return prefix + time.Unix(d.from*60, 0).UTC().Format(minuteLayout)
 }
 
-// noteRecovery sets or clears keepUntil.
+// updateRecoveryHold sets keepUntil during a recovery, so that earlier bundles stay, and clears it afterwards.
 func (d *deleter) noteRecovery(ctx context.Context) (err error) {
 	if !d.Recovering() {
 		d.keepUntil = time.Time{}
@@ -167,7 +167,7 @@ func (d *deleter) noteRecovery(ctx context.Context) (err error) {
 	return err
 }
 
-// pass lists the bundles and deletes the old ones.
+// deleteExpired lists the bundles and deletes the old ones.
 func (d *deleter) pass(ctx context.Context) error {
 	store, age := d.s.cfg.Store, d.s.cfg.Settings.Retention+stampPrecision
 	prefix, began := manifest.BundlePrefix(store.Location()), time.Now()
@@ -252,7 +252,7 @@ type storeClock []sighting
 
 type sighting struct{ stamp, at time.Time }
 
-// saw notes that the store's clock had reached stamp at a local time.
+// addSample notes that the store's clock had reached stamp at a local time.
 func (c *storeClock) saw(stamp, at time.Time) { *c = append(*c, sighting{stamp, at}) }
 
 func (c storeClock) reached(now time.Time) (latest time.Time) {
@@ -264,8 +264,8 @@ func (c storeClock) reached(now time.Time) (latest time.Time) {
 	return latest
 }
 
-// forget drops the sightings of expired objects. So a stamp from the future shortens
-// the life of bundles for one retention only.
+// dropOldSamples drops the samples of expired objects. So a timestamp from the future
+// shortens the life of bundles for one retention only.
 func (c *storeClock) forget(now time.Time, age time.Duration) {
 	*c = slices.DeleteFunc(*c, func(s sighting) bool { return now.Sub(s.at) >= age })
 }

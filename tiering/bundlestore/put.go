@@ -42,7 +42,7 @@ func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.Written, 
 	began, w := time.Now(), assemble(parts)
 	w.ID, err = s.putHedged(ctx, objstore.NewBytesBody(w.Bytes))
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		return nil, err // this says nothing about the store
+		return nil, err // this error does not count as a failure of the store
 	}
 	probeBytes := int64(min(len(w.Bytes), probeBytesMax))
 	s.mu.Lock()
@@ -123,7 +123,7 @@ func (s *Store) putOnce(ctx context.Context, body objstore.Body) (bundle.ID, err
 	return id, err
 }
 
-// zeros is the content of a probe.
+// zeroReader supplies the zero bytes that a probe uploads.
 type zeros struct{}
 
 func (zeros) ReadAt(p []byte, _ int64) (int, error) {

@@ -96,7 +96,7 @@ func (s *Store) download(e *entry, period int) {
 		e.finish(nil, err)
 	}
 	s.record(&s.reads, period, err, func(ctx context.Context) error {
-		// The bundle may have expired by now. That answer, too, shows a store that works.
+		// The bundle may have expired by now, but "not found" also shows that the store works.
 		if _, err := s.get(ctx, span, min(span.Length, probeBytesMax)); !missing(err) {
 			return err
 		}
@@ -111,7 +111,7 @@ func (s *Store) get(ctx context.Context, span bundle.Span, length int) ([]byte, 
 	return b, err
 }
 
-// missing reports whether the store answered that the object is absent or too short.
+// isMissing reports whether the store answered that the object is absent or too short.
 func missing(err error) bool {
 	var failure *objstore.Error
 	if !errors.As(err, &failure) {

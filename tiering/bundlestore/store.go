@@ -31,7 +31,7 @@ const probeBytesMax = 1 << 20
 
 // Config configures a Store.
 type Config struct {
-	// Store should have limits of its own; see objstore.Apart.
+	// Store should have limits of its own; see objstore.WithSeparateLimits.
 	Store    objstore.Store
 	Broker   cluster.BrokerID
 	Settings config.Bucket
@@ -39,10 +39,10 @@ type Config struct {
 	Permit  func() error
 	Metrics *Metrics
 	Logger  *slog.Logger
-	Now     func() time.Time // for the minute in a key
+	Now     func() time.Time // gives the minute in a bundle's key
 }
 
-// side is the state of the writes or of the downloads.
+// verbBreaker is the circuit breaker and the probe of either PUTs or GETs.
 type side struct {
 	breaker
 	verb objstore.Verb
@@ -62,8 +62,8 @@ type Store struct {
 
 	mu            sync.Mutex
 	writes, reads side
-	forbidden     bool          // by Permit, at the last call
-	usualPut      time.Duration // a moving average
+	forbidden     bool          // Config.Permit refused the last write
+	usualPut      time.Duration // moving average of the PUT latency
 	misses        int           // downloads in a row that found no bundle
 	cache         cache
 	oldestUsed    int64 // the lowest minute of the bundles written or downloaded since the last listing
@@ -92,7 +92,7 @@ func (s *Store) Close() {
 	s.running.Wait()
 }
 
-// used tells the deleter that a bundle may exist.
+// recordUse tells the deleter that a bundle may exist.
 func (s *Store) used(id bundle.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,8 +107,8 @@ func (s *Store) spawn(f func()) {
 	}
 }
 
-// bounded runs a request, and returns at the timeout even if the request does not (U1). Only
-// a goroutine from spawn may call it.
+// runWithTimeout runs a request, and returns at the timeout even if the request does
+// not (U1). Only a goroutine from spawn may call it.
 func (s *Store) bounded(request func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
@@ -123,7 +123,7 @@ func (s *Store) bounded(request func(context.Context) error) error {
 	}
 }
 
-// admit returns why no request may be sent now, and starts a probe if one is due. mu is held.
+// admitRequest returns why no request may be sent now, and starts a probe if one is due. mu is held.
 func (s *Store) admit(d *side) error {
 	if s.ctx.Err() != nil {
 		return objstore.ErrClosed
@@ -144,7 +144,7 @@ func (s *Store) admit(d *side) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, d.cause)
 }
 
-// record notes the outcome of a request that began in the given period. mu is held.
+// recordOutcome notes the outcome of a request that began in the given period. mu is held.
 func (s *Store) record(d *side, period int, err error, probe func(context.Context) error) {
 	if s.ctx.Err() == nil && d.record(period, err, time.Now()) {
 		d.probe = probe

@@ -34,44 +34,44 @@ type Compactor struct {
 
 	mu      sync.Mutex
 	tasks   map[cluster.TopicPartition]*task
-	awake   map[cluster.TopicPartition]*task // the tasks that have or want a turn
+	awake   map[cluster.TopicPartition]*task // the tasks that run or wait for a worker
 	workers background.Workers
 }
 
-// tenure is what a task is started for. A change of it ends the task.
+// leadership is the leader state under which a task runs. Any change of it ends the task.
 type tenure struct {
 	replica Replica
 	epoch   cluster.LeaderEpoch
-	// A held partition is only indexed, and a withheld one gets no turn. Both can be overdue.
+	// held: a recovery allows only indexing. withheld: no work is allowed. Erasure can be overdue in both.
 	held, withheld bool
 }
 
-// task is the work on one partition during one tenure.
+// partitionTask is the compaction state of one partition during one leadership.
 type task struct {
 	tenure
 	tp    cluster.TopicPartition
-	since time.Time // of the leader epoch
+	since time.Time // when this broker began to lead in this epoch
 	// compactedBelow bounds the tombstones that any replica may have removed from its log.
 	compactedBelow cluster.Offset
 	ctx            context.Context
 	cancel         context.CancelFunc
 
-	// These belong to the running turn. unread holds the objects whose last read failed.
+	// readFailures holds the objects whose last read failed. Only the running worker uses it and uploadTimeout.
 	unread  map[cluster.SegmentID]unread
 	stretch upload.Stretch
 
-	// The rest is guarded by Compactor.mu.
+	// The fields below are guarded by Compactor.mu.
 	running bool
-	// interrupt ends the running turn if that has a low priority. Otherwise it is nil.
+	// interrupt cancels the task's running low-priority work. It is nil if there is none.
 	interrupt context.CancelFunc
-	// summary and settings are those at the start of the last turn. While they stay and
-	// more is false, only outlook.wake starts another.
+	// summary and settings are from the start of the last worker turn. While they are
+	// unchanged and more is false, the next turn waits until planSummary.wake.
 	summary  catalog.Summary
 	settings config.Topic
 	more     bool
-	ended    time.Time // the last turn, by the monotonic clock
+	ended    time.Time // when the last worker turn ended, by the monotonic clock
 	pause    time.Duration
-	failures int // turns in a row
+	failures int // consecutive failed worker turns
 	failure  *Failure
 	outlook  outlook
 }
@@ -89,7 +89,7 @@ func New(cfg Config) *Compactor {
 	return c
 }
 
-// Start begins to work.
+// Start launches the scheduler.
 func (c *Compactor) Start() { c.done.Go(c.schedule) }
 
 // Close cancels the running steps and waits for them. Intents stay in the catalog.
@@ -123,8 +123,8 @@ func (c *Compactor) schedule() {
 	}
 }
 
-// look keeps a task for a compacted, tiered partition that this broker leads. A task that
-// is awake stays due.
+// checkPartition creates, replaces or drops a partition's task, so that each
+// compacted, tiered partition led here has one. It returns when to check again.
 func (c *Compactor) look(tp cluster.TopicPartition) time.Time {
 	var led tenure
 	if r, ok := c.cfg.Replica(tp); ok {
@@ -158,7 +158,7 @@ func (c *Compactor) look(tp cluster.TopicPartition) time.Time {
 	return t.outlook.wake
 }
 
-// succeed ends a task, which may be nil, and returns the next one. c.mu is held.
+// replaceTask cancels old, which may be nil, and returns a task for the new leadership. c.mu is held.
 func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *task {
 	t := &task{tenure: now, tp: tp, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
@@ -175,20 +175,20 @@ func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *t
 	return t
 }
 
-// due reports whether a task that is not running needs a turn. c.mu is held.
+// due reports whether an idle task should get a worker now. c.mu is held.
 func (t *task) due(summary catalog.Summary, settings config.Topic, now time.Time) bool {
 	return !t.withheld && !summary.Importing() && time.Since(t.ended) >= t.pause && t.wants(summary, settings, now)
 }
 
-// wants is due but for the reasons to wait. A withheld task has had no turn, so it wants one.
+// hasWork reports whether a task has work, even if it must wait. A withheld task never ran, so it has work.
 func (t *task) wants(summary catalog.Summary, settings config.Topic, now time.Time) bool {
 	woken := !t.held && !t.outlook.wake.IsZero() && !t.outlook.wake.After(now)
 	return t.more || summary != t.summary || settings != t.settings || woken
 }
 
-// dispatch starts turns while workers are free, the longest waiting partition first.
-// A partition that erasure presses may take the spare worker, and has its own turn
-// started again if that has a low priority (X9). It returns how many turns run.
+// dispatch gives free workers to partitions, the longest waiting first, and returns
+// how many run. A partition near max.compaction.lag.ms may take the spare worker, and
+// its running low-priority work is restarted (X9).
 func (c *Compactor) dispatch(ended chan<- struct{}) int {
 	cleaner := c.cfg.Cleaner()
 	c.mu.Lock()
@@ -217,7 +217,7 @@ func (c *Compactor) dispatch(ended chan<- struct{}) int {
 	return c.workers.Running()
 }
 
-// begin starts a turn; c.mu is held.
+// startTurn runs a task on a new worker goroutine. c.mu is held.
 func (c *Compactor) begin(t *task, cleaner config.Cleaner, pressed bool, ended chan<- struct{}) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	if t.running = true; !pressed {
@@ -255,12 +255,12 @@ func retryPause(failures int, downloaded int64) time.Duration {
 	return backoff.Pause(failures, 100*time.Millisecond, most)
 }
 
-// overtaken reports whether a turn ended because its partition has moved on.
+// isObsolete reports whether err only means that the partition's leadership, topic or log has changed.
 func overtaken(err error) bool {
 	return errors.Is(err, errOvertaken) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
 }
 
-// finish notes the outcome of a turn, and when the next may start.
+// finishTurn records the outcome of a worker turn, and when the partition may run again.
 func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
 	t := turn.task
 	failed := err != nil && !overtaken(err)
@@ -283,7 +283,7 @@ func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
 	case turn.worked:
 		t.pause = 0
 	default:
-		// These objects were not needed again.
+		// Forget the read failures of objects that were due for a retry and are no longer needed.
 		maps.DeleteFunc(t.unread, func(_ cluster.SegmentID, u unread) bool { return !u.retryAt.After(turn.s.now) })
 	}
 	t.failures = 0
@@ -297,8 +297,8 @@ func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
 	}
 }
 
-// fail records a failed turn; c.mu is held. An object that could not be read waits
-// longer than its partition, so that it does not hold up the other objects.
+// recordFailure records a failed worker turn; c.mu is held. An object that could not be read
+// waits longer than its partition, so that it does not hold up the other objects.
 func (c *Compactor) fail(turn *turn, err error) {
 	t := turn.task
 	c.counts.failures.Add(1)
@@ -317,7 +317,7 @@ func (c *Compactor) fail(turn *turn, err error) {
 			c.cfg.Suspect(t.tp, seg, read)
 		}
 	}
-	if f.Count&(f.Count-1) == 0 { // ever more rarely
+	if f.Count&(f.Count-1) == 0 { // log only when the count is a power of two
 		c.cfg.Logger.Warn("compaction of objects failed and is tried again", "topic", t.replica.Topic(), "partition", t.tp.Partition,
 			"during", string(f.During), "failures", f.Count, "error", err)
 	}

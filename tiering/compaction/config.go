@@ -45,18 +45,18 @@ const (
 	StepCleanPoint = "clean-point"       // the catalog has the clean point
 )
 
-// Config configures a Compactor. The functions from Urge on, Logger and Now may be nil.
+// Config configures a Compactor. The functions from ExpediteUpload on, Logger and Now may be nil.
 type Config struct {
 	Store     objstore.Store
 	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
 	Index     *keyindex.Index
-	// Scratch returns an empty file for about so many bytes, which goes when it is
-	// closed. ScratchRoom is how many bytes such files may take now.
+	// Scratch returns an empty temporary file for about the given size; closing it removes
+	// it. ScratchRoom returns how many bytes such files may take now.
 	Scratch     func(bytes int64) (disk.File, error)
 	ScratchRoom func() int64
-	// MakeRoom, if set, tries to raise ScratchRoom to so many bytes.
+	// MakeRoom, if set, tries to raise ScratchRoom to the given size.
 	MakeRoom func(bytes int64)
 	// UploadDeadline is when an upload is cancelled, unless the link has proved slow.
 	UploadDeadline time.Duration
@@ -65,7 +65,7 @@ type Config struct {
 
 	// Replica finds a partition that is hosted here.
 	Replica func(cluster.TopicPartition) (Replica, bool)
-	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
+	// Due queues a partition whenever its replica, its topic or its catalog entry changes.
 	Due *due.Queue
 	// Cleaner returns the current log.cleaner.* settings.
 	Cleaner func() config.Cleaner
@@ -73,19 +73,19 @@ type Config struct {
 	Topic func(cluster.TopicID) (*image.Topic, bool)
 	// Permit returns why this broker may not upload now, or nil.
 	Permit func() error
-	// Suspect is told of each input that is damaged or missing. It may be nil.
+	// ReportBadObject is called for each input object that is damaged or missing. It may be nil.
 	Suspect func(cluster.TopicPartition, catalog.Segment, error)
 	// CheckCatalog returns why a partition's catalog may not describe the store, or nil.
 	CheckCatalog func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
-	// Urge has the sealed records below an offset uploaded.
+	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
 	Urge func(tp cluster.TopicPartition, below cluster.Offset)
-	// Pace waits until so many more bytes may be transferred.
+	// Pace waits until the rate limit allows a transfer of the given size.
 	Pace func(ctx context.Context, bytes int64) error
 	// IndexRoom reports whether the key index may grow.
 	IndexRoom func() bool
 	// OnBusy is called when the first worker starts, and when the last one ends.
 	OnBusy func(busy bool)
-	// LowerPriority is called on the goroutine of each turn that no erasure waits for.
+	// LowerPriority is called on a worker's goroutine, unless max.compaction.lag.ms makes the work urgent.
 	LowerPriority func()
 	// Hook is called at named steps.
 	Hook   func(step string)

@@ -7,17 +7,17 @@ import (
 	"strandline/internal/due"
 )
 
-// outlook is what the planner says of a partition between two steps.
+// planSummary is a partition's compaction status and next deadlines, as the planner last computed them.
 type outlook struct {
 	status Status
 	// wake is the next time at which the plan changes by itself; zero: never.
 	wake time.Time
-	// eraseBy is the earliest deadline of a superseded record; zero: none.
+	// eraseBy is the earliest time by which a superseded record must be erased, or zero.
 	eraseBy time.Time
 }
 
-// earlier returns the earlier of two times, where zero means never.
-// describe counts the partition's bytes, and says which rewrite is due or why none is.
+// summarize counts the partition's bytes, and says which rewrite is due or why none
+// is.
 func (s *situation) describe() outlook {
 	out := outlook{status: Status{Indexed: s.position}}
 	st := &out.status
@@ -55,7 +55,7 @@ func (s *situation) describe() outlook {
 	return out
 }
 
-// wait names the wait that matters most.
+// waitReason returns the main reason why compaction of the partition waits, and until when.
 func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
 	next := s.holder(s.position)
 	purgeAt, purging := s.purgeAt()

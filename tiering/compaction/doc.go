@@ -1,9 +1,8 @@
 // Package compaction compacts the objects of the tiered partitions that this
 // broker leads. Local logs of such partitions are never rewritten.
 //
-// Owns: the planner (situation), a pure function of the catalog, the key index's
-// counts, the settings and the time; the filter; and the Compactor, which carries
-// out the plan.
+// Owns: the planner, a pure function of the catalog, the key index's counts, the
+// settings and the time; the filter; and the Compactor, which carries out the plan.
 //
 // May not touch: local logs, manifests, the cache of remote reads. It deletes no
 // object.

@@ -13,31 +13,31 @@ import (
 	"strandline/internal/cluster"
 )
 
-// filter decides which records of a rewrite's inputs stay. It sees every batch, in order.
+// recordFilter decides which records of a rewrite's inputs stay. It sees every batch, in order.
 type filter struct {
-	base            cluster.Offset // of the first input
+	base            cluster.Offset // base offset of the first input object
 	logStart, purge cluster.Offset
 	dead            func(cluster.Offset) (bool, error)
-	// forget takes the key of a dropped record that the index has as its key's latest.
+	// forget removes a key from the key index when the key's latest record is dropped.
 	forget func(key []byte) error
 
 	// needsMarker says for a producer whether its transaction in progress still has a
 	// batch in the output or before the inputs. For a producer that is not listed,
-	// blind says it.
+	// producersUnknown is the answer.
 	needsMarker map[cluster.ProducerID]bool
 	blind       bool
-	preceded    bool                                        // by a live object
+	preceded    bool                                        // a live object precedes the inputs
 	markers     map[cluster.Offset]bool                     // the abort markers of the output
-	aborted     map[cluster.Offset]producerstate.AbortedTxn // by marker
+	aborted     map[cluster.Offset]producerstate.AbortedTxn // keyed by the offset of the abort marker
 	decoder     recordbatch.Decoder
 
-	counts  keyindex.Segment // of the output
-	dropped int64            // records
+	counts  keyindex.Segment // record counts of the output object
+	dropped int64            // number of records dropped
 	changed bool
 }
 
-// follows tells the filter that a live object precedes the inputs. snapshot is that
-// object's producer state. Without one, each producer's first marker stays.
+// setPrecedingProducers tells the filter that a live object precedes the inputs. snapshot is
+// that object's producer state. Without one, each producer's first marker stays.
 func (f *filter) follows(snapshot []byte) {
 	producers := producerstate.New(producerstate.Config{})
 	f.preceded, f.blind = true, producers.Load(snapshot, time.Time{}) != nil
@@ -48,7 +48,6 @@ func (f *filter) follows(snapshot []byte) {
 	}
 }
 
-// enter takes the aborted transactions of the next input.
 func (f *filter) enter(aborted []producerstate.AbortedTxn) {
 	for _, t := range aborted {
 		f.aborted[t.Last] = t
@@ -117,7 +116,7 @@ func (f *filter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
 	}})
 	f.drop(result.Dropped)
 	switch {
-	case seen: // else its records do not parse, and it was kept whole
+	case seen: // otherwise the batch's records do not parse, and the batch was kept whole
 	case b.NextOffset() <= f.logStart:
 		dst = dst[:at]
 		f.drop(result.Kept)

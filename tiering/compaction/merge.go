@@ -6,14 +6,14 @@ import (
 	"strandline/internal/cluster"
 )
 
-// merger decides which neighbours share a rewrite.
+// merger decides which adjacent objects are rewritten into one.
 type merger struct {
 	*situation
 	clean cluster.Offset
-	taken []bool // by object: it is in a job already
+	taken []bool // for each object, whether a job already includes it
 }
 
-// group is adjacent objects that may become one: objects[first:next].
+// objectGroup is the adjacent objects[first:next], which may be merged into one object.
 type group struct {
 	first, next    int
 	bytes, dead    int64
@@ -31,8 +31,8 @@ func (m merger) single(i int) group {
 	return g
 }
 
-// with adds the object before or after a group, and reports whether one rewrite may
-// take them all.
+// extendGroup adds the object before or after a group, and reports whether one rewrite
+// may take them all.
 func (m merger) with(g group, i int) (group, bool) {
 	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position || !m.usable(&m.objects[i]) {
 		return g, false
@@ -62,8 +62,8 @@ func (m merger) small(bytes int64) bool {
 	return bytes < min(smallBytes, m.settings.SegmentBytes/4)
 }
 
-// around extends the rewrite of one object to the neighbours that need one too, and
-// to small ones while the whole still pays.
+// jobAround returns a job for objects[seed]. It adds neighbours that need a rewrite
+// too, and small neighbours while the job stays worth its cost.
 func (m merger) around(seed int, reasons []reason) job {
 	g := m.single(seed)
 	take := func(i int) bool {
@@ -82,7 +82,7 @@ func (m merger) around(seed int, reasons []reason) job {
 	return job{g.first, g.next, reasons[seed]}
 }
 
-// smallRuns returns the runs of small objects that are worth merging by themselves.
+// smallObjectMerges returns the runs of small objects that are worth merging by themselves.
 func (m merger) smallRuns() (jobs []job) {
 	for i, indexed := 0, len(m.indexed()); i < indexed; i++ {
 		var best job

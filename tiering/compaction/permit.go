@@ -6,13 +6,13 @@ import (
 	"strandline/internal/cluster"
 )
 
-// held reports whether a recovery holds a partition. It is then only indexed.
+// heldByRecovery reports whether a recovery has paused a partition's rewrites. Indexing goes on.
 func (c *Config) held(tp cluster.TopicPartition) bool {
 	t, ok := c.Topic(tp.Topic)
 	return ok && t.Hold != cluster.NoHold
 }
 
-// replicated reports whether a partition may have further replicas.
+// replicated reports whether a partition may have more than one replica.
 func (c *Config) replicated(tp cluster.TopicPartition) bool {
 	t, ok := c.Topic(tp.Topic)
 	return !ok || int(tp.Partition) >= len(t.Partitions) || len(t.Partitions[tp.Partition].Replicas) > 1

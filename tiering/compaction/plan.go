@@ -10,29 +10,28 @@ import (
 )
 
 const (
-	// One feed takes at most feedObjects objects, and ends after feedBytes of batches,
-	// so that other partitions and rewrites get their turn. Each feed plans all objects,
-	// so a large partition may feed one in feedShare of them instead.
+	// One indexing step reads at most indexStepObjects objects or indexStepBytes of
+	// batches, so that other work gets a worker too. Each step plans all objects again, so
+	// a large partition may read 1/indexStepDivisor of its objects instead.
 	feedObjects = 1024
 	feedShare   = 4
 	feedBytes   = 4 << 30
 
 	// maxInputs bounds the objects of one rewrite.
 	maxInputs = 64
-	// rawFactor is how many times segment.bytes one rewrite downloads at most.
+	// maxDownloadFactor is how many times segment.bytes one rewrite downloads at most.
 	rawFactor = 8
-	// An object is small below smallBytes and a quarter of segment.bytes. Merging
+	// An object is small below smallObjectBytes and a quarter of segment.bytes. Merging
 	// larger ones would save few requests.
 	smallBytes = 8 << 20
-	// Objects below tinyBytes count as equally large.
+	// Objects below tinyObjectBytes count as equally large.
 	tinyBytes = 64 << 10
-	// Small objects without dead records are merged only if there are mergeCount of
-	// them and the output is mergeGrowth times the largest. So a byte is copied only a
+	// Small objects without dead records are merged only if there are minMergeObjects of
+	// them and the output is minMergeGrowth times the largest. So a byte is copied only a
 	// few times.
 	mergeCount, mergeGrowth = 4, 3
 )
 
-// toIndex returns the objects to feed to the key index next.
 func (s *situation) toIndex() []object {
 	rest := s.objects[s.holder(s.position):]
 	most := min(len(rest), max(feedObjects, len(s.objects)/feedShare+1))
@@ -43,9 +42,9 @@ func (s *situation) toIndex() []object {
 	return rest[:n]
 }
 
-// toRecord returns the clean point to send to the catalog, if that would move the
-// clean point or the purge point. A clean point that frees no tombstone or marker is
-// not recorded, since it would delay the next one.
+// cleanPointToRecord returns the clean point to send to the catalog, if that would
+// move the clean point or the purge point. A clean point that frees no tombstone or
+// marker is not recorded, since it would delay the next one.
 func (s *situation) toRecord() (cluster.Offset, bool) {
 	at, waiting := s.purgeAt()
 	if waiting && at.After(s.now) || s.purgeWait() == config.Forever {
@@ -61,7 +60,7 @@ func (s *situation) toRecord() (cluster.Offset, bool) {
 	return recorded, waiting
 }
 
-// reason says why objects are rewritten. A higher one is more urgent.
+// rewriteReason says why objects are rewritten. A higher one is more urgent.
 type reason int
 
 const (
@@ -78,7 +77,7 @@ func (r reason) String() string {
 	}[r]
 }
 
-// reasons says for each indexed object why it needs a rewrite by itself.
+// rewriteReasons says for each indexed object why it needs a rewrite by itself.
 func (s *situation) reasons() []reason {
 	objects := s.indexed()
 	reasons := make([]reason, len(objects))
@@ -100,9 +99,9 @@ func (s *situation) reasons() []reason {
 	return reasons
 }
 
-// worthCleaning returns the highest offset to which raising the clean point pays, or
-// 0. The job is to rewrite the objects that hold the clean point back, and later the
-// objects that consist largely of tombstones and markers.
+// cleanPointTarget returns the highest offset to which raising the clean point is
+// worth the cost, or 0. The cost is to rewrite the objects that hold the clean point
+// back, and later the objects that consist largely of tombstones and markers.
 func (s *situation) worthCleaning() (to cluster.Offset) {
 	if s.purgeWait() == config.Forever {
 		return 0
@@ -138,13 +137,13 @@ func (s *situation) worthCleaning() (to cluster.Offset) {
 	return to
 }
 
-// job is a rewrite of objects[first:next].
+// rewriteJob is a rewrite of objects[first:next].
 type job struct {
 	first, next int
 	reason      reason
 }
 
-// smallestOutput returns the room that lets one of the due rewrites run.
+// smallestOutput returns the least disk space that lets one of the due rewrites run.
 func (s *situation) smallestOutput() int64 {
 	least := int64(math.MaxInt64)
 	for i, r := range s.reasons() {
@@ -155,8 +154,8 @@ func (s *situation) smallestOutput() int64 {
 	return least
 }
 
-// toRewrite returns the due rewrites, the most urgent first. No two share an object.
-// Without any, cramped says whether one is due that does not fit on the disk.
+// dueRewrites returns the due rewrites, the most urgent first. No two share an object.
+// Without any, noRoom says whether one is due that does not fit on the disk.
 func (s *situation) toRewrite() (jobs []job, cramped bool) {
 	type seed struct {
 		at   int
@@ -190,7 +189,7 @@ func (s *situation) toRewrite() (jobs []job, cramped bool) {
 		return cmp.Or(cmp.Compare(reasons[b.at], reasons[a.at]), cmp.Compare(b.rank, a.rank))
 	})
 	for _, urgent := range byUrgency {
-		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] { // X7
+		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] { // earlier objects above the floor go first (X7)
 			if i := inOrder[0].at; s.objects[i].End > s.summary.Floor {
 				plan(i)
 			}

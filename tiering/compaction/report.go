@@ -84,8 +84,8 @@ func (c *Compactor) unindexedSince(t *task, summary catalog.Summary, out outlook
 	return time.Time{}
 }
 
-// pressed reports whether the half of max.compaction.lag.ms that is left for the work
-// has begun for a record in the tier. c.mu is held.
+// erasureIsUrgent reports whether a record in the tier must be erased within half of
+// max.compaction.lag.ms. c.mu is held.
 func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.Topic) bool {
 	if settings.MaxCompactionLag == config.Forever {
 		return false
@@ -97,9 +97,9 @@ func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.To
 	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
 }
 
-// overdue is the time since the earliest deadline of erasure. Records that are not
-// indexed yet count as if they superseded others. A new leader gets half the lag to
-// find out.
+// erasureOverdue is the time since the earliest deadline of erasure. Records that are
+// not indexed yet count as if they superseded others. A new leader gets half the lag
+// to find out.
 func (c *Compactor) overdue(t *task, summary catalog.Summary, out outlook) time.Duration {
 	settings := t.replica.Settings()
 	if settings.MaxCompactionLag == config.Forever {

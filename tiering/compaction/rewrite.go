@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// writeBytes is how much output is gathered for one write.
+	// writeBufferBytes is how much output is gathered for one write.
 	writeBytes = 256 << 10
 	// swapAttempts is how often a swap is sent while its answer is lost.
 	swapAttempts = 3
@@ -36,7 +36,7 @@ type rewrite struct {
 	*turn
 	job    job
 	inputs []object
-	span   request.SegmentSpan // of the output
+	span   request.SegmentSpan // id, offsets and key of the output object
 	filter filter
 	forget *keyindex.Forgetting
 }
@@ -73,7 +73,7 @@ func (r *rewrite) run(ctx context.Context) error {
 		return err
 	}
 	if len(r.inputs) == 1 && !r.filter.changed {
-		return r.reindex(r.inputs[0].ID, source.Bytes) // the counts promised too much
+		return r.reindex(r.inputs[0].ID, source.Bytes) // the estimate was wrong: the filter removed nothing
 	}
 	keys, err := r.cfg.Scratch(source.Bytes / 5)
 	if err != nil {
@@ -86,8 +86,8 @@ func (r *rewrite) run(ctx context.Context) error {
 		return err
 	}
 	r.cfg.Hook(StepFiltered)
-	// An announced output that is given up stays in the store for long, so only the end
-	// of the task cancels this.
+	// An abandoned upload stays in the store for a long time, so only the end of the task
+	// cancels this upload.
 	if err := r.replace(r.task.ctx, output); err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (r *rewrite) run(ctx context.Context) error {
 	return nil
 }
 
-// permit asks whether this broker may write to the store, before anything is downloaded.
+// checkMayWrite asks whether this broker may write to the store, before anything is downloaded.
 func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
 	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
 		return manifest.Layout{}, err
@@ -108,7 +108,7 @@ func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
 	return r.cfg.Ownership.Check(ctx)
 }
 
-// kept estimates the size of the output's batches.
+// keptBytes estimates the size of the output's batches.
 func (r *rewrite) kept() (bytes int64) {
 	for i := range r.inputs {
 		bytes += r.inputs[i].bytes() - r.s.dead(&r.inputs[i])
@@ -116,7 +116,7 @@ func (r *rewrite) kept() (bytes int64) {
 	return bytes
 }
 
-// fill filters the inputs into a file, and describes the output (X4).
+// filterInputs filters the inputs into a file, and describes the output (X4).
 func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Source, error) {
 	dead := r.index.DeadCursor(r.span.Base, r.span.End)
 	defer dead.Close()
@@ -158,8 +158,8 @@ func joinEpochs(a, b []leaderepoch.Entry) []leaderepoch.Entry {
 	return leaderepoch.FromEntries(all).Entries()
 }
 
-// lookBehind tells the filter which transactions began before the inputs, if a marker
-// may go.
+// loadPrecedingProducers tells the filter which transactions began before the inputs,
+// if the rewrite may drop a transaction marker.
 func (r *rewrite) lookBehind(ctx context.Context) error {
 	markers := int64(0)
 	for i := range r.inputs {
@@ -168,7 +168,7 @@ func (r *rewrite) lookBehind(ctx context.Context) error {
 	if r.job.first == 0 || markers == 0 || r.span.Base >= r.filter.purge {
 		return nil
 	}
-	// An earlier rewrite of this turn may have replaced the neighbour.
+	// An earlier rewrite may have replaced the preceding object, so ask the catalog again.
 	segment, found, err := r.cfg.Catalog.FindOffset(r.task.tp, r.span.Base-1)
 	if err != nil || !found {
 		return err
@@ -186,7 +186,6 @@ func (r *rewrite) lookBehind(ctx context.Context) error {
 	return nil
 }
 
-// copy filters one input into out.
 func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmentobject.Index, error) {
 	store := r.metered(&r.counts.downloaded)
 	x, err := segmentobject.ReadIndex(ctx, store, o.Key, o.Object)
@@ -216,10 +215,10 @@ func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmento
 	return x, err
 }
 
-// replace announces the output, uploads it and swaps it in. After an error the inputs
-// are still live, or the key index finds out that they are not (X2).
+// uploadAndSwap announces the output, uploads it and swaps it in. After an error the
+// inputs are still live, or the key index finds out that they are not (X2).
 func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) error {
-	// The upload is paid for in advance, so that the limit cannot make it miss its deadline.
+	// Wait for the rate limit before the upload, so that throttling cannot make it miss its deadline.
 	if err := r.cfg.Pace(ctx, output.Size()); err != nil {
 		return err
 	}

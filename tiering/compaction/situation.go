@@ -12,20 +12,20 @@ import (
 	"strandline/metadata/config"
 )
 
-// situation is all that the planner knows of a partition. Its methods are pure.
+// planner decides a partition's next compaction steps from a snapshot of its state. Its methods are pure.
 type situation struct {
 	now      time.Time
 	settings config.Topic
 	// deleteDelay is how long a reader may still be served from a replaced object.
 	deleteDelay time.Duration
 	summary     catalog.Summary
-	objects     []object       // the live ones, in order
-	position    cluster.Offset // of the key index; it may lie inside an object
+	objects     []object       // the live objects, in offset order
+	position    cluster.Offset // end of the records in the key index; it may lie inside an object
 	indexRoom   bool           // the key index may grow
 	outputRoom  int64          // the largest output that fits on the disk
 }
 
-// object is a live object with the counts of its indexed records.
+// liveObject is a live object with the counts of its indexed records.
 type object struct {
 	catalog.Segment
 	counts keyindex.Segment
@@ -38,24 +38,24 @@ func (o *object) uploaded() time.Time { return time.UnixMilli(o.UploadedMs) }
 // bytes is the size of the stored batches.
 func (o *object) bytes() int64 { return o.Object.SegmentBytes }
 
-// supersededFrom is at most the lowest offset that has an older value in the object.
+// supersededFrom returns a lower bound of the offsets of the records that supersede a value in this object.
 func (o *object) supersededFrom() (cluster.Offset, bool) {
 	from := o.counts.Object.SupersededFrom
 	return max(from, o.FilteredAt), from != 0
 }
 
-// holder is the place of the first object that ends above an offset.
+// objectIndexAt returns the index of the first object that ends above an offset.
 func (s *situation) holder(o cluster.Offset) int {
 	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
 }
 
-// mayBeReplaced reports whether a replica that lacks tombstones below an offset would
-// have to import its log, and still could (X8).
+// importMayReplaceObjects reports whether a replica that lacks tombstones below an
+// offset would have to import its log, and still could (X8).
 func (s *situation) mayBeReplaced(below cluster.Offset) bool {
 	return s.summary.Floor <= s.summary.LogStart && s.summary.RemoteEnd < below
 }
 
-// indexed returns the objects that the key index has whole.
+// indexedObjects returns the objects that are completely in the key index.
 func (s *situation) indexed() []object { return s.objects[:s.holder(s.position)] }
 
 // cleanPoint is an object boundary below which no record has an older value in the
@@ -73,7 +73,7 @@ func (s *situation) cleanPoint() cluster.Offset {
 	return max(point, s.summary.CleanPoint)
 }
 
-// purgePoint is the offset below which tombstones and markers may go.
+// purgePoint is the offset below which tombstones and markers may be removed.
 func (s *situation) purgePoint() cluster.Offset {
 	if planted.On(planted.PurgeTombstoneEarly) {
 		return s.position
@@ -86,7 +86,7 @@ func (s *situation) purgeWait() time.Duration {
 	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
 }
 
-// purgeAt is when the recorded clean point becomes the purge point, if one waits.
+// purgeAt is when the recorded clean point becomes the purge point, or false if it already has.
 func (s *situation) purgeAt() (time.Time, bool) {
 	return time.UnixMilli(s.summary.CleanPointMs).Add(s.purgeWait()), s.summary.CleanPoint > s.summary.PurgePoint
 }
@@ -94,14 +94,14 @@ func (s *situation) purgeAt() (time.Time, bool) {
 // markerBytes is the size of a transaction marker's batch.
 const markerBytes = 78
 
-// spareMarkers is how many markers of an object have no record left, at least. Each
-// other marker has a record or is the last batch.
+// removableMarkers returns a lower bound of the transaction markers in an object whose
+// records are all gone. Every other marker has a record or is the last batch.
 func spareMarkers(c keyindex.Segment) int64 {
 	return max(0, c.Markers-(c.Live()-c.Tombstones)-1-c.Object.NeededMarkers)
 }
 
-// removable estimates the stored bytes that a rewrite takes from an object, with or
-// without its tombstones and markers.
+// removableBytes estimates the stored bytes that a rewrite takes from an object, with
+// or without its tombstones and markers.
 func (s *situation) removable(o *object, purge bool) int64 {
 	c := o.counts
 	dead, markers := float64(c.DeadBytes), int64(0)
@@ -115,16 +115,16 @@ func (s *situation) removable(o *object, purge bool) int64 {
 	return min(o.bytes(), int64(math.Ceil(float64(data)*dead/float64(max(c.RecordBytes, 1))))+markers*markerBytes)
 }
 
-// startsInside reports whether an object has records below the log start.
+// straddlesLogStart reports whether an object has records below the log start.
 func (s *situation) startsInside(o *object) bool {
 	return o.counts.Records > 0 && o.counts.Object.First < s.summary.LogStart
 }
 
-// dead estimates the stored bytes that a rewrite takes from an object now.
+// deadBytes estimates the stored bytes that a rewrite takes from an object now.
 func (s *situation) dead(o *object) int64 { return s.removable(o, o.End <= s.purgePoint()) }
 
-// payShare is the share of dead bytes from which on a rewrite pays. At the default
-// ratio it is a third: at most two bytes are uploaded for each one removed.
+// minDeadRatio is the share of dead bytes at which a rewrite is worth its cost. At the
+// default ratio it is a third: at most two bytes are uploaded for each one removed.
 func (s *situation) payShare() float64 { return s.settings.MinCleanableDirtyRatio * 2 / 3 }
 
 func (s *situation) pays(removed, of int64) bool {
@@ -133,8 +133,8 @@ func (s *situation) pays(removed, of int64) bool {
 
 func (s *situation) hasMaxLag() bool { return s.settings.MaxCompactionLag < config.Forever }
 
-// oldAt is when an object is past min.compaction.lag.ms. Without that setting it is
-// the zero time, so that a controller's clock that runs ahead delays nothing.
+// minLagEndsAt is when an object is past min.compaction.lag.ms. Without that setting
+// it is the zero time, so that a controller's clock that runs ahead delays nothing.
 func (s *situation) oldAt(o *object) time.Time {
 	if s.settings.MinCompactionLag <= 0 {
 		return time.Time{}
@@ -142,7 +142,7 @@ func (s *situation) oldAt(o *object) time.Time {
 	return o.uploaded().Add(s.settings.MinCompactionLag)
 }
 
-// usable reports whether an object may be indexed or rewritten now.
+// isEligible reports whether an object may be indexed or rewritten now.
 func (s *situation) usable(o *object) bool {
 	return !s.oldAt(o).After(s.now) && !o.retryAt.After(s.now)
 }
@@ -156,8 +156,8 @@ func (s *situation) supersededAt(o *object) (time.Time, bool) {
 	return s.objects[min(s.holder(from), len(s.objects)-1)].uploaded(), true
 }
 
-// eraseAt is when max.compaction.lag.ms has an object rewritten, whether or not that
-// pays. Sealing has used a quarter of the lag, this wait is the second quarter, and
+// eraseAt is when max.compaction.lag.ms has an object rewritten, whether or not enough
+// is dead. Sealing has used a quarter of the lag, this wait is the second quarter, and
 // half of the lag is left for the work.
 func (s *situation) eraseAt(o *object) (time.Time, bool) {
 	if !s.hasMaxLag() {

@@ -9,14 +9,14 @@ import (
 // Activity says what compaction does next in a partition, or why it does nothing.
 type Activity string
 
-// Activities that are work.
+// Activities in which compaction is working.
 const (
 	Indexing  Activity = "indexing"  // reading the keys of new objects
 	Rewriting Activity = "rewriting" // removing dead records, or merging small objects
 	Recording Activity = "recording" // recording the clean point in the catalog
 )
 
-// Activities that are waits.
+// Activities in which compaction is waiting.
 const (
 	Starting          Activity = "starting"            // this leader has not examined the partition yet
 	Disabled          Activity = "disabled"            // log.cleaner.enable is false, or log.cleaner.threads is 0
@@ -25,9 +25,9 @@ const (
 	Importing         Activity = "importing"           // the local log is still being uploaded
 	NoObjects         Activity = "no_objects"          // nothing has been uploaded yet
 	WaitingForMinLag  Activity = "min_compaction_lag"  // the next object is too young to index
-	WaitingForMaxLag  Activity = "max_compaction_lag"  // dead records go when the lag requires it
+	WaitingForMaxLag  Activity = "max_compaction_lag"  // dead records are removed when max.compaction.lag.ms requires it
 	WaitingForPurge   Activity = "delete_retention"    // tombstones or markers are not old enough to go
-	TooLittleIsDead   Activity = "too_little_dead"     // no rewrite pays
+	TooLittleIsDead   Activity = "too_little_dead"     // no object has enough dead bytes for a rewrite
 	WaitingForRoom    Activity = "no_room"             // the disk has no room for the key index or the output
 	WaitingAfterError Activity = "waiting_after_error" // see Status.Failure
 	Clean             Activity = "clean"               // no indexed record is dead
@@ -79,5 +79,5 @@ type Stats struct {
 	UploadedBytes int64
 	// RemovedBytes is how much smaller swaps have made the stored batches.
 	RemovedBytes int64
-	Running      int // partitions
+	Running      int // partitions being compacted now
 }

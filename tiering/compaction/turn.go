@@ -18,17 +18,17 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// submitTimeout bounds the wait for one command.
+// submitTimeout bounds the wait for the controller to commit one request.
 const submitTimeout = 30 * time.Second
 
-// A turn starts further rewrites for turnMin, or for turnFactor times as long as it
-// took to read and plan all objects. So planning is a small share of a pass of any size.
+// A worker keeps starting rewrites for rewriteTimeMin, or for rewriteToPlanTimeRatio times
+// as long as planning took. So planning is a small share of the work at any size.
 const (
 	turnMin    = time.Second
 	turnFactor = 20
 )
 
-// errOvertaken ends a step that has become needless or impossible through no fault.
+// errObsolete ends a step that a change of the partition has made needless or impossible. It is no failure.
 var errOvertaken = errors.New("compaction was overtaken")
 
 // objectError is a failure to read an object.
@@ -49,8 +49,8 @@ func (e *objectError) damaged() bool {
 
 func readError(o *object, err error) error { return &objectError{o.ID, o.Key, err} }
 
-// turn is a partition's turn with a worker: at most one feed, some rewrites and one
-// clean point, as the planner chooses them.
+// workerTurn is one partition's time slice on a worker: at most one indexing step,
+// some rewrites and one clean point, as the planner chooses them.
 type turn struct {
 	*Compactor
 	task    *task
@@ -60,14 +60,14 @@ type turn struct {
 
 	index *keyindex.Partition
 	s     situation
-	// outlook describes s, and looked is how long it took to read both.
+	// planSummary summarizes the planner s, and planTime is how long it took to build both.
 	outlook outlook
 	looked  time.Duration
 	// activity is the step in progress.
 	activity Activity
 	// worked says that a step has changed something, so that more may be due.
 	worked bool
-	// waits says that a step waits for something that no change of the catalog may announce.
+	// waits is set if a step waits for something that must be polled, such as disk space.
 	waits      bool
 	downloaded int64
 }
@@ -90,7 +90,7 @@ func (t *turn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.task.held || t.cfg.held(t.task.tp) { // the scan may not have seen it yet
+	if t.task.held || t.cfg.held(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
 		t.waits = !t.s.indexRoom
 		return nil
 	}
@@ -117,7 +117,7 @@ func (t *turn) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// awaitUpload has the records uploaded that the first rewrite waits for (X8).
+// awaitUpload requests the upload of the records that the first rewrite waits for (X8).
 func (t *turn) awaitUpload() error {
 	below := t.task.compactedBelow
 	t.show(WaitingForUpload, "the first rewrite waits until the records below offset %d are in the store", below)
@@ -131,9 +131,9 @@ func (t *turn) awaitUpload() error {
 	return nil
 }
 
-// rewriteSome carries out jobs in order, until one fails or the turn's time is over.
-// The situation ages meanwhile, which is safe: the key index is claimed, and an older
-// log start or purge point only keeps more.
+// runRewrites carries out jobs in order, until one fails or the turn's time is over.
+// The planner's snapshot ages meanwhile, which is safe: the key index is claimed, and
+// an older log start or purge point only keeps more.
 func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
 	if len(jobs) == 0 {
 		return nil
@@ -142,7 +142,7 @@ func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
 	for i, j := range jobs {
 		if err := t.rewrite(ctx, j); err != nil {
 			if i > 0 {
-				_ = t.look() // for the status; the next turn meets its error again
+				_ = t.look() // only updates the status; the next turn reports any error
 			}
 			return err
 		}
@@ -153,10 +153,10 @@ func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
 	return t.look()
 }
 
-// outputRoom leaves room for a key block, which may add a fifth.
+// outputRoom returns the largest output that fits on the disk with its key block, which may add a fifth.
 func (t *turn) outputRoom() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
 
-// look reads the situation from one snapshot of the catalog and from the key index.
+// refreshPlanner rebuilds the planner from one snapshot of the catalog and from the key index.
 func (t *turn) look() error {
 	began := time.Now()
 	summary, segments, err := t.cfg.Catalog.Snapshot(t.task.tp, 0)
@@ -177,7 +177,7 @@ func (t *turn) look() error {
 	if !t.s.settings.TierCompacted {
 		return errOvertaken
 	}
-	var held time.Time // X7
+	var held time.Time // a failed read above the floor also delays all later objects (X7)
 	for _, s := range segments {
 		counts, _ := t.index.Segment(s.Base)
 		retryAt := slices.MaxFunc([]time.Time{held, t.task.unread[s.ID].retryAt}, time.Time.Compare)
@@ -191,8 +191,8 @@ func (t *turn) look() error {
 	return nil
 }
 
-// align makes the key index fit the live objects (X2). It starts the index again if
-// an object below its position is not the one that it has read.
+// reconcileKeyIndex makes the key index fit the live objects (X2). It starts the index
+// again if an object below its position is not the one that it has read.
 func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
 	start := summary.RemoteEnd
 	if len(live) > 0 {
@@ -220,7 +220,7 @@ func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
 	return err
 }
 
-// show names the step that begins.
+// setActivity shows the step that begins in the partition's Status.
 func (t *turn) show(a Activity, format string, args ...any) {
 	t.activity = a
 	out := t.outlook
@@ -235,7 +235,7 @@ var kinds = [...]keyindex.Kind{
 	segmentobject.KindMarker: keyindex.Marker, segmentobject.KindUnreadable: keyindex.Unreadable,
 }
 
-// feed adds objects to the key index. What was read before a failed read is kept.
+// indexObjects adds objects to the key index. What was read before a failed read is kept.
 func (t *turn) feed(ctx context.Context, objects []object) error {
 	t.show(Indexing, "reading the keys of offsets %d to %d", t.s.position, objects[len(objects)-1].End-1)
 	feed := t.index.Feed(t.memoryBytes)
@@ -279,7 +279,7 @@ func (t *turn) feedOne(ctx context.Context, feed *keyindex.Feed, o *object) erro
 	return nil
 }
 
-// record sends the clean point. The catalog may change nothing, because its clock decides.
+// recordCleanPoint submits the clean point. The catalog may change nothing, since the controller's clock decides.
 func (t *turn) record(ctx context.Context, point cluster.Offset) error {
 	t.show(Recording, "recording that no record below offset %d has an older value", point)
 	before := t.s.summary
@@ -300,7 +300,7 @@ func (t *turn) submit(ctx context.Context, req request.Request) error {
 	return err
 }
 
-// meteredStore paces and counts downloads.
+// meteredStore throttles and counts downloads.
 type meteredStore struct {
 	objstore.Store
 	turn  *turn

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// FindsCopy reports whether this broker's highest claim is from a process that never ran on
-// this disk. It changes nothing. A store that fails, or takes longer than limit, gives false.
+// ClaimedByDiskCopy reports whether this broker's highest claim is from a process that never ran
+// on this disk. It changes nothing. A store that fails, or takes longer than limit, gives false.
 func (o *Ownership) FindsCopy(ctx context.Context, limit time.Duration) bool {
 	record, err := o.loadRecord()
 	if err != nil || len(record.Incarnations) == 0 {
@@ -23,7 +23,7 @@ func (o *Ownership) FindsCopy(ctx context.Context, limit time.Duration) bool {
 	return err == nil && judgeClaim(last, record.Incarnations[owner.LocationID]) == takenOver
 }
 
-// FoundCopyAtStart reports whether this process met a copy's claim before it held one of its own.
+// FoundDiskCopyAtStart reports whether this process found a claim from a copy of its disks before it held its own.
 func (o *Ownership) FoundCopyAtStart() bool {
 	l := o.lease
 	l.mu.Lock()
@@ -31,7 +31,7 @@ func (o *Ownership) FoundCopyAtStart() bool {
 	return errors.Is(l.lostErr, ErrCopy) && l.renewed.IsZero()
 }
 
-// Foreign returns the ErrForeign of the last look at the owner object, or nil.
+// ForeignOwnerError returns ErrForeign if the last read of the owner object showed another owner, or else nil.
 func (o *Ownership) Foreign() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 	// these bounds.
 	pauseMin = 200 * time.Millisecond
 	pauseMax = 15 * time.Second
-	// differentFor is how long it takes to notice a folder that was mounted late.
+	// differentStoreRecheckInterval is when differing stores are compared again, in case a folder was mounted late.
 	differentFor = 5 * time.Minute
 )
 
@@ -47,12 +47,12 @@ type CheckerConfig struct {
 	Logger *slog.Logger
 }
 
-// finding is the last verdict on a broker, and when to compare again.
+// brokerComparison is the last comparison of stores with one broker, and when to repeat it.
 type finding struct {
 	comparison
-	broker   Broker // as it was at the last comparison
+	broker   Broker // the broker's registration at the last comparison
 	failures int
-	due      time.Time // zero: not before the broker changes
+	due      time.Time // time of the next comparison; zero: only when the broker restarts
 }
 
 // Checker compares this broker's store with those of the others. All methods may be
@@ -63,11 +63,11 @@ type Checker struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	wake   chan struct{}
-	holds  atomic.Pointer[func() bool] // set by Start
+	holds  atomic.Pointer[func() bool] // reports whether this broker holds its claim; set by Start
 
 	mu       sync.Mutex
 	findings map[cluster.BrokerID]finding
-	changed  chan struct{} // closed and replaced with each finding
+	changed  chan struct{} // closed and replaced after each comparison
 	claims   claims
 }
 
@@ -174,7 +174,7 @@ func (c *Checker) record(b Broker, v comparison) {
 		f.failures = old.failures + 1
 		f.due = time.Now().Add(backoff.Pause(old.failures, pauseMin, pauseMax))
 		if known && (old.err == nil || old.different()) {
-			f.comparison = old.comparison // S5
+			f.comparison = old.comparison // a failure keeps the earlier result (S5)
 		}
 	}
 	c.findings[b.Node] = f

@@ -10,11 +10,11 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// ErrCopy: another process with the identity of this broker uses the location:
-// one of the two runs on a copy of the other's disks.
+// ErrDiskCopy: another process with the identity of this broker uses the location: one
+// of the two runs on a copy of the other's disks.
 var ErrCopy = errors.New("a copy of this broker's disks uses the object store")
 
-// ErrUnsettled: whether another process uses the location is not known yet, or
+// ErrClaimUncertain: whether another process uses the location is not known yet, or
 // not any more. It passes by itself, unless Ownership.RenewalFailure says otherwise.
 var ErrUnsettled = errors.New("it is not certain that this broker alone uses the object store")
 
@@ -24,7 +24,7 @@ type Claim struct {
 	Format    int    `json:"format"`
 	ClusterID string `json:"clusterId"`
 	Broker    int32  `json:"broker"`
-	// Number orders the claims of a broker; the highest counts.
+	// Number orders the claims of a broker; only the highest is valid.
 	Number uint64 `json:"number"`
 	// Incarnation is a random id of the process.
 	Incarnation string `json:"incarnation"`
@@ -37,7 +37,7 @@ type Claim struct {
 	IntervalMs int64 `json:"intervalMs,omitempty"`
 }
 
-// same reports whether both are versions of one claim.
+// same reports whether c and other are the same claim, perhaps at different renewals.
 func (c Claim) same(other Claim) bool {
 	return c.Number == other.Number && c.Incarnation == other.Incarnation
 }
@@ -57,7 +57,7 @@ func DecodeClaim(key string, b []byte) (Claim, error) {
 	return c, nil
 }
 
-// knownIncarnations bounds the incarnations that a record keeps.
+// incarnationsKept bounds the process ids that a claimRecord keeps for a location.
 const knownIncarnations = 16
 
 // claimRecord is a broker's on-disk record of its claims, by location id: the
@@ -83,7 +83,7 @@ func decodeClaimRecord(b []byte) (claimRecord, error) {
 	return r, err
 }
 
-// with is the record after one more incarnation.
+// withIncarnation returns a copy of the record that also lists the given process.
 func (r claimRecord) with(location, incarnation string) claimRecord {
 	known := slices.DeleteFunc(slices.Clone(r.Incarnations[location]), func(s string) bool { return s == incarnation })
 	known = append(known, incarnation)
@@ -118,21 +118,20 @@ func mergeClaimRecords(record, mirror []byte) []byte {
 	return merged
 }
 
-// verdict is the reaction to the highest claim.
+// claimDecision is what a starting process concludes from its broker's latest claim to the store.
 type verdict int8
 
 const (
 	takeNow   verdict = iota // no process uses the location
-	keepWatch                // its process may be running
-	takenOver                // a process that never ran on this disk has it
-	isRunning                // its process was seen to run
+	keepWatch                // the claim's process may still be running
+	takenOver                // a process that never ran on this disk holds the claim
+	isRunning                // the claim's process was seen to renew it
 )
 
-// judgeClaim tells what a start does about the claim that it finds, nil for
-// none, with the incarnations that its own disk knows. The same disk never runs
-// twice at a time, so a released claim of its own has ended. A disk that knows
-// none is one from before there were claims, or one whose record was removed
-// in order to take over.
+// judgeClaim classifies the latest claim, which may be nil. known lists the processes
+// that ran on this disk. A disk never runs two processes at once, so a released claim
+// of a known process has ended. known is empty if the disk predates claims, or if the
+// operator removed its record to take the store over.
 func judgeClaim(last *Claim, known []string) verdict {
 	switch {
 	case last == nil:
@@ -145,21 +144,21 @@ func judgeClaim(last *Claim, known []string) verdict {
 	return keepWatch
 }
 
-// renewalsSeen is how many changes of a claim prove that its process runs. A
-// process that was killed may have left one request that arrives late.
+// renewalsProvingLiveness is how many changes of a claim prove that its process runs.
+// A process that was killed may have left one request that arrives late.
 const renewalsSeen = 2
 
-// watching holds a starting process's observations of an unreleased claim.
+// claimWatch holds a starting process's observations of an unreleased claim.
 type watching struct {
 	seen    Claim
 	changes int
 	// beganMs is when the watch began. A renewal sent earlier may be a late request
 	// of a dead process: it prolongs the wait but does not prove a live one.
 	beganMs int64
-	since   time.Time // of the last change, by this process's clock
+	since   time.Time // when the claim last changed, by this process's clock
 }
 
-// see takes note of the claim that counts now, nil for none.
+// observe records the latest claim, which may be nil, and decides whether its process still runs.
 func (w *watching) see(last *Claim, now time.Time, quiet time.Duration) verdict {
 	switch {
 	case last != nil && !last.same(w.seen):

@@ -33,7 +33,7 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 		err, condition = fmt.Errorf("%w: %w", ErrForeign, err), "if that cluster is lost and `strandline tier recover` is to bring it back"
 	}
 	for i := range former {
-		former[i].Generation, _ = strconv.ParseUint(path.Base(key), 10, 64) // last has checked the digits
+		former[i].Generation, _ = strconv.ParseUint(path.Base(key), 10, 64) // latestOwnerKey has checked the digits
 		if o.cfg.ClusterID == "" {
 			former[i].ClusterID = "<cluster.id in meta.properties of the cluster that wrote the data>"
 		}
@@ -41,8 +41,8 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 	return Owner{}, o.damaged(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, ownerText(former)))
 }
 
-// readClaim reads a claim object. A damaged one is not passed over, because it
-// may be all that tells of a copy.
+// readClaim reads a claim object. A damaged claim is an error, because it may be the
+// only sign that a copy of this broker's disks runs.
 func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 	b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
 	if err != nil {
@@ -55,7 +55,7 @@ func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 	return c, err
 }
 
-// damaged gives a *manifest.CorruptError a remedy that objstore.Remedy finds.
+// corruptErrorWithRemedy gives a *manifest.CorruptError a remedy that objstore.Remedy finds.
 func (o *Ownership) damaged(corrupt error, remedy string) error {
 	where := o.cfg.Store.Location()
 	return &objstore.Error{Op: objstore.VerbGet, Endpoint: where.Endpoint, Bucket: where.Bucket, Class: corrupt, Remedy: remedy}

@@ -42,8 +42,8 @@
 // There is one more per broker asked, and one that cancels a deletion with the lease.
 //
 // Errors: *RefusedError for a start with the wrong store. ErrForeign for a location of
-// another cluster, ErrCopy for one that another process of this broker has, and
-// ErrUnsettled while that is not known or the claim cannot be renewed. ErrDifferent and
-// ErrUnproved for a comparison. Damaged and newer objects give the errors of
-// tiering/manifest.
+// another cluster, ErrDiskCopy for one that another process of this broker has, and
+// ErrClaimUncertain while that is not known or the claim cannot be renewed.
+// ErrDifferentStores and ErrSharingUnproved for a comparison. Damaged and newer
+// objects give the errors of tiering/manifest.
 package location

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// storeRecord, in metadata.log.dir, says which store the live remote segments of
-	// this node's catalog are in. The catalog has the location's id, which only the
-	// store itself can match with an address.
+	// storeRecordName, in metadata.log.dir, says which store the live remote segments of
+	// this node's catalog are in. The catalog has the location's id, which only the store
+	// itself can match with an address.
 	storeRecord = "remote-store.json"
 	// claimRecordName lists the processes that ran on these disks, which tells them from
 	// those of a copy. It is in metadata.log.dir. Each log directory has a mirror,
@@ -47,20 +47,20 @@ func (f Files) exists(name string) bool {
 // AcceptsLoss reports whether the operator lets this start go on without missing records.
 func (f Files) AcceptsLoss() bool { return f.exists(f.path(acceptLossName)) }
 
-// OrAcceptLoss adds the last resort to a refusal.
+// WithAcceptLossHint extends err with how to start without the missing records.
 func (f Files) OrAcceptLoss(err error) error {
 	return fmt.Errorf("%w. To start without the missing records, run: touch %s", err, f.path(acceptLossName))
 }
 
-// EndStart removes the operator's consent to a loss, which is valid for one start.
+// RemoveAcceptLossFile removes the operator's consent to a loss, which is valid for one start.
 func (f Files) EndStart() error { return f.remove(acceptLossName) }
 
 func (f Files) mirrored() bool {
 	return slices.ContainsFunc(f.LogDirs, func(dir string) bool { return f.exists(path.Join(dir, claimRecordName)) })
 }
 
-// TakesOver reports whether the operator removed the claim record. That takes the
-// store over from a process that may have uploaded more.
+// ClaimRecordRemoved reports whether the operator removed the claim record. That takes
+// the store over from a process that may have uploaded more.
 func (f Files) TakesOver() bool { return f.mirrored() && !f.exists(f.path(claimRecordName)) }
 
 // ForgetRestoredClaims follows a repair of the metadata. Without a mirror, the restored
@@ -85,7 +85,7 @@ func (f Files) remove(name string) error {
 func (f Files) loadClaims() ([]byte, error) {
 	data, err := disk.ReadFile(f.FS, f.path(claimRecordName))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil // removed to take the store over: the mirrors do not count
+		return nil, nil // the operator removed the record to take the store over, so ignore its mirrors
 	}
 	if err != nil {
 		return nil, err

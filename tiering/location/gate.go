@@ -32,14 +32,14 @@ type Config struct {
 	Private bool
 	// Metadata is not called by New, because the store is open before the metadata.
 	Metadata func() Metadata
-	// LastWriter is that of OwnershipConfig.
+	// LastWriter finds the cluster that wrote the latest snapshot; see OwnershipConfig.
 	LastWriter func(context.Context, objstore.Store, manifest.Layout) (Owner, error)
 	Logger     *slog.Logger
 }
 
 // Gate decides what a broker may do in its store. It joins the comparison with the
-// other brokers, the cluster's ownership and the metadata. A start calls Own, Verify
-// and Start, in this order.
+// other brokers, the cluster's ownership and the metadata. A start calls
+// InitOwnership, Verify and Start, in this order.
 type Gate struct {
 	*Checker
 	cfg         Config
@@ -57,7 +57,7 @@ func New(cfg Config) *Gate {
 	return g
 }
 
-// Own returns the cluster's ownership of the store. The caller starts and closes it.
+// InitOwnership returns the cluster's ownership of the store. The caller starts and closes it.
 func (g *Gate) Own(clusterID string) *Ownership {
 	b := g.cfg.Broker
 	g.ownership = NewOwnership(OwnershipConfig{
@@ -116,7 +116,7 @@ func (g *Gate) InUse() bool {
 	return false
 }
 
-// ConfirmSweep is what the sweeper asks before it changes the store.
+// ConfirmSweep checks that the other brokers allow deletions, and brings the metadata up to date.
 func (g *Gate) ConfirmSweep(ctx context.Context) error {
 	if err := g.MayDelete(ctx); err != nil {
 		return err

@@ -15,26 +15,26 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Bounds of LeaseConfig.Interval; longer and shorter ones are taken as these.
+// LeaseConfig.Interval is clamped to these bounds.
 const (
 	LeaseIntervalMin = 100 * time.Millisecond
 	LeaseIntervalMax = 10 * time.Second
 )
 
-// A holder deletes for leaseHold intervals after the start of its last renewal,
-// a start takes over after leaseQuiet intervals without one.
+// A lease allows deletions for leaseValidIntervals after its last renewal began. A new
+// process takes over after takeoverWaitIntervals without a renewal.
 const (
 	leaseHold  = 3
 	leaseQuiet = 4
 )
 
-// releaseMax bounds the last request of an orderly stop.
+// releaseTimeout bounds the request that releases the claim at a clean shutdown.
 const releaseMax = 2 * time.Second
 
 // LeaseConfig says how a process shows that it alone uses the location (O2).
 type LeaseConfig struct {
-	// Interval between renewals; each is one small put and one list. 0: no
-	// lease, for programs that only look.
+	// Interval between renewals; each is one small put and one list. 0: no lease, for
+	// programs that only read.
 	Interval time.Duration
 	Broker   int32
 	// Load returns the bytes last saved on this broker's own disk; nil where there
@@ -53,17 +53,17 @@ const (
 	leaseEnded
 )
 
-// lease is a process's own claim.
+// lease is this process's claim to the object store, which it must keep renewing.
 type lease struct {
 	cfg         LeaseConfig
 	incarnation string
-	turn        chan struct{} // one step at a time
+	turn        chan struct{} // serialises acquiring, renewing and releasing the claim
 	cancel      context.CancelFunc
 	done        sync.WaitGroup
 	lost        chan struct{} // closed once lostErr is set
 	failed      chan struct{} // signalled by a renewal that fails
 
-	// Only the goroutine that holds the turn uses these fields.
+	// Only the goroutine that holds stepLock uses these fields.
 	mine  Claim
 	watch watching
 
@@ -71,11 +71,11 @@ type lease struct {
 	state   leaseState
 	lostErr error
 	renewed time.Time // when the last renewal that succeeded began
-	settled time.Time // nothing is deleted before
-	// The renewals that failed in a row, and the last of them.
+	settled time.Time
+	// failures counts consecutive failed renewals, and failure is the latest error.
 	failures int
 	failure  error
-	warned   map[string]time.Time // when each remedy was last logged for them
+	warned   map[string]time.Time // when a failed renewal was last logged, by remedy
 }
 
 func newLease(cfg LeaseConfig) *lease {
@@ -151,11 +151,11 @@ func (o *Ownership) Close(ctx context.Context) error {
 	return nil
 }
 
-// Lost is closed when another process turns out to have the location (ErrCopy).
+// Lost is closed when another process turns out to have the location (ErrDiskCopy).
 func (o *Ownership) Lost() <-chan struct{} { return o.lease.lost }
 
-// MayDelete is nil while this process certainly is the only one that deletes in
-// the location and writes its manifests; else ErrUnsettled or ErrCopy. It does
+// MayDelete is nil while this process certainly is the only one that deletes in the
+// location and writes its manifests; else ErrClaimUncertain or ErrDiskCopy. It does
 // not ask the store.
 func (o *Ownership) MayDelete() error {
 	_, err := o.lease.valid(time.Now())
@@ -163,12 +163,12 @@ func (o *Ownership) MayDelete() error {
 }
 
 // age returns the time since the last renewal; mu is held. It goes by the wall clock
-// too, because the other one stands still while a machine sleeps.
+// too, because the monotonic clock stands still while a machine sleeps.
 func (l *lease) age(now time.Time) time.Duration {
 	return max(now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0)))
 }
 
-// valid returns how long the lease is good for.
+// remaining returns how long the lease is good for.
 func (l *lease) valid(now time.Time) (time.Duration, error) {
 	if l.cfg.Interval == 0 {
 		return 0, nil
@@ -198,7 +198,7 @@ func (o *Ownership) Delete(ctx context.Context, keys ...string) error {
 // WhileOwner calls f with a context that ends when MayDelete fails.
 func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) error) error {
 	left, err := o.lease.valid(time.Now())
-	if err != nil || left == 0 { // without a lease it does not end
+	if err != nil || left == 0 { // left is 0 if leases are off, and then ownership never expires
 		if err == nil {
 			err = f(ctx)
 		}
@@ -249,7 +249,7 @@ func (o *Ownership) checkLease(ctx context.Context, location string) error {
 	return l.lostErr
 }
 
-// renew takes the lease one step further.
+// renew checks the store's owner, and then acquires or extends this process's claim.
 func (o *Ownership) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(o.lease.hold(), time.Second))
 	defer cancel()
@@ -281,9 +281,9 @@ func (o *Ownership) step(ctx context.Context, location string) error {
 	return err
 }
 
-// lookAtClaims reads the highest claim and decides whether to take the location,
-// wait or give up. An earlier put may have been carried out without an answer, so
-// the claim can be this process's own, or a late one of an earlier process.
+// evaluateClaims reads the highest claim and decides whether to take the location,
+// wait or give up. An earlier put may have been carried out without an answer, so the
+// claim can be this process's own, or a late one of an earlier process.
 func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
 	l := o.lease
 	record, err := o.loadRecord()
@@ -318,7 +318,7 @@ func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
 	return nil
 }
 
-// foundNewClaim handles a claim that appeared after this process first looked.
+// handleNewClaim handles a claim that appeared after this process first looked.
 func (o *Ownership) foundNewClaim(ctx context.Context, c Claim, known []string) error {
 	l := o.lease
 	switch {
@@ -347,14 +347,14 @@ func (o *Ownership) startWatching(c Claim) {
 		"store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation, "wait", l.quiet())
 }
 
-// take claims the location after the claim before; nothing is deleted for a time
-// of deleteDelay.
+// acquireClaim writes a claim that supersedes before, which may be nil. Deletions then
+// wait for deleteDelay.
 func (o *Ownership) take(ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration) error {
 	l := o.lease
 	number := uint64(1)
 	if before != nil {
 		number = before.Number + 1
-		// If the put fails, the next look finds this claim again and must know it.
+		// If the put fails, the next attempt finds the old claim again and must recognise its process.
 		record = record.with(location, before.Incarnation)
 	}
 	b, err := json.Marshal(record.with(location, l.incarnation))
@@ -394,7 +394,7 @@ func (o *Ownership) take(ctx context.Context, location string, record claimRecor
 	return nil
 }
 
-// extend renews the claim and sees whether it still is the highest.
+// extendClaim renews the claim and sees whether it still is the highest.
 func (o *Ownership) extend(ctx context.Context) error {
 	l := o.lease
 	began := time.Now()
@@ -422,7 +422,7 @@ func (o *Ownership) extend(ctx context.Context) error {
 // claimsKept is how many old claims are kept for diagnosis.
 const claimsKept = 16
 
-// dropOldClaims deletes claims that ended long ago, as far as that works.
+// dropOldClaims deletes claims that ended long ago, and only logs a failure.
 func (o *Ownership) dropOldClaims(ctx context.Context) {
 	if o.lease.mine.Number <= claimsKept {
 		return
@@ -452,8 +452,8 @@ func (o *Ownership) setState(s leaseState) {
 	o.lease.mu.Unlock()
 }
 
-// lose stops using the location until an operator intervenes. Only lose logs
-// this.
+// loseLease stops using the location until an operator intervenes. No other function
+// logs the loss.
 func (o *Ownership) lose(v verdict, other *Claim) {
 	l, where := o.lease, o.cfg.Store.Location()
 	how := "was taken over"
@@ -505,7 +505,7 @@ func (o *Ownership) StoreTime(ctx context.Context) (reached time.Time, _ error) 
 		if err != nil {
 			return time.Time{}, err
 		}
-		reached = info.Modified // the highest number comes last
+		reached = info.Modified // the latest claim is listed last
 	}
 	return reached, nil
 }

@@ -10,7 +10,7 @@ import (
 // claimsValidFor is how long the brokers' answers about their claims are used.
 const claimsValidFor = time.Second
 
-// claims sums up what the other brokers said about their claims to the store.
+// claimTally sums up what the other brokers said about their claims to the store.
 type claims struct {
 	at         time.Time
 	held, not  int
@@ -62,6 +62,6 @@ func (c *Checker) MayDelete(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Responsible reports whether this broker sweeps deleted topics and scrubs. That is
-// the job of the unfenced broker with the lowest id that holds its claim.
+// IsResponsibleForSweeps reports whether this broker sweeps deleted topics and scrubs.
+// That is the job of the unfenced broker with the lowest id that holds its claim.
 func (c *Checker) Responsible() bool { return !c.askClaims(c.ctx).lowerHolds }

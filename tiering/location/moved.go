@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// errIncomplete means that a store lacks objects of live segments.
+// errIncompleteCopy means that a store lacks objects of live segments.
 var errIncomplete = errors.New("the copy is incomplete")
 
 // checkComplete verifies that the store has an object of the right size for every live segment.
@@ -59,7 +59,7 @@ func checkComplete(ctx context.Context, store objstore.Store, c watch.Catalog) e
 	return nil
 }
 
-// Relocated returns a view of the catalog whose keys have the prefix of store.
+// RelocatedCatalog returns a view of the catalog whose keys have the prefix of store.
 func Relocated(c watch.Catalog, store objstore.Location) watch.Catalog { return relocated{c, store} }
 
 type relocated struct {

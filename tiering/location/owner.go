@@ -68,7 +68,7 @@ type OwnershipConfig struct {
 	// Together says that several brokers may find the store without an owner at once.
 	Together bool
 	Logger   *slog.Logger // nil: none
-	// ValidFor is how long a check counts. Default 30 seconds.
+	// ValidFor is how long a check of the owner is cached. Default 30 seconds.
 	ValidFor time.Duration
 	Lease    LeaseConfig
 }
@@ -83,10 +83,10 @@ type Ownership struct {
 	newLocation string
 
 	mu      sync.Mutex
-	owner   Owner // as first seen; zero before
-	foreign error // the verdict on the owner last seen
+	owner   Owner // the store's owner as first read; zero until then
+	foreign error // ErrForeign if the last check found another owner
 	checked time.Time
-	turn    chan struct{} // one check at a time
+	turn    chan struct{} // serialises checks of the owner object
 }
 
 // NewOwnership returns an Ownership that has not contacted the store yet.
@@ -190,7 +190,7 @@ func (o *Ownership) judge(before, now Owner) error {
 	return nil
 }
 
-// look finds the owner object that counts, or makes the first one.
+// readOrCreateOwner reads the latest owner object, and creates the first if the store has none.
 func (o *Ownership) look(ctx context.Context) (Owner, error) {
 	for attempt := 0; ; attempt++ {
 		key, err := o.last(ctx)
@@ -211,8 +211,8 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 	}
 }
 
-// claim returns the owner record for an unowned store. If the owner object was
-// lost, it reuses the previous identity. It refuses a store with another cluster's data (O4).
+// proposeOwner returns the owner record for an unowned store. If the owner object was lost,
+// it reuses the previous identity. It refuses a store with another cluster's data (O4).
 func (o *Ownership) claim(ctx context.Context) (Owner, error) {
 	former, err := o.formerOwners(ctx)
 	if err != nil || len(former) == 0 {
@@ -229,7 +229,7 @@ func (o *Ownership) claim(ctx context.Context) (Owner, error) {
 	return claim, nil
 }
 
-// Peek reads the store's owner without claiming it; found is false if there is
+// PeekOwner reads the store's owner without claiming it; found is false if there is
 // none. It waits no longer than limit.
 func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -257,7 +257,7 @@ func (o *Ownership) last(ctx context.Context) (string, error) {
 	return last, nil
 }
 
-// Claim puts an owner object of this cluster with the generation and location of
+// PutOwner puts an owner object of this cluster with the generation and location of
 // owner; ErrExists where the generation is taken.
 func (o *Ownership) Claim(ctx context.Context, owner Owner) error {
 	owner.Format, owner.ClusterID, owner.CreatedMs = formatVersion, o.cfg.ClusterID, time.Now().UnixMilli()
@@ -286,7 +286,7 @@ func (o *Ownership) ownerKey(generation uint64) string {
 // OwnerPrefix is the prefix of a store's owner and claim objects.
 func OwnerPrefix(store objstore.Location) string { return store.Key(ownerFolder) + "/" }
 
-// Generation is that of the owner object that Check has found, or 0 before that.
+// Generation returns the generation of the owner object that Check has found, or 0 before that.
 func (o *Ownership) Generation() uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()

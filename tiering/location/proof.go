@@ -18,7 +18,7 @@ const (
 	describeMax = time.Second
 	compareMax  = 10 * time.Second
 	cleanUpMax  = time.Second
-	// proofTries is how many tokens in a row a broker must miss, so that one wrong
+	// proofTries is how many test objects in a row a broker must miss, so that one wrong
 	// answer of a store decides nothing.
 	proofTries = 3
 )
@@ -32,7 +32,7 @@ var (
 const remedy = "Set remote.store.url on every node to one bucket, or to one folder that all of them mount. " +
 	"`strandline tier move` copies an existing tier there"
 
-// description is what a broker says about itself without asking its store.
+// brokerStoreInfo is what a broker says about itself without asking its store.
 type description struct {
 	Store objstore.Location `json:"store"`
 	// Admitted says that the broker has passed the checks of its start.
@@ -41,7 +41,7 @@ type description struct {
 	Holds bool `json:"holds"`
 }
 
-// comparison is the outcome of comparing stores with one broker.
+// storeComparison is the outcome of comparing stores with one broker.
 type comparison struct {
 	description
 	err error // nil: the store is shared
@@ -74,7 +74,7 @@ func (c *Checker) describe(ctx context.Context, to peer.Endpoint) (description, 
 	return peer.Call[description](ctx, c.cfg.Mesh, to, methodDescribe, struct{}{})
 }
 
-// mayBeOne reports whether two addresses can name one store. A folder can have
+// mayBeSameStore reports whether two addresses can name one store. A folder can have
 // several paths, and a bucket several endpoints.
 func mayBeOne(a, b objstore.Location) bool {
 	return a.Scheme == b.Scheme && (a.Scheme != objstore.SchemeS3 || a.Bucket == b.Bucket && a.Prefix == b.Prefix)

@@ -8,10 +8,10 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// remindEvery is how often the log repeats that the claim cannot be renewed.
+// renewalWarningInterval is how often the log repeats that the claim cannot be renewed.
 const remindEvery = 10 * time.Minute
 
-// renewalError is the ErrUnsettled that follows a failed renewal. It does not
+// renewalError is the ErrClaimUncertain that follows a failed renewal. It does not
 // unwrap, because its cause says nothing about the deletion that it refuses.
 type renewalError struct{ cause error }
 
@@ -21,7 +21,7 @@ func (e *renewalError) Error() string {
 
 func (e *renewalError) Is(target error) bool { return target == ErrUnsettled }
 
-// remedy adds to what the cause says already.
+// remedy returns what the operator can do about the failed renewal.
 func (e *renewalError) remedy() string {
 	switch {
 	case errors.Is(e.cause, objstore.ErrFull):
@@ -32,9 +32,9 @@ func (e *renewalError) remedy() string {
 	return "mend the cause, and deletions resume by themselves"
 }
 
-// RenewalFailure returns the cause and a way out once renewals have failed for a
-// whole lease, and nil from the next one that succeeds. A copy (ErrCopy) and the
-// wait for an earlier process are no failures. It does not ask the store.
+// RenewalFailure returns the cause and a way out once renewals have failed for a whole
+// lease, and nil from the next one that succeeds. A copy (ErrDiskCopy) and the wait
+// for an earlier process are no failures. It does not ask the store.
 func (o *Ownership) RenewalFailure() error {
 	l := o.lease
 	l.mu.Lock()
@@ -49,8 +49,8 @@ func (o *Ownership) RenewalFailure() error {
 // follows a takeover. It is for one reader, and failures that were not read yet count as one.
 func (o *Ownership) RenewalFailed() <-chan struct{} { return o.lease.failed }
 
-// renewalFailed records a failure. Fewer than leaseHold in a row do not end a
-// lease, so they are not reported. A cause with another remedy is logged at once.
+// renewalFailed records a failure. Fewer than leaseValidIntervals in a row do not end
+// a lease, so they are not reported. A cause with another remedy is logged at once.
 func (o *Ownership) renewalFailed(cause error) {
 	l, failure := o.lease, &renewalError{cause}
 	l.mu.Lock()
@@ -78,7 +78,7 @@ func (l *lease) announce() {
 	}
 }
 
-// renewalWorked ends a run of failures.
+// renewalWorked clears the failures after a successful renewal.
 func (o *Ownership) renewalWorked() {
 	l := o.lease
 	l.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// LimitTier marks a request that could tier a topic, or make a bucket topic, while the tier is off.
+// RestrictTiering marks a request that could tier a topic, or make a bucket topic, while the tier is off.
 func (g *Gate) LimitTier(ctx context.Context, req request.Request) request.Request {
 	if !g.cfg.Metadata().Image().Clustered() {
 		return req

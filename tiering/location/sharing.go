@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// admitMax bounds how long a hanging store or broker delays a start.
+	// startCheckTimeout bounds how long a hanging store or broker delays a start.
 	admitMax = 2 * time.Second
-	// decideMax bounds how long the first tiered topic waits for comparisons.
+	// mayTierTimeout bounds how long the first tiered topic waits for comparisons.
 	decideMax = 3 * time.Second
 )
 
-// tally sums up the verdicts on a set of brokers.
+// comparisonTally sums up the store comparisons with a set of brokers.
 type tally struct {
 	brokers, shared int
 	pending         bool // a broker was not compared since it registered
 	different       error
-	unproved        error // leaves out buckets with this broker's own address
+	unproved        error // a comparison without a result; ignores brokers with this broker's bucket address
 }
 
-// count sums up the brokers that include selects.
+// tallyComparisons sums up the store comparisons with the brokers that include selects.
 func (c *Checker) count(include func(Broker, comparison) bool) (t tally) {
 	others := c.cfg.Others()
 	c.mu.Lock()
@@ -59,8 +59,8 @@ func refuse(err error) error {
 	return fmt.Errorf("the cluster has tiered topics, but %w", err)
 }
 
-// CheckJoin decides whether a new broker may join (S1). ErrUnproved means not yet.
-// A bucket that is down keeps no broker out.
+// CheckJoin decides whether a new broker may join (S1). ErrSharingUnproved means not
+// yet. A bucket that is down keeps no broker out.
 func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 	if !c.cfg.InUse() {
 		return nil
@@ -76,8 +76,8 @@ func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 	return nil
 }
 
-// Admit decides whether this broker may start (S1), and comes before Start. proved
-// says that a running broker shares the store.
+// CheckStart decides whether this broker may start (S1), and comes before Start.
+// proved says that a running broker shares the store.
 func (c *Checker) Admit(ctx context.Context) (proved bool, err error) {
 	if len(c.cfg.Others()) == 0 || !c.cfg.InUse() {
 		return false, nil

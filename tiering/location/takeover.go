@@ -26,7 +26,7 @@ type foreignClaim struct {
 	fenced bool
 }
 
-// interval returns the longest time between renewals, or 0 if all claims are released.
+// longestRenewalInterval returns the longest time between renewals, or 0 if all claims are released.
 func (all Claims) interval() (longest time.Duration) {
 	for _, c := range all {
 		if !c.Released {
@@ -36,7 +36,7 @@ func (all Claims) interval() (longest time.Duration) {
 	return min(longest, LeaseIntervalMax)
 }
 
-// Quiet is how long the claims must stay unchanged before a takeover.
+// TakeoverWait is how long the claims must stay unchanged before a takeover.
 func (all Claims) Quiet() time.Duration { return leaseQuiet * all.interval() }
 
 // ForeignClaims reads the claims of other clusters.
@@ -68,8 +68,8 @@ func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
 	return all, nil
 }
 
-// AwaitSilence returns once the claims of other clusters are released or have stayed
-// unchanged for Quiet. It changes nothing, and calls looked after each look.
+// AwaitClaimsExpired returns once the claims of other clusters are released or have stayed
+// unchanged for TakeoverWait. It changes nothing, and calls looked after each poll.
 func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Duration)) (Claims, error) {
 	var seen Claims
 	changes, since := map[int32]int{}, time.Now()
@@ -105,7 +105,7 @@ func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Dura
 }
 
 // TakeOver makes this cluster the owner after from (O3). silent is the result of
-// AwaitSilence. The claims are superseded before the owner object is written, because
+// AwaitClaimsExpired. The claims are superseded before the owner object is written, because
 // this cluster's brokers begin to watch their claims once they see that object.
 func (o *Ownership) TakeOver(ctx context.Context, from Owner, silent Claims) error {
 	for id, c := range silent {

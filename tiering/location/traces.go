@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// The search for data makes at most searchLists listings of searchKeys keys, so
-// that a prefix with many unrelated objects can still be claimed.
+// The search for data makes at most searchListingsMax listings of searchKeysPerListing
+// keys, so that a prefix with many unrelated objects can still be claimed.
 const (
 	searchLists = 8
 	searchKeys  = 1000
@@ -54,7 +54,7 @@ func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error)
 	return folders, nil
 }
 
-// traceOwners returns the owner of each location with data, as far as the store and
+// inferOwners returns the owner of each location with data, as far as the store and
 // this broker's disk tell without an owner object.
 func (o *Ownership) traceOwners(ctx context.Context) (owners []Owner, _ error) {
 	folders, err := o.dataFolders(ctx)
@@ -101,7 +101,7 @@ func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
 	return []Owner{{ClusterID: o.cfg.ClusterID, LocationID: before.LocationID, Generation: max(1, before.Generation)}}, nil
 }
 
-// ownerText is the content of an owner object for an operator to write, or the choice of several.
+// ownerText returns the JSON of an owner object for an operator to write, with an alternative for each owner.
 func ownerText(owners []Owner) string {
 	var texts []string
 	for _, owner := range owners {

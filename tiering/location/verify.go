@@ -20,8 +20,8 @@ type RefusedError struct{ error }
 
 func (e *RefusedError) Unwrap() error { return e.error }
 
-// storeLookMax bounds how long a start waits for a store under a new address to
-// say whether it is the one before.
+// ownerReadTimeout bounds how long a start waits for the owner object of a store whose
+// address has changed.
 const storeLookMax = 5 * time.Second
 
 // Verify refuses a store that lacks the live remote segments, or that the
@@ -34,7 +34,7 @@ func (g *Gate) Verify(ctx context.Context) error {
 	}
 	here := g.cfg.Store.Location()
 	if here.Scheme == objstore.SchemeMem {
-		return nil // no store in memory is ever the one before
+		return nil // a store in memory is new at every start
 	}
 	live := g.liveLocations()
 	before, err := g.cfg.Files.readStoreRecord()
@@ -91,7 +91,7 @@ func (g *Gate) expectedLocation() string {
 
 var errUnanswered = errors.New("the store does not answer")
 
-// compareStores fails unless here is the store that before names, or a complete copy of it.
+// compareStores fails unless the configured store (here) is the previous store (before) or a complete copy.
 func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location, live map[string]int64) error {
 	segments := int64(0)
 	for _, count := range live {

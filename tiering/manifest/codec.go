@@ -33,7 +33,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encoder appends to b.
+// encoder builds the bytes of a manifest or a run in b.
 type encoder struct {
 	b         []byte
 	compacted bool
@@ -172,7 +172,7 @@ type decoder struct {
 	compacted bool
 }
 
-// open checks the envelope.
+// newDecoder checks an object's magic, version, kind and checksum, and returns a decoder of its body.
 func open(key string, b []byte, kind byte) (*decoder, error) {
 	d := &decoder{key: key, pos: headBytes}
 	switch {
@@ -249,7 +249,7 @@ func (d *decoder) bytes(n int) []byte {
 func (d *decoder) string() string { return string(d.bytes(d.count(1))) }
 func (d *decoder) id() [16]byte   { return [16]byte(d.bytes(16)) }
 
-// count reads the length of a list whose elements have at least so many bytes.
+// count reads the length of a list whose elements have at least elementBytes each.
 func (d *decoder) count(elementBytes int) int {
 	n := int(d.uvarintMax(uint64((len(d.b) - d.pos) / elementBytes)))
 	return n
@@ -321,7 +321,7 @@ func DecodeRun(key string, b []byte) (*Run, error) {
 	return r, d.end()
 }
 
-// segmentBytesMin is the least that a segment takes.
+// segmentBytesMin is the smallest encoded size of a segment entry.
 const segmentBytesMin = 16 + 16
 
 func (d *decoder) segments() []Segment {

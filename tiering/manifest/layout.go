@@ -12,7 +12,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Layout is where things lie in a location.
+// Layout builds the object keys of one cluster's location in a store.
 type Layout struct {
 	Store    objstore.Location
 	Location string // location id

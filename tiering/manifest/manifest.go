@@ -18,7 +18,7 @@ var (
 	ErrVersion = errors.New("manifest of a newer format")
 )
 
-// CorruptError is bytes that are not a manifest or a run.
+// CorruptError reports bytes that are not a valid manifest or a run.
 type CorruptError struct {
 	Key      string
 	Position int
@@ -40,7 +40,7 @@ type Manifest struct {
 	PartitionCount      int32
 	Version
 	CreatedMs int64
-	// Deleted makes it the last manifest: the topic is deleted.
+	// Deleted marks the final manifest of a deleted topic's partition.
 	Deleted  bool
 	Internal bool
 	LogStart cluster.Offset
@@ -54,14 +54,14 @@ type Manifest struct {
 	Floor      cluster.Offset
 	Configs    map[string]string
 	Runs       []RunRef
-	Segments   []Segment // that are in no run
+	Segments   []Segment // the segments that no run lists
 }
 
 // RunRef names a run: a list of segments in an object of its own, since most of
 // a long list does not change from manifest to manifest.
 type RunRef struct {
 	Key       string
-	Base, End cluster.Offset // of the segments in it
+	Base, End cluster.Offset // offset range of the run's segments
 	Count     int32
 	Bytes     int64
 	CRC32C    uint32
@@ -73,7 +73,7 @@ type RunRef struct {
 type Run struct {
 	Partition cluster.TopicPartition
 	Segments  []Segment
-	Compacted bool // a compacted manifest names it
+	Compacted bool // the run belongs to a compacted manifest
 }
 
 // Segment is one live segment.
@@ -83,7 +83,7 @@ type Segment struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Key         string
 	Object      request.ObjectSummary
-	// The rest, and the flags of Object, are stored in a compacted manifest only.
+	// The fields below, and the flags of Object, are stored in a compacted manifest only.
 	FilteredAt cluster.Offset
 	Generation int64
 	UploadedMs int64
@@ -107,11 +107,11 @@ func (m *Manifest) AheadOf(sum catalog.Summary) bool {
 	return m.Compacted() && !m.Deleted && (m.Generation > sum.Generation || m.Generation == sum.Generation && m.RemoteEnd > sum.RemoteEnd)
 }
 
-// Names tells whether the manifest may name a segment that ends at end: false
-// is certain.
+// MayListSegment reports whether the manifest may list a segment with this end offset.
+// If it returns false, the manifest certainly does not.
 func (m *Manifest) Names(end cluster.Offset) bool { return !m.Deleted && end > m.LiveStart }
 
-// NamesRun tells whether the manifest names the run with that key.
+// ListsRun tells whether the manifest names the run with that key.
 func (m *Manifest) NamesRun(key string) bool {
 	return slices.ContainsFunc(m.Runs, func(r RunRef) bool { return r.Key == key })
 }

@@ -46,7 +46,7 @@ func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segme
 	m.Location = w.Layout.Location
 	m.Runs, m.Segments = nil, nil
 	from := m.LogStart
-	earlier := map[cluster.Offset]RunRef{} // runs that a swap may have outdated, by their end
+	earlier := map[cluster.Offset]RunRef{} // runs that a swap may have outdated, keyed by end offset
 	if previous != nil {
 		for _, r := range previous.Runs {
 			if m.Compacted() {
@@ -120,7 +120,7 @@ func (w Writer) put(ctx context.Context, key string, b []byte) error {
 	return err
 }
 
-// Stored is a manifest object as a LIST shows it.
+// ListedManifest is a manifest object as a LIST shows it.
 type Stored struct {
 	Key string
 	Version
@@ -154,7 +154,7 @@ func (w Writer) ListRuns(ctx context.Context, tp cluster.TopicPartition) ([]stri
 	return keys, nil
 }
 
-// Latest returns the manifest that counts; nil where there is none.
+// Latest returns a partition's manifest with the highest version, or nil.
 func (w Writer) Latest(ctx context.Context, tp cluster.TopicPartition) (*Manifest, error) {
 	list, err := w.List(ctx, tp)
 	if err != nil || len(list) == 0 {
@@ -179,7 +179,7 @@ func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
 	return m, nil
 }
 
-// Live yields the live segments that a manifest names, its runs' included.
+// LiveSegments yields the live segments that a manifest names, its runs' included.
 func (w Writer) Live(ctx context.Context, m *Manifest) iter.Seq2[Segment, error] {
 	return func(yield func(Segment, error) bool) {
 		for _, ref := range m.Runs {

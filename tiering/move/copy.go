@@ -24,7 +24,7 @@ import (
 // objects were copied.
 var ErrDamaged = errors.New("the source has damaged objects")
 
-// copiesMax bounds the objects in flight.
+// concurrentCopiesMax bounds the objects in flight.
 const copiesMax = 4
 
 // Report counts what Copy did.
@@ -54,7 +54,7 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 			copied, err := p.copyObject(copyCtx, name)
 			if errors.Is(err, objstore.ErrNotFound) {
 				if _, err := p.from.Head(copyCtx, p.from.key(name)); errors.Is(err, objstore.ErrNotFound) {
-					return nil // a running broker deleted it
+					return nil // a running broker has deleted the object
 				}
 			}
 			mu.Lock()
@@ -202,7 +202,7 @@ func (p *Plan) missingOf(ctx context.Context, tp cluster.TopicPartition) (keys [
 		if p.from.sizes[name] > 0 || p.to.sizes[name] > 0 {
 			continue
 		}
-		// A running broker may have uploaded it after the listing.
+		// A running broker may have uploaded the segment after the listing.
 		if _, err := p.from.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
 			keys = append(keys, key)
 		} else if err != nil {

@@ -13,9 +13,9 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// removeDead deletes the target's segments that the source has deleted and that the
-// source's manifest shows as expired or replaced. The catalog has forgotten them, so
-// the broker would never delete them.
+// removeDeadSegments deletes the target's segments that the source has deleted and
+// that the source's manifest shows as expired or replaced. The catalog has forgotten
+// them, so the broker would never delete them.
 func (p *Plan) removeDead(ctx context.Context) (int64, error) {
 	gone := map[cluster.TopicPartition][]string{}
 	for name := range p.to.sizes {
@@ -38,8 +38,8 @@ func (p *Plan) removeDead(ctx context.Context) (int64, error) {
 	return int64(len(keys)), p.to.Delete(ctx, keys...)
 }
 
-// deadAmong returns the target's keys of the dead ones among a partition's segments.
-// Without a readable manifest none counts as dead.
+// deadSegmentKeys returns the target's keys of a partition's expired or replaced
+// segments. Without a readable manifest none counts as dead.
 func (p *Plan) deadAmong(ctx context.Context, tp cluster.TopicPartition, names []string) (keys []string, _ error) {
 	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
 	m, _ := w.Latest(ctx, tp)

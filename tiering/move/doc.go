@@ -6,5 +6,5 @@
 //
 // Goroutines: Copy has a bounded number that end with it.
 //
-// Errors: ErrTarget, ErrDamaged, and errors of the stores.
+// Errors: ErrUnsafeTarget, ErrDamaged, and errors of the stores.
 package move

@@ -14,7 +14,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// ErrTarget refuses a target that a copy could damage.
+// ErrUnsafeTarget refuses a target that a copy could damage.
 var ErrTarget = errors.New("the target cannot take the copy")
 
 const claimBytesMax = 64 << 10
@@ -29,12 +29,12 @@ type Plan struct {
 	from, to side
 }
 
-// side is the content of one store. Names are keys without the store's prefix.
+// storeListing is the content of one store. Names are keys without the store's prefix.
 type side struct {
 	objstore.Store
 	layout manifest.Layout
 	sizes  map[string]int64
-	claims map[string]location.Claim // the highest of each broker, by folder
+	claims map[string]location.Claim // each broker's latest claim, by folder
 }
 
 func (s side) key(name string) string { return s.Location().Key(name) }
@@ -98,7 +98,7 @@ func fullPath(l objstore.Location) string {
 	return path.Join(l.Bucket, l.Prefix)
 }
 
-// resolve follows the symbolic links in the part of dir that exists.
+// resolveSymlinks follows the symbolic links in the part of dir that exists.
 func resolve(dir string) string {
 	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
 		return resolved
@@ -135,7 +135,7 @@ func readSide(ctx context.Context, store objstore.Store, id string) (side, error
 		if err != nil {
 			return s, err
 		}
-		if c, err := location.DecodeClaim(key, data); err == nil { // Copy replaces a damaged one
+		if c, err := location.DecodeClaim(key, data); err == nil { // Copy replaces a damaged claim
 			s.claims[folder] = c
 		}
 	}

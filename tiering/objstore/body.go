@@ -13,8 +13,8 @@ type Body interface {
 	Size() int64
 }
 
-// RangeSummer is a Body that knows checksums of its ranges without reading
-// them, so that an upload in parts reads each byte once.
+// RangeChecksummer is a Body that knows checksums of its ranges without reading them,
+// so that an upload in parts reads each byte once.
 type RangeSummer interface {
 	Body
 	// RangeCRC32C returns the CRC32C of n bytes from off, and false where it

@@ -56,8 +56,8 @@ func xPowModP(n uint64) uint32 {
 // readBufferBytes is the unit in which bodies are read for a checksum.
 const readBufferBytes = 256 << 10
 
-// RangeCRC32C returns the CRC32C of n bytes of body from off, reading them only
-// where the body does not know it (RangeSummer).
+// RangeCRC32C returns the CRC32C of n bytes of body from off, reading them only where
+// the body does not know it (RangeChecksummer).
 func RangeCRC32C(body Body, off, n int64) (uint32, error) {
 	if rs, ok := body.(RangeSummer); ok {
 		if crc, ok := rs.RangeCRC32C(off, n); ok {
@@ -89,11 +89,11 @@ type (
 	onlyWriter struct{ io.Writer }
 )
 
-// CRC32CCombiner is CombineCRC32C for many pieces of the same few lengths, whose
-// operators it keeps. The zero value is the checksum of nothing.
+// CRC32CCombiner does CombineCRC32C for many pieces, and caches the multiplier for the
+// last piece's length. The zero value is the checksum of no bytes.
 type CRC32CCombiner struct {
 	crc uint32
-	// length and operator belong to the last piece.
+	// length is the last piece's size, and operator is the CRC multiplier for that size.
 	length   int64
 	operator uint32
 }

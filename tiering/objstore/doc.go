@@ -31,11 +31,11 @@
 //     Location().Prefix is for the caller to build keys with.
 //   - O7 Put never aborts an upload that may have been completed. Some stores
 //     delete the finished object with the abort.
-//   - O8 Guard repeats a GET whose answer is much later than usual, and uses the
-//     earlier answer. From the 20th GET on, at most 5 % of them have been repeated.
+//   - O8 Guard hedges (duplicates) a GET whose answer is much later than usual, and uses the
+//     earlier answer. From the 20th GET on, at most 5 % of them have been hedged.
 //
 // Goroutines: none that outlive a call; the parts of one upload go in parallel,
-// and so do a GET and its repeat.
+// and so do a GET and its duplicate.
 //
 // Errors: *Error, which wraps one of the class sentinels (ErrNotFound,
 // ErrExists ...) and says what a person can do.

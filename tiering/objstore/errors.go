@@ -34,7 +34,7 @@ type Error struct {
 	Key      string // empty where the operation has none or many
 	Endpoint string
 	Bucket   string
-	// Class is one of the sentinels above.
+	// Class is the sentinel error that classifies the failure, such as ErrNotFound.
 	Class error
 	// Cause is the driver's error, or nil.
 	Cause error

@@ -19,11 +19,10 @@ type GuardConfig struct {
 	// BackoffMin doubles up to BackoffMax; each wait is drawn at random
 	// between half of it and all of it.
 	BackoffMin, BackoffMax time.Duration
-	// Concurrency is the number of attempts in flight for each verb; a verb
-	// that is not in the map gets DefaultConcurrency. A reader of Get counts
-	// until it is closed. Further calls wait, within the caller's context.
-	// The repeat of a late GET shares the place of the first request.
-	// Puts and parts reach their limit only on a fast link.
+	// Concurrency is the number of attempts in flight for each verb; a verb that is not in
+	// the map gets DefaultConcurrency. A reader of Get counts until it is closed. Further
+	// calls wait, within the caller's context. A hedged GET shares the slot of the first
+	// request. Puts and parts reach their limit only on a fast link.
 	Concurrency map[Verb]int
 	// Metrics may be nil.
 	Metrics *Metrics

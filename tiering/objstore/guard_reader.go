@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// guardReader is the body of a guarded Get. A retriable failure makes it ask
-// for the rest, within one budget of attempts for the whole body. Not for
+// guardReader is the body of a guarded Get. A retriable failure makes it ask for the
+// remaining bytes, within one budget of attempts for the whole body. Not for
 // concurrent use.
 type guardReader struct {
 	g   *Guard
@@ -17,13 +17,13 @@ type guardReader struct {
 	off, n int64
 
 	attempts int
-	current  *attempt // nil: none under way
+	current  *attempt // the request in flight, or nil
 	body     io.ReadCloser
-	read     bool // something was read: off is no longer the caller's
+	read     bool // some bytes were read, so off has moved from the requested position
 	err      error
 }
 
-// open begins an attempt at the rest, or returns the error to give up with.
+// open requests the remaining range, or returns the final error.
 func (r *guardReader) open() error {
 	bytes := r.n
 	if bytes < 0 {
@@ -80,7 +80,7 @@ func (r *guardReader) Read(p []byte) (int, error) {
 	return n, r.err
 }
 
-// resume is called where the body broke off.
+// resume requests the remaining bytes after the response body was cut off.
 func (r *guardReader) resume(err error) error {
 	_ = r.finish(err)
 	if r.n == 0 {
@@ -91,7 +91,7 @@ func (r *guardReader) resume(err error) error {
 	}
 	err = r.open()
 	if errors.Is(err, ErrRange) && r.read {
-		// Everything had been read when it broke off.
+		// The body was cut off only after its last byte.
 		return io.EOF
 	}
 	return err

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// lateCheckEvery is how often an unanswered GET consults the rule. It keeps doing
-// so, because other GETs may bring the samples or the credit that were missing.
+// hedgeCheckInterval is how often an unanswered GET asks hedgeRule whether to send a
+// duplicate. It keeps asking, because other GETs may bring the missing samples or credit.
 const lateCheckEvery = 25 * time.Millisecond
 
-// repeats is the repeatRule that a guard's GETs share.
+// hedger is a hedgeRule with a lock, shared by all GETs of a Guard.
 type repeats struct {
 	mu   sync.Mutex
 	rule repeatRule
@@ -35,15 +35,15 @@ func (r *repeats) take(waited time.Duration) bool {
 	return r.rule.take(waited)
 }
 
-// answer is the outcome of a GET up to its body. The attempt has not ended yet.
+// getResponse is the outcome of a GET whose body is still unread. The attempt has not ended yet.
 type answer struct {
 	attempt *attempt
 	body    io.ReadCloser // nil with an error
 	err     error
 }
 
-// get sends the GET of the attempt first, and repeats it once if its answer is
-// late (O8). The returned attempt holds first's slot; the other one has ended.
+// get sends a GET, and hedges it with a duplicate if the response is late (O8). The
+// returned attempt holds first's slot; the losing attempt has ended.
 func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) answer {
 	g, answers := r.g, make(chan answer, 2)
 	send := func(ctx context.Context, a *attempt) {
@@ -65,7 +65,7 @@ func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) answ
 		case <-check.C:
 		}
 		if ctx.Err() == nil && len(answers) == 0 && g.repeats.take(time.Since(first.start)) {
-			// The repeat takes no slot: it must not queue behind the read-ahead.
+			// The hedged GET takes no slot: it must not queue behind the read-ahead.
 			ctx, second := g.start(r.ctx, VerbGet, r.key, bytes)
 			go send(ctx, second)
 			won := race(first, second, answers)
@@ -75,8 +75,8 @@ func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) answ
 	}
 }
 
-// race returns the earlier answer, unless that is a failure of the repeat. It
-// cancels the other attempt and waits for its end.
+// firstResponse returns the earlier response, unless that is a failure of the hedged
+// GET. It cancels the other attempt and waits for its end.
 func race(first, second *attempt, answers <-chan answer) answer {
 	won, loser := <-answers, second
 	if won.attempt == second {

@@ -20,10 +20,10 @@ import (
 // immutable.
 type Guard struct {
 	inner   Store
-	parts   PartUploader // nil where the driver has none
+	parts   PartUploader // nil if the driver has no multipart uploads
 	cfg     GuardConfig
 	slots   map[Verb]chan struct{}
-	widths  map[Verb]*width // of the verbs that send a body
+	widths  map[Verb]*width // only for the verbs that upload a body
 	stalls  stalls
 	repeats repeats
 }
@@ -45,9 +45,9 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 	return g
 }
 
-// Apart returns a second guard of s's driver, for callers that give up within seconds. Its
-// requests have their own limits, are tried twice, and do not count for s's Hanging. It shares
-// s's metrics, and is closed with s. A store without a guard is returned as it is.
+// WithSeparateLimits returns a second guard of s's driver, for callers that give up within
+// seconds. Its requests have their own limits, are tried twice, and do not count for s's Hanging.
+// It shares s's metrics, and is closed with s. A store without a guard is returned as it is.
 func Apart(s Store) Store {
 	g, guarded := s.(*Guard)
 	if !guarded {
@@ -90,7 +90,7 @@ func (c GuardConfig) withDefaults() GuardConfig {
 	return c
 }
 
-// unboundedBytes stands for the size of a body that is not known beforehand.
+// unknownBodyBytes stands for the size of a body that is not known beforehand.
 const unboundedBytes = 1 << 30
 
 func (g *Guard) deadline(bytes int64) time.Duration {
@@ -104,10 +104,10 @@ type attempt struct {
 	key   string
 	start time.Time
 	dog   *watchdog
-	slot  bool // it holds a slot of its verb until end
+	slot  bool // the attempt holds a concurrency slot of its verb until it ends
 }
 
-// begin waits for a slot and starts the clock. end must be called.
+// beginAttempt waits for a concurrency slot and starts the watchdog. The caller must end the attempt.
 func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt, error) {
 	slots := g.slots[verb]
 	select {
@@ -125,7 +125,6 @@ func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (
 	return ctx, a, nil
 }
 
-// start is begin without a slot.
 func (g *Guard) start(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt) {
 	g.cfg.Metrics.inFlight.WithLabelValues(string(verb)).Inc()
 	a := &attempt{g: g, verb: verb, key: key, start: time.Now()}
@@ -134,7 +133,7 @@ func (g *Guard) start(ctx context.Context, verb Verb, key string, bytes int64) (
 	return ctx, a
 }
 
-// outcome turns an error that the watchdog caused into ErrStalled.
+// classifyError turns an error that the watchdog caused into ErrStalled.
 func (a *attempt) outcome(err error) error {
 	if err == nil || !a.dog.fired.Load() {
 		return err
@@ -168,7 +167,6 @@ func (g *Guard) fail(op Verb, key string, class, cause error) error {
 	return &Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
-// once runs one attempt.
 func (g *Guard) once(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
 	actx, a, err := g.begin(ctx, verb, key, bytes)
 	if err != nil {
@@ -183,7 +181,7 @@ func (g *Guard) once(ctx context.Context, verb Verb, key string, bytes int64, fn
 	return err
 }
 
-// run repeats an attempt while it fails retriably. It is a stepRunner.
+// runWithRetries repeats an attempt while it fails retriably. It is a stepRunner.
 func (g *Guard) run(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
 	for i := 1; ; i++ {
 		err := g.once(ctx, verb, key, bytes, fn)
@@ -196,11 +194,11 @@ func (g *Guard) run(ctx context.Context, verb Verb, key string, bytes int64, fn 
 	}
 }
 
-// pause decides about the failed i-th attempt: it waits and returns nil where
-// there is to be another one, else it returns the error to give up with.
+// waitBeforeRetry backs off and returns nil if the failed i-th attempt should be
+// retried. Otherwise it returns the final error.
 func (g *Guard) pause(ctx context.Context, verb Verb, key string, i int, err error) error {
-	// MinIO answers "access denied" to a put that races with the delete of its
-	// last sibling; so that is believed at the second time only.
+	// MinIO answers "access denied" to a put that races with the delete of its last
+	// sibling; so the first denial is retried.
 	denied := i == 1 && errors.Is(err, ErrAccess) && (verb == VerbPut || verb == VerbPart || verb == VerbComplete)
 	if !IsRetriable(err) && !denied || ctx.Err() != nil {
 		return err
@@ -230,7 +228,7 @@ func (g *Guard) backoff(i int) time.Duration {
 // Put implements Store.
 func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
 	if o.IfAbsent && !o.HasCRC {
-		// Without it a retry could not tell its own object from another.
+		// Without a checksum, a retry could not tell its own object from another.
 		crc, err := RangeCRC32C(body, 0, body.Size())
 		if err != nil {
 			return Info{}, g.fail(VerbPut, key, ErrInvalid, err)
@@ -250,7 +248,7 @@ func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (I
 			return info, nil
 		}
 		if i > 1 && o.IfAbsent && errors.Is(err, ErrExists) {
-			// An earlier attempt may have succeeded unheard.
+			// An earlier attempt may have succeeded, and its response was lost.
 			same, serr := SameObject(ctx, g, key, body.Size(), o.CRC32C)
 			if serr == nil && same {
 				return Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
@@ -272,7 +270,7 @@ func (g *Guard) Head(ctx context.Context, key string) (info Info, err error) {
 	return info, err
 }
 
-// deleteBatch is how many keys go into one request: the limit of S3.
+// deleteBatchSize is how many keys go into one request: the limit of S3.
 const deleteBatch = 1000
 
 // Delete implements Store.
@@ -286,7 +284,7 @@ func (g *Guard) Delete(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// listPage is how many objects are fetched in one attempt.
+// listPageSize is how many objects are fetched in one attempt.
 const listPage = 1000
 
 // List implements Store: a page per attempt, and no slot is held while the

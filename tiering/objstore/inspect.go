@@ -12,9 +12,9 @@ type Inspector interface {
 	Traits() Traits
 }
 
-// Traits describe a store to its operator.
+// Traits lists a store's detected capabilities and shortcomings, for the operator.
 type Traits struct {
-	// Checksum is the one that uploads carry; empty if the store has no choice.
+	// Checksum names the algorithm that uploads carry; empty if the store has no choice.
 	Checksum string
 	// Unconditional says that the store ignores or refuses conditional writes.
 	Unconditional bool

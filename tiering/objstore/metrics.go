@@ -73,7 +73,7 @@ func (m *Metrics) repeated(repeatWon bool) {
 	m.repeats.WithLabelValues(winner).Inc()
 }
 
-// result is the label for the outcome of a request.
+// resultLabel is the label for the outcome of a request.
 func result(err error) string {
 	switch {
 	case err == nil:

@@ -17,7 +17,7 @@ import (
 type PartUploader interface {
 	// PartBytes is the size of a part, and of the largest body of a plain Put.
 	PartBytes() int64
-	// BeginUpload begins an upload of size bytes. o is that of the Put.
+	// BeginUpload begins a multipart upload of size bytes, with the options of the Put.
 	BeginUpload(ctx context.Context, key string, size int64, o PutOptions) (Upload, error)
 	// PutPart uploads part number (from 1); the store verifies crc.
 	PutPart(ctx context.Context, u Upload, number int, body Body, crc uint32) (Part, error)
@@ -34,26 +34,26 @@ type PartUploader interface {
 type Upload struct {
 	Key   string
 	ID    string
-	Bytes int64 // of the whole object; 0 in ListUploads
+	Bytes int64 // size of the whole object; 0 in ListUploads
 	Begun time.Time
-	// Checksum is the driver's note of what every step has to carry.
+	// Checksum is the algorithm that the driver chose for every request of this upload.
 	Checksum string
 }
 
-// These marks wrap the *Error of a failed upload in parts.
+// These errors wrap the *Error of a failed multipart upload.
 var (
-	// ErrBeginAgain is set by a driver that has another checksum to try.
+	// ErrRestartUpload is set by a driver that has another checksum to try.
 	ErrBeginAgain = errors.New("the store refused this form of an upload in parts")
-	// ErrUploadLeft says that the upload was not aborted and may still become
-	// an object. The caller should give the key up, and later delete it and
-	// call AbortUploads.
+	// ErrUploadNotAborted says that the upload was not aborted and may still become an
+	// object. The caller should give the key up, and later delete it and call
+	// AbortUploads.
 	ErrUploadLeft = errors.New("the unfinished upload stays in the store for now")
 )
 
 // Part is an uploaded part.
 type Part struct {
 	Number int
-	Tag    string // the store's name for the content
+	Tag    string // the part's ETag
 	Bytes  int64
 	CRC32C uint32
 	Sum    string // another checksum that the driver has to repeat on completion
@@ -64,11 +64,11 @@ const (
 	abortTimeout = 30 * time.Second
 	// abortGrace is how long the clean-up may outlast its caller's context.
 	abortGrace = 3 * time.Second
-	// beginsMax bounds the forms in which one upload is tried.
+	// multipartFormsMax bounds the checksum variants with which one multipart upload is tried.
 	beginsMax = 3
 )
 
-// stepRunner runs one step of an upload: Guard's retries it, the plain one calls it.
+// stepRunner runs one request of a multipart upload, with or without retries.
 type stepRunner func(ctx context.Context, verb Verb, key string, bytes int64, step func(ctx context.Context, body bodyWrapper) error) error
 
 // bodyWrapper observes the reading of a body.
@@ -87,8 +87,8 @@ func PutInParts(ctx context.Context, s Store, up PartUploader, key string, body 
 // putInParts keeps as many parts in flight as atOnce allows at each moment.
 func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, atOnce func() int, key string, body Body, o PutOptions) (Info, error) {
 	if o.IfAbsent {
-		// The condition is checked again on completion; asking first saves
-		// sending everything in vain.
+		// IfAbsent is checked again on completion; asking first saves sending everything in
+		// vain.
 		if _, err := s.Head(ctx, key); err == nil {
 			return Info{}, &Error{Op: VerbPut, Key: key, Bucket: s.Location().Bucket, Endpoint: s.Location().Endpoint, Class: ErrExists}
 		} else if IsRetriable(err) {
@@ -103,7 +103,7 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, a
 	}
 }
 
-// partsUpload is one upload in parts, from its begin to its completion or abort.
+// multipartUpload is one upload in parts, from its begin to its completion or abort.
 type partsUpload struct {
 	store  Store
 	up     PartUploader

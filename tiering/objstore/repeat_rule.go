@@ -7,34 +7,34 @@ import (
 )
 
 const (
-	// A GET is late after lateFactor times the median of the last latencySamples
-	// answers. lateMin keeps a near store's jitter from counting.
+	// A GET is late after hedgeLatencyFactor times the median of the last latencySamples
+	// answers. hedgeDelayMin keeps a near store's jitter from counting.
 	lateFactor     = 4
 	lateMin        = 100 * time.Millisecond
 	latencySamples = 64
-	// getsPerRepeat GETs pay for one repeat. At most repeatsSaved are paid in
-	// advance, so a store that turns slow after a good day gets no flood.
+	// Every getsPerHedge GETs earn credit for one hedged GET. Credit for at most
+	// hedgeBurstMax is saved, so a store that suddenly slows down is not flooded.
 	getsPerRepeat = 20
 	repeatsSaved  = 10
 )
 
-// repeatRule decides when an unanswered GET is sent a second time (O8). It reads
-// no clock. Its zero value is ready.
+// hedgeRule decides when an unanswered GET is sent a second time (O8). It reads no
+// clock. Its zero value is ready.
 type repeatRule struct {
-	latencies [latencySamples]time.Duration // a ring
+	latencies [latencySamples]time.Duration // ring buffer of the latest GET latencies
 	answers   int
-	credit    int // GETs that have not paid for a repeat yet; negative while the first is owed
-	// lent: the first repeat has been taken, or the store has throttled. That one needs no
-	// credit, because a reader that waits for one of the first GETs sends no more.
+	credit    int // GETs not yet spent on a hedge; may be negative after the first hedge
+	// freeHedgeUsed is set after the first hedge, or once the store has throttled. The first
+	// hedge needs no credit, because a reader that waits for an early GET sends no more.
 	lent bool
 }
 
-// sent counts a GET that is no repeat.
+// recordSent earns credit for a GET that is not itself a hedge.
 func (r *repeatRule) sent() {
 	r.credit = min(r.credit+1, repeatsSaved*getsPerRepeat)
 }
 
-// answered learns from the outcome of a GET, repeat or not.
+// recordResponse records the latency or the throttling of any GET, hedged or not.
 func (r *repeatRule) answered(latency time.Duration, err error) {
 	switch {
 	case err == nil:
@@ -45,8 +45,8 @@ func (r *repeatRule) answered(latency time.Duration, err error) {
 	}
 }
 
-// take reports whether a GET that has waited so long is repeated now, and pays
-// for the repeat.
+// tryHedge reports whether a GET that has waited this long should be duplicated now,
+// and if so spends the credit.
 func (r *repeatRule) take(waited time.Duration) bool {
 	if waited < lateMin || r.lent && r.credit < getsPerRepeat || r.answers == 0 {
 		return false

@@ -10,19 +10,19 @@ import (
 // A request counts as hanging after this long without progress. It goes on until
 // the request timeout all the same.
 const (
-	// headPatience is for a HEAD, which costs a store next to nothing.
+	// headHangTimeout is for a HEAD, which costs a store next to nothing.
 	headPatience = 5 * time.Second
 	patience     = 10 * time.Second
-	// stallLasts is how long a request counts after it was cut. It bridges
-	// the time until the retry counts.
+	// stallTTL is how long a timed-out request still counts as hanging. It bridges the
+	// time until its retry counts as hanging.
 	stallLasts = 2 * patience
 )
 
-// stalls tracks the requests that the store leaves unanswered.
+// stallTracker tracks the requests that the store leaves unanswered.
 type stalls struct {
 	mu      sync.Mutex
 	running map[*attempt]struct{}
-	cut     map[Verb]stall // the last one of each verb
+	cut     map[Verb]stall // the last timed-out request of each verb
 }
 
 type stall struct {
@@ -39,7 +39,7 @@ func (a *attempt) hanging() (time.Duration, bool) {
 }
 
 func (s *stalls) begin(a *attempt) {
-	// A sound store may take long to join parts, and cleaning is optional.
+	// A healthy store may be slow to complete a multipart upload, and aborting uploads is optional.
 	if a.verb == VerbComplete || a.verb == VerbAbort || a.verb == VerbListUploads {
 		return
 	}

@@ -60,8 +60,7 @@ type PutOptions struct {
 type Info struct {
 	Key   string
 	Bytes int64
-	// CRC32C of the whole object, where the store knows it (HasCRC). List
-	// never does.
+	// CRC32C of the whole object, where the store knows it (HasCRC). List never sets it.
 	CRC32C   uint32
 	HasCRC   bool
 	Modified time.Time

@@ -19,9 +19,9 @@ type watchdog struct {
 	mu       sync.Mutex
 	timer    *time.Timer
 	running  bool
-	resumed  time.Time     // of the current run
-	spent    time.Duration // of earlier runs
-	deadline time.Duration // of running time in all
+	resumed  time.Time     // when the clock last started
+	spent    time.Duration // running time before the last pause
+	deadline time.Duration // limit of the total running time
 	// last is the running time at the last progress, in nanoseconds.
 	last  atomic.Int64
 	fired atomic.Bool
@@ -43,7 +43,7 @@ func (w *watchdog) elapsedLocked() time.Duration {
 	return w.spent + time.Since(w.resumed)
 }
 
-// progress says that bytes moved.
+// progress resets the stall time, because bytes were transferred.
 func (w *watchdog) progress() {
 	w.mu.Lock()
 	w.last.Store(int64(w.elapsedLocked()))

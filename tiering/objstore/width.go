@@ -7,21 +7,21 @@ import (
 )
 
 const (
-	// widthMin is how many bodies of one verb may go at once on any link.
+	// uploadConcurrencyMin is how many uploads of one verb may run at once on any link.
 	widthMin = 8
-	// fastFactor times GuardConfig.MinBytesPerSecond is the speed of a body that shows
-	// room for more.
+	// An upload at fastUploadFactor times GuardConfig.MinBytesPerSecond shows that the
+	// link can take more parallel uploads.
 	fastFactor = 8
 )
 
-// width fits the number of bodies in flight to the link. A distant store needs many
-// streams, but on a slow link many streams would all miss their deadlines. A width
-// narrows the limit of a verb by occupying some of its slots.
+// adaptiveLimit fits the number of parallel uploads to the link. A distant store needs
+// many streams, but on a slow link they would all miss their deadlines. It lowers a
+// verb's concurrency by occupying some of the verb's slots.
 type width struct {
 	slots chan struct{}
 
 	mu    sync.Mutex
-	limit int // the slots that requests should have
+	limit int // the number of slots that requests may use
 	held  int // the slots that are occupied to narrow the limit
 }
 
@@ -33,8 +33,8 @@ func newWidth(slots chan struct{}) *width {
 	return w
 }
 
-// adapt widens a verb's limit after a fast body, and narrows it after one that came near
-// its deadline.
+// adaptConcurrency raises a verb's concurrency after a fast upload, and lowers it
+// after an upload that came near its deadline.
 func (g *Guard) adapt(verb Verb, bytes int64, took time.Duration, err error) {
 	switch w := g.widths[verb]; {
 	case w == nil:
@@ -54,8 +54,8 @@ func (w *width) move(by int) {
 	}
 }
 
-// keeps reports whether the width takes over the slot of a request that has ended. A nil
-// width takes none.
+// retainsSlot reports whether a finished request's slot stays occupied, to lower the
+// concurrency. It is false for a nil receiver.
 func (w *width) keeps() bool {
 	if w == nil {
 		return false
@@ -69,8 +69,8 @@ func (w *width) keeps() bool {
 	return true
 }
 
-// share is how many parts one upload may have in flight. It is half of the limit, so that
-// an upload that hangs leaves room for others.
+// partsPerUpload is how many parts one upload may have in flight. It is half of the
+// limit, so that an upload that hangs leaves room for others.
 func (w *width) share() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

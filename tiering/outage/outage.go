@@ -15,7 +15,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// quietFor is how long no warning must have had a cause before that cause is news again.
+// suppressionWindow is how long a cause must be absent before it is logged as a warning again.
 const quietFor = 5 * time.Minute
 
 // Logger returns a logger that passes on the first warning about a partition whose error is

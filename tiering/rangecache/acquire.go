@@ -11,8 +11,8 @@ import (
 // removed.
 var errStale = errors.New("the cached range was damaged")
 
-// openAttempts bounds how often a range is brought in anew because its file
-// turned out missing or damaged.
+// openAttempts bounds how often a range is downloaded again because its file turned
+// out missing or damaged.
 const openAttempts = 3
 
 // Acquire returns Regions of the first of the keys and of as many of those that
@@ -31,7 +31,7 @@ func (c *Cache) Acquire(ctx context.Context, keys []Key, src Source) ([]disk.Reg
 	return append([]disk.Region{first}, c.Extend(ctx, keys[1:], src)...), nil
 }
 
-// Extend is Acquire for a caller that already holds ranges (C7): it waits for no
+// AcquireMore is Acquire for a caller that already holds ranges (C7): it waits for no
 // space, and returns as many Regions as it can, maybe none.
 func (c *Cache) Extend(ctx context.Context, keys []Key, src Source) []disk.Region {
 	var regions []disk.Region
@@ -45,8 +45,8 @@ func (c *Cache) Extend(ctx context.Context, keys []Key, src Source) []disk.Regio
 	return regions
 }
 
-// acquireFirst returns a Region of keys[0]; a fill that it starts also brings in
-// those of the others that adjoin and are missing.
+// acquireFirst returns a Region of keys[0]. If that needs a download, the download
+// also covers the adjacent missing keys.
 func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urgency) (disk.Region, error) {
 	for attempt := 1; ; attempt++ {
 		e, err := c.join(keys, src, u)
@@ -70,7 +70,7 @@ func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urge
 	}
 }
 
-// join pins the entry of keys[0] and starts loading it if needed.
+// pinOrStartFill pins the entry of keys[0] and starts loading it if needed.
 func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +100,7 @@ func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 	return e, nil
 }
 
-// newRunLocked makes entries of the first keys that adjoin and are missing.
+// newAdjacentEntriesLocked creates entries for the leading keys that are adjacent and not cached.
 func (c *Cache) newRunLocked(keys []Key) []*entry {
 	var run []*entry
 	for i, k := range keys {
@@ -137,8 +137,8 @@ func (e *entry) await(ctx context.Context, u urgency) error {
 	}
 }
 
-// residentBytes is how many of the last bytes filled are taken as lying in the
-// page cache.
+// assumedPageCacheBytes is how many of the most recently downloaded bytes are assumed
+// to be in the page cache.
 const residentBytes = 256 << 20
 
 // open makes the Region of an entry that the caller has pinned; releasing the

@@ -29,16 +29,16 @@ var (
 	ErrStorage = errors.New("cache disk failed")
 )
 
-// errReserved: a fill would use the disk's reserved space.
+// errDiskReserveReached: a fill would use the disk's reserved space.
 var errReserved = errors.New("no space on the disk above what is reserved")
 
-// errNoSpace is how a fill that may not wait ends where space is short.
+// errNoSpace ends a download that finds the cache full and may not wait.
 var errNoSpace = errors.New("no space in the cache now")
 
 // MinLimitBytes is the smallest limit that Open accepts.
 const MinLimitBytes = 256 << 10
 
-// Source brings in ranges of one object. Its methods may be called from several
+// Source downloads ranges of one object. Its methods may be called from several
 // goroutines, after the Acquire that it was passed to has returned.
 type Source interface {
 	// Open starts one read of the object's bytes from position on.
@@ -53,16 +53,16 @@ type Source interface {
 type Config struct {
 	FS  disk.FS
 	Dir string
-	// LimitBytes bounds the directory (C1).
+	// LimitBytes bounds the size of the cache directory (C1).
 	LimitBytes int64
 	// ReservedBytes of the directory's disk are left free (C8); 0: none.
 	ReservedBytes int64
 	// PrefetchLimit bounds the prefetches that read from a Source at a time. The others
 	// queue. The Source must bound the fills that readers wait for. Default 24.
 	PrefetchLimit int
-	// FillTimeout bounds one fill, retries included. Default 1 minute.
+	// FillTimeout bounds one download into the cache, retries included. Default 1 minute.
 	FillTimeout time.Duration
-	// FillAttempts bounds the reads of one fill that bring nothing. Default 4.
+	// FillAttempts bounds the attempts of one download that make no progress. Default 4.
 	FillAttempts int
 	// RetryBackoff is the pause after the first failed read; it doubles, with
 	// jitter. Default 100 ms.
@@ -88,25 +88,24 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// state is where an entry stands.
 type state int8
 
 const (
-	filling    state = iota // asked for; not yet there
-	ready                   // there and checked
+	filling    state = iota // the download is queued or running
+	ready                   // on disk and verified
 	unverified              // left by an earlier run; to be checked at first use
-	evicting                // out of the map; its file is to be removed
-	failed                  // out of the map; it has no file
+	evicting                // removed from Cache.entries; the file is still to be deleted
+	failed                  // removed from Cache.entries; there is no file
 )
 
-// entry is one range. Its fields are guarded by Cache.mu; key and serial never
-// change.
+// entry is one cached byte range. Its fields are guarded by Cache.mu; key and serial
+// never change.
 type entry struct {
 	key    Key
 	serial uint64
 	state  state
 	pins   int
-	// fresh is set while the range has its space and is unread (C9).
+	// unread is set from the reservation of the range's space until its first read (C9).
 	fresh     bool
 	shelvedAt time.Time
 	// wanted lets a queued prefetch start at once; nil for other fills.
@@ -130,8 +129,8 @@ type Cache struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	fills   sync.WaitGroup
-	ahead   chan struct{} // running prefetches
-	bypass  chan struct{} // reads around the cache
+	ahead   chan struct{} // semaphore for running prefetches
+	bypass  chan struct{} // semaphore for reads that bypass the cache
 	buffers sync.Pool
 	counts  counts
 
@@ -142,10 +141,10 @@ type Cache struct {
 	charged     int64
 	unwritten   int64 // the part of charged that is not yet on disk
 	pinned      int64
-	freshBytes  int64 // of ranges with the fresh flag, those on their way included
+	freshBytes  int64 // size of the unread ranges, including those being downloaded
 	filledBytes int64
-	// fresh holds unread ranges, used the others; both in order
-	// of age, oldest first. Pinned ranges are in neither.
+	// unread and used list the evictable ranges before and after their first read, oldest
+	// first. Pinned ranges are in neither.
 	fresh, used *list.List
 	// freed is closed, and replaced, when space may have become available and a
 	// fill is waiting for it.
@@ -258,8 +257,8 @@ func (c *Cache) load() error {
 	return nil
 }
 
-// ownNames picks the names of ranges. Nothing else may be removed: the directory could
-// be a mount point, or hold the logs.
+// chunkFileNames selects the cache's own files. Nothing else may be removed: the
+// directory could be a mount point, or hold the logs.
 func (c *Cache) ownNames(names []string) (own []string) {
 	var foreign []string
 	for _, name := range names {
@@ -276,8 +275,8 @@ func (c *Cache) ownNames(names []string) (own []string) {
 	return own
 }
 
-// Close cancels the fills, waits for them, and gives the directory back. Regions
-// that are still held stay readable until they are released.
+// Close cancels the fills, waits for them, and unlocks the directory. Regions that are
+// still held stay readable until they are released.
 func (c *Cache) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -294,8 +293,8 @@ func (c *Cache) Close() error {
 // LimitBytes is the limit that the cache was opened with.
 func (c *Cache) LimitBytes() int64 { return c.cfg.LimitBytes }
 
-// Discard drops a range that turned out bad, so that the next Acquire brings it
-// in anew. Regions of it that are held stay valid.
+// Discard drops a range that turned out bad, so that the next Acquire downloads it
+// again. Regions of it that are held stay valid.
 func (c *Cache) Discard(k Key) {
 	c.mu.Lock()
 	e := c.entries[k]
@@ -314,7 +313,7 @@ func (c *Cache) discard(e *entry) {
 	c.forgetLocked(e)
 	held := e.pins > 0
 	c.mu.Unlock()
-	if !held { // else the last Region removes it
+	if !held { // otherwise releasing the last Region removes the file
 		c.removeFile(e)
 	}
 }
@@ -350,7 +349,7 @@ func (c *Cache) name(e *entry) string {
 	return path.Join(c.cfg.Dir, fileName(e.key, e.serial))
 }
 
-// shelveLocked makes an unpinned entry a candidate for eviction.
+// addEvictableLocked makes an unpinned entry a candidate for eviction.
 func (c *Cache) shelveLocked(e *entry) {
 	e.in = c.used
 	if e.fresh {
@@ -360,7 +359,6 @@ func (c *Cache) shelveLocked(e *entry) {
 	c.signalLocked()
 }
 
-// unshelveLocked is the opposite.
 func (c *Cache) unshelveLocked(e *entry) {
 	if e.elem != nil {
 		e.in.Remove(e.elem)
@@ -368,7 +366,7 @@ func (c *Cache) unshelveLocked(e *entry) {
 	}
 }
 
-// setFreshLocked changes the fresh flag and the sum over it.
+// setUnreadLocked sets an entry's unread flag, and updates unreadBytes.
 func (c *Cache) setFreshLocked(e *entry, fresh bool) {
 	if e.fresh == fresh {
 		return
@@ -381,7 +379,7 @@ func (c *Cache) setFreshLocked(e *entry, fresh bool) {
 	}
 }
 
-// forgetLocked takes an entry out of the map; its bytes stay charged until its
+// removeEntryLocked takes an entry out of the map; its bytes stay charged until its
 // file is gone.
 func (c *Cache) forgetLocked(e *entry) {
 	c.unshelveLocked(e)
@@ -392,7 +390,6 @@ func (c *Cache) forgetLocked(e *entry) {
 	e.state = evicting
 }
 
-// signalLocked wakes the fills that wait for space.
 func (c *Cache) signalLocked() {
 	if c.waiting == 0 {
 		return
@@ -401,7 +398,7 @@ func (c *Cache) signalLocked() {
 	c.freed = make(chan struct{})
 }
 
-// pinLocked takes a pin on an entry.
+// pinLocked protects an entry from eviction until unpin.
 func (c *Cache) pinLocked(e *entry) {
 	if e.pins == 0 {
 		c.unshelveLocked(e)

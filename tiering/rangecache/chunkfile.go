@@ -149,7 +149,7 @@ func verifyFile(fs disk.FS, name string, k Key) error {
 	return nil
 }
 
-// readFull reads len(p) bytes; an io.EOF that comes with all of them is none.
+// readFull reads len(p) bytes, and ignores an io.EOF that comes with the last byte.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	if n, err := r.ReadAt(p, off); n < len(p) {
 		return err

@@ -16,8 +16,8 @@ import (
 
 func storageError(err error) error { return fmt.Errorf("%w: %w", ErrStorage, err) }
 
-// fill brings in a run of adjacent ranges: the first of them as urgently as u
-// says, the others only if there is room at once.
+// fill downloads adjacent ranges into the cache. The first range gets space with
+// priority u, and the others only if there is room at once.
 func (c *Cache) fill(run []*entry, src Source, u urgency) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
 	defer cancel()
@@ -43,8 +43,8 @@ func (c *Cache) fill(run []*entry, src Source, u urgency) {
 	c.readAll(ctx, run[:reserved], src)
 }
 
-// readAll reads the ranges of a run that has its space, going on after failures
-// where the last one stopped.
+// readAll downloads adjacent ranges whose space is reserved. After a failure it
+// resumes at the first incomplete range.
 func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
 	for failures := 0; len(run) > 0; {
 		n, err := c.readSome(ctx, run, src)
@@ -138,7 +138,7 @@ func (c *Cache) write(e *entry, data []byte) error {
 	return nil
 }
 
-// verify checks a range that an earlier run left.
+// verify checks the checksum of a range that was cached before a restart.
 func (c *Cache) verify(e *entry) {
 	err := verifyFile(c.cfg.FS, c.name(e), e.key)
 	if err == nil {
@@ -168,8 +168,7 @@ func (c *Cache) complete(e *entry) {
 	close(e.done)
 }
 
-// fail ends entries that have no file; the first reserved of them have space to
-// give back.
+// failFill fails entries that have no file, and releases the space of run[:reserved].
 func (c *Cache) fail(run []*entry, err error, reserved int) {
 	if !errors.Is(err, errNoSpace) && !errors.Is(err, errReserved) {
 		c.counts.fillErrors.Add(1)
@@ -191,14 +190,12 @@ func (c *Cache) fail(run []*entry, err error, reserved int) {
 	}
 }
 
-// bypassLimit bounds the reads around the cache that are in use at a time, and
-// with them their memory.
+// bypassLimit bounds the concurrent reads that bypass the cache, and so their memory.
 const bypassLimit = 2
 
-// Bypass reads adjacent ranges of one object into memory, checked like any
-// other, for ranges that are too large for the cache or for when its disk has
-// failed. Of the Regions that it returns, one for each key, only few calls' may
-// be in use at a time: others wait.
+// Bypass reads and checks adjacent ranges of one object in memory, and returns a
+// Region for each key. It serves ranges that are too large for the cache, or a cache
+// whose disk has failed. It waits while the Regions of bypassLimit calls are in use.
 func (c *Cache) Bypass(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
 	select {
 	case c.bypass <- struct{}{}:

@@ -13,14 +13,14 @@ type counts struct {
 	filled                        atomic.Int64
 }
 
-// Stats is a snapshot of the cache's figures.
+// Stats is a snapshot of the cache's counters and sizes.
 type Stats struct {
-	Bytes       int64 // on the disk, as charged
+	Bytes       int64 // disk space that counts against the limit
 	LimitBytes  int64
 	PinnedBytes int64 // the part of Bytes that cannot be evicted now
 	RangeCount  int64
 	Hits        int64 // ranges asked for and found
-	Misses      int64 // ranges asked for and brought in
+	Misses      int64 // ranges asked for and downloaded
 	Evictions   int64
 	// FullCount is how often a range found no room at once.
 	FullCount     int64
@@ -29,7 +29,7 @@ type Stats struct {
 	FilledBytes   int64
 }
 
-// Stats returns the figures.
+// Stats returns the cache's current counters and sizes.
 func (c *Cache) Stats() Stats {
 	s := Stats{
 		LimitBytes:    c.cfg.LimitBytes,

@@ -2,7 +2,7 @@ package rangecache
 
 import "time"
 
-// Prefetch queues fills for the missing keys, and keeps the others as Keep does. It
+// Prefetch queues fills for the missing keys, and marks the cached keys as unread. It
 // returns at once, with the number of ranges that it queued. A queued fill may still
 // fail or find no room. The caller bounds how much it asks for.
 func (c *Cache) Prefetch(keys []Key, src Source) (queued int) {
@@ -35,7 +35,7 @@ func (c *Cache) Prefetch(keys []Key, src Source) (queued int) {
 	return queued
 }
 
-// Keep marks cached ranges as unread, because a reader will come back for them (C9).
+// MarkUnread marks cached ranges as unread, because a reader will come back for them (C9).
 func (c *Cache) Keep(keys []Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,13 +57,13 @@ func (c *Cache) keepLocked(e *entry) {
 	}
 }
 
-// unreadFor is how long an unread range is protected. Its reader has probably left by then.
+// unreadProtectionTime is how long an unread range is protected. Its reader has probably left by then.
 const unreadFor = 2 * time.Minute
 
-// Presence says what a reader would find.
+// Presence says whether a range is cached, being downloaded or missing.
 type Presence int8
 
-// The presences, from best to worst.
+// The values of Presence, from best to worst.
 const (
 	Cached  Presence = iota // the reader would not wait for the Source
 	Coming                  // a fill is queued or running

@@ -13,21 +13,20 @@ import (
 type Scratch struct {
 	FS            disk.FS
 	Dir           string
-	ReservedBytes int64 // of the disk stay free
+	ReservedBytes int64 // disk space that must stay free
 }
 
-// Room is how many bytes Create would grant now.
+// AvailableBytes is how many bytes Create would grant now.
 func (s Scratch) Room() int64 {
 	usage, err := s.FS.Usage(s.Dir)
 	if err != nil {
-		return math.MaxInt64 // Create names the cause
+		return math.MaxInt64 // free space is unknown; Create will report the error
 	}
 	return usage.FreeBytes - s.ReservedBytes
 }
 
-// Create returns an empty file for at most so many bytes. The file
-// has no name, so it goes when it is closed. If a crash leaves it, the next start removes
-// it.
+// Create returns an empty file for at most the given size. The file has no name, so it
+// goes when it is closed. If a crash leaves it, the next start removes it.
 func (s Scratch) Create(bytes int64) (disk.File, error) {
 	usage, err := s.FS.Usage(s.Dir)
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// urgency decides whether a fill may evict or wait for space.
+// fillPriority decides whether a fill may evict or wait for space.
 type urgency int8
 
 const (
-	ahead  urgency = iota // a prefetch: evicts unread ranges only where C9 does not protect them
+	ahead  urgency = iota // evicts unread ranges only once their protection has ended (C9)
 	extra                 // optional for its reader: never waits
 	needed                // required by a reader that holds no range: waits
 )
 
-// reserve charges the space of a range before its file is made (C1), evicting
-// unpinned ranges. Where the fill is needed it waits until there is room; stalled
-// is called when that begins.
+// reserve charges the space of a range before its file is made (C1), evicting unpinned
+// ranges. With priorityRequired it waits until there is room; stalled is called when
+// that begins.
 func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()) error {
 	need := chargeBytes(e.key.Bytes)
 	if need > c.cfg.LimitBytes-baseChargeBytes {
@@ -74,7 +74,7 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 	}
 }
 
-// diskHas reports whether a range fits above the disk's reserve (C8). If free
+// diskHasRoom reports whether a range fits above the disk's reserve (C8). If free
 // space is unknown, the write itself will reveal a problem.
 func (c *Cache) diskHas(need int64) bool {
 	if c.cfg.ReservedBytes <= 0 {
@@ -86,7 +86,7 @@ func (c *Cache) diskHas(need int64) bool {
 	return err != nil || usage.FreeBytes-c.unwritten-need >= c.cfg.ReservedBytes
 }
 
-// writtenLocked records that the range's file is there, or will not be.
+// markWrittenLocked records that the range's file is there, or will not be.
 func (c *Cache) writtenLocked(e *entry) {
 	if e.unwritten {
 		e.unwritten = false
@@ -94,7 +94,7 @@ func (c *Cache) writtenLocked(e *entry) {
 	}
 }
 
-// victimsLocked removes entries that together free n bytes. If pinned ranges make
+// takeVictimsLocked removes entries that together free n bytes. If pinned ranges make
 // that impossible, it removes none.
 func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	var victims []*entry
@@ -103,7 +103,7 @@ func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	for n > 0 {
 		var e *entry
 		switch {
-		case fresh != nil && (stale(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != ahead && used == nil): // C9
+		case fresh != nil && (stale(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != ahead && used == nil): // the cases in which an unread range is evicted first (C9)
 			e = fresh.Value.(*entry)
 			fresh = fresh.Next()
 			freshLeft -= chargeBytes(e.key.Bytes)
@@ -126,8 +126,8 @@ func stale(fresh *list.Element) bool {
 	return time.Since(fresh.Value.(*entry).shelvedAt) > unreadFor
 }
 
-// fullDiskFactor is how many times its size is evicted for a range that the disk
-// has no room for, so that not each of the ones after it fails first.
+// On a full disk, fullDiskFactor times a range's size is evicted, so that the next
+// ranges find room too.
 const fullDiskFactor = 4
 
 // evictFor makes room on a disk that is full, or down to its reserve, although
@@ -160,7 +160,7 @@ func (c *Cache) removeFile(e *entry) {
 	c.credit(e.key.Bytes)
 }
 
-// credit gives back the space of a range whose file does not exist.
+// releaseSpace gives back the space of a range whose file does not exist.
 func (c *Cache) credit(bytes int64) {
 	c.mu.Lock()
 	c.charged -= chargeBytes(bytes)

@@ -8,14 +8,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// Adopt fits a node's logs to the cluster's metadata, after the node has given up
-// metadata that had diverged. Call it before any log is opened. It can be repeated.
+// AdoptClusterMetadata fits a node's logs to the cluster's metadata, after the node has
+// given up metadata that had diverged. Call it before any log is opened. It can be repeated.
 //
-// Both histories may have used one leader epoch for different records, and replication
-// would not notice that. A log is therefore kept only if its partition has no other
-// leader, because it may then be the last complete copy. The rest is set aside (V6).
+// Both histories may have used one leader epoch for different records, and replication would
+// not notice that. A log is therefore kept only if its partition has no other leader,
+// because it may then be the last complete copy. Other logs are set aside (V6).
 func Adopt(ctx context.Context, cfg Config) error {
-	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs) // the gaps stand in for a damaged one
+	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs) // if the checkpoint is damaged, leaderEpochGap and producerIDGap make up for it
 	r, img := &Recovery{cfg: cfg, saved: saved}, cfg.Metadata.Image()
 	used := map[cluster.TopicID]cluster.LeaderEpoch{}
 	for _, t := range saved.Topics {

@@ -136,9 +136,9 @@ func (r *Recovery) segmentEnd(folder string, base cluster.Offset) (end cluster.O
 	return end, epoch, nil
 }
 
-// outrunFolders returns the folders whose later objects cannot be linked, because the
-// store has deleted the segments in between. The operator has to choose: the folder
-// is either an old backup or holds other records than the store.
+// foldersBehindStore returns the folders whose later objects cannot be linked, because
+// the store has deleted the segments in between. The operator has to choose: the
+// folder is either an old backup or holds other records than the store.
 func (p *plan) outrunFolders() []string {
 	var folders []string
 	for _, part := range p.partitions {

@@ -17,8 +17,8 @@ const (
 	// leaves these gaps above the highest known values.
 	leaderEpochGap = 1000
 	producerIDGap  = cluster.ProducerIDGap
-	// plausibleGaps bounds how far a log can raise a counter, in gaps. A higher value
-	// is a damaged batch header or a producer id that a client made up.
+	// plausibleGapsMax bounds how far a log can raise a counter, in multiples of leaderEpochGap or
+	// producerIDGap. A higher value is a damaged batch header or a producer id that a client made up.
 	plausibleGaps = 1000
 	// segmentsPerRequest bounds the commands that one request puts in flight.
 	segmentsPerRequest = 256
@@ -80,7 +80,7 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
 	return r.submit(ctx, req)
 }
 
-// counters returns leader epochs and a producer id above all that were in use.
+// raiseCountersRequest returns leader epochs and a producer id above all that were in use.
 func (r *Recovery) counters(p *plan) request.RaiseCounters {
 	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
 	for _, t := range p.topics {
@@ -113,7 +113,7 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.Partition]) error {
 	img := r.cfg.Metadata.Image()
 	if img.Clustered() {
-		return nil // V4
+		return nil // a cluster's metadata is never repaired from one node's logs (V4)
 	}
 	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
 	for p := range logs {

@@ -10,14 +10,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// candidate is an object that may continue the catalog.
+// candidateSegment is a segment object in the store that may be added to the catalog.
 type candidate struct {
 	request.RestoredSegment
 	// rank decides between objects with one base offset; the highest wins.
 	rank int64
 }
 
-// chain is how a partition's catalog continues.
+// segmentChain is the consecutive segments to add to a partition's catalog, and the offsets that are lost.
 type chain struct {
 	start cluster.Offset // the log start offset
 	// batchBase becomes RemoteEndOffset if start lies past it.
@@ -33,9 +33,9 @@ func (c chain) bytes() (n int64) {
 	return n
 }
 
-// link picks the candidates that continue the catalog. bases are the base offsets
-// of the local segments. Live ranges must touch (I4), so the range of a segment
-// that follows a hole is widened to cover the hole.
+// buildChain picks the candidates that continue the catalog. bases are the base
+// offsets of the local segments. Live ranges must touch (I4), so the range of a
+// segment that follows a hole is widened to cover the hole.
 func link(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, found []candidate) chain {
 	c := chain{start: start, batchBase: start}
 	for _, base := range bases {
@@ -51,7 +51,7 @@ func link(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, fou
 		}
 		if from := max(end, start); s.Base > from {
 			if len(bases) > 0 && s.Base > bases[0] {
-				break // the local log supplies the rest
+				break // the local log has the remaining offsets
 			}
 			c.lost = append(c.lost, locallog.Missing{From: from, To: s.Base})
 			s.Base = from

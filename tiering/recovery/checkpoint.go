@@ -23,7 +23,7 @@ const (
 	checkpointName = "metadata-checkpoint"
 	// checkpointEvery is the shortest time between two checkpoints.
 	checkpointEvery = 200 * time.Millisecond
-	// checkpointPausePerTopic adds to it, which bounds the bytes written per second.
+	// checkpointPausePerTopic is added to checkpointEvery for each topic, to bound the bytes written per second.
 	checkpointPausePerTopic = time.Millisecond
 )
 
@@ -47,7 +47,7 @@ type topic struct {
 	guessed bool
 	// fromManifest is set if a manifest has replaced the configs.
 	fromManifest bool
-	// overrides were added to the configs for the reason in doubt.
+	// overrides lists the configs that the repair has set, and overrideReason says why.
 	overrides []override
 	doubt     string
 }

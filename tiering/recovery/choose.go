@@ -17,20 +17,20 @@ import (
 // foundTopic is what the metadata, the snapshots and the manifests say of one topic id.
 type foundTopic struct {
 	request.RecoveredTopic
-	existing *image.Topic // nil if the cluster lacks it
-	// saved is the topic in the latest snapshot that has it, and backup that snapshot's.
+	existing *image.Topic // the topic in this cluster, or nil
+	// saved is the topic in the latest snapshot that has it, and backup holds that snapshot.
 	saved  *backup.Topic
 	backup *backup.Backup
-	// own are the configs that the topic last had, in the cluster clusterID. described says
-	// that more than its objects tells of it.
+	// own holds the topic's last configs, from the cluster clusterID. described is set if
+	// a snapshot or the record of a deletion describes the topic.
 	own       map[string]string
 	clusterID string
 	described bool
-	// seenMs is when it was last known to exist, and deletedMs is 0 unless it was deleted.
+	// seenMs is when the topic was last known to exist, and deletedMs is 0 unless it was deleted.
 	seenMs, deletedMs int64
-	// deletedEpoch is its highest leader epoch at its last deletion.
+	// deletedEpoch is the topic's highest leader epoch at its last deletion.
 	deletedEpoch cluster.LeaderEpoch
-	// manifest is the latest of all its partitions, or nil.
+	// manifest is the latest manifest of any of the topic's partitions, or nil.
 	manifest *manifest.Manifest
 	ahead    bool
 }
@@ -108,7 +108,7 @@ func (t *foundTopic) takeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.own, t.TieredByDefault, t.clusterID, t.described = saved.Configs, saved.TieredByDefault, b.Snapshot.ClusterID, true
 }
 
-// takePartitions adds what the objects say. A manifest's configs count if it is later than the snapshot.
+// mergePartitions adds what the partitions' objects say. A manifest's configs win if it is newer than the snapshot.
 func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 	for n, p := range partitions {
 		t.Name, t.Partitions, t.ahead = cmp.Or(t.Name, p.name), max(t.Partitions, n+1), t.ahead || p.ahead
@@ -132,7 +132,7 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 	}
 }
 
-// choose selects the topics to recover, and says why others are left out.
+// chooseTopics selects the topics to recover, and says why others are left out.
 func (p *planner) choose() {
 	names := map[string]*foundTopic{} // the topic that has each name
 	for _, t := range p.findTopics() {
@@ -166,8 +166,8 @@ func (p *planner) choose() {
 	}
 }
 
-// nameInUse refuses a topic whose name another has. A cluster that serves chosen topics may
-// well need that other topic, and must still be able to recover the rest.
+// reportNameInUse reports a topic that cannot return because another topic has its name. A partly
+// recovered cluster may need that other topic, and must still be able to finish its recovery.
 func (p *planner) nameInUse(t *foundTopic) {
 	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
 	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
@@ -192,13 +192,13 @@ func isNamed(names []string, name string, id cluster.TopicID) bool {
 	return slices.Contains(names, name) || slices.Contains(names, id.String())
 }
 
-// wanted decides about a topic that the cluster lacks.
+// shouldRecover decides whether to recover a topic that this cluster lacks.
 func (p *planner) wanted(t *foundTopic) bool {
 	stored := len(p.survey.topics[t.ID]) > 0
 	switch {
 	case t.deletedMs != 0:
 		return p.named(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
-	case t.Name == cluster.SchemasTopic && stored: // any topic may need it, and an empty registry would use its ids again
+	case t.Name == cluster.SchemasTopic && stored: // any topic may need the schemas, and an empty registry would reuse their ids
 		return true
 	case p.named(t):
 		return stored || p.listed(t)

@@ -22,8 +22,8 @@ func (p *plan) unverifiedFolders() []string {
 	return folders
 }
 
-// losesCompacted reports whether a list that replaces the catalog's has holes. A hole
-// may have held the tombstones of earlier records.
+// losesCompacted reports whether a manifest that replaces the catalog's segments has
+// holes. A hole may have held the tombstones of earlier records.
 func (p *plan) losesCompacted() bool {
 	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.whole && len(part.lost) > 0 })
 }

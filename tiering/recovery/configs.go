@@ -15,19 +15,19 @@ import (
 	"strandline/metadata/config"
 )
 
-// order is what is known of a manifest's age, compared with the planned topic.
+// manifestAge says whether a manifest is older or newer than the metadata's version of its topic.
 type order int
 
 const (
 	earlier order = iota
 	unordered
-	// probablyLater has a higher leader epoch, which a copy of this broker can have too.
+	// manifestProbablyNewer has a higher leader epoch, which a copy of this broker can have too.
 	probablyLater
-	// later names uploads that continue the catalog and agree with the log.
+	// manifestNewer names uploads that continue the catalog and agree with the log.
 	later
 )
 
-// orderOf places a partition's manifest.
+// manifestAgeOf determines whether a partition's manifest is older or newer than the planned topic.
 func (r *Recovery) orderOf(part *partitionPlan) order {
 	m, epoch := part.manifest, part.topic.LeaderEpoch
 	if _, state, ok := r.cfg.Metadata.Image().Partition(part.tp); ok && !r.checkpointIsNewer() {
@@ -45,8 +45,8 @@ func (r *Recovery) orderOf(part *partitionPlan) order {
 	return earlier
 }
 
-// takeConfigs chooses between a topic's configs and those of its newest manifest.
-// Unless the order is certain, the result keeps every record that either would keep (V5).
+// chooseConfigs chooses between a topic's configs and those of its newest manifest. Unless
+// the order is certain, the result keeps every record that either would keep (V5).
 func (r *Recovery) takeConfigs(t *topic, parts []*partitionPlan) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(part *partitionPlan) bool {
 		return part.manifest == nil || part.manifest.Deleted || r.orderOf(part) == earlier
@@ -99,7 +99,7 @@ func (r *Recovery) checkpointIsLost() bool {
 	return r.behind && !r.logsPredateRepair && (!r.checkpointIsNewer() || seenIndex(r.saved, r.survey) > r.saved.Index)
 }
 
-// kept is what a topic's configs protect from deletion.
+// retentionLimits is what a topic's configs protect from deletion.
 type kept struct {
 	age         time.Duration
 	bytes       int64
@@ -125,7 +125,7 @@ func keptBy(c config.Topic) kept {
 	return k
 }
 
-// effective resolves a topic's overrides against the broker defaults after the repair.
+// effectiveConfig resolves a topic's overrides against the broker defaults after the repair.
 func (r *Recovery) effective(t *topic, configs map[string]string) config.Topic {
 	defaults := r.cfg.Metadata.Image().BrokerConfig
 	if r.checkpointIsNewer() {
@@ -136,7 +136,7 @@ func (r *Recovery) effective(t *topic, configs map[string]string) config.Topic {
 	})
 }
 
-// override is a config that the repair sets in order to keep records.
+// configOverride is a config that the repair sets in order to keep records.
 type override struct {
 	key, value string
 	// was is the topic's own value before, or "default".

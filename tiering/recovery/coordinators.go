@@ -19,7 +19,7 @@ type restoredOffsets struct {
 	Queues []group.StoredQueue `json:"queues,omitempty"`
 }
 
-// Coordinators takes recovered offsets to the broker that coordinates their group.
+// Coordinators sends recovered offsets to the broker that coordinates their group.
 type Coordinators struct {
 	Self  cluster.BrokerID
 	Image func() *image.Image
@@ -36,7 +36,7 @@ type Coordinators struct {
 	RestoreShare func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 }
 
-// Answer begins to take the offsets that other brokers send.
+// RegisterHandler starts serving other brokers' requests to restore group offsets.
 func (c Coordinators) Answer() {
 	peer.Handle(c.Mesh, methodRestoreOffsets, peer.InterBroker, func(ctx context.Context, _ peer.Identity, r restoredOffsets) (bool, error) {
 		if err := c.CatchUp(ctx); err != nil { // offsets of unknown topics get dropped

@@ -1,16 +1,16 @@
 // Package recovery brings metadata back from the object store. Two callers share one way
 // to read a partition's objects (stored.go) and to link them (chain.go).
 //
-// Service is `strandline tier recover`, on a running broker. It surveys the store,
-// makes a plan without I/O (planner.go and the files that it calls), and carries it out.
+// Service is `strandline tier recover`, on a running broker. It scans the store, makes
+// a plan without I/O (planner.go and the files that it calls), and carries it out.
 //
 // Recovery repairs a lone broker's metadata when it is older than the logs,
 // for example after metadata.log.dir was restored from a backup. It runs at start,
 // before any log is opened. Topics come from the log directories, and remote
-// segments from the manifests and footers in the object store. In a cluster, Adopt
+// segments from the manifests and footers in the object store. In a cluster, AdoptClusterMetadata
 // does the opposite: it fits the logs of a diverged node to the metadata.
 //
-// Guard withholds the partitions of a restored cluster until Service has mended them.
+// Guard withholds the partitions of a restored cluster until Service has repaired them.
 //
 // Owns: metadata-checkpoint in each log directory; comparison-pending, recovery-pending and
 // recovery-count in metadata.log.dir (FORMAT.md).
@@ -26,7 +26,7 @@
 //   - V3 An object that overlaps the local log becomes live only if it is in the
 //     store and agrees with that log.
 //   - V4 A cluster's metadata is never repaired from one node's logs: the quorum has it.
-//     Adopt only raises its counters.
+//     AdoptClusterMetadata only raises its counters.
 //   - V5 Where the repair cannot tell which configs of a topic are the latest, it
 //     chooses ones that keep the records, and warns.
 //   - V6 A log that was written under diverged metadata is set aside, or its
@@ -38,10 +38,10 @@
 //   - V9 A topic has no leader until its segments and group offsets are restored, and those
 //     offsets are in the store again. A run keeps no other state: the next one plans again,
 //     and finishes every such topic.
-//   - V10 After a start that gives cause, a cluster's broker changes a tiered partition only
-//     once its store is known not to be ahead. The cause lasts, across restarts, until that
-//     holds for every partition. A broker that finds one ahead gives the others cause.
-//   - V11 A recovery of chosen topics leaves the rest for a later run, also past another loss.
+//   - V10 After a start that suggests old metadata, a cluster's broker changes a tiered partition only
+//     once its store is known not to be ahead. The check lasts, across restarts, until that
+//     holds for every partition. A broker that finds one ahead has the others check.
+//   - V11 A recovery of chosen topics leaves the unrecovered state for a later run, also past another loss.
 //     That run brings back nothing that was set, recovered or deleted in between.
 //   - V12 A recovered topic has the configs that it had, own or inherited, or the plan names the
 //     difference. A new topic config is carried unless inherited.go lists it.

@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	// patience is how long a step is repeated while the cluster cannot take it. It outlasts
-	// an election, and the wait for a claim.
+	// retryTimeout is how long a step is repeated while the cluster cannot accept it. It
+	// outlasts an election, and the wait for a claim.
 	patience   = time.Minute
 	attemptMax = 20 * time.Second
-	// queuesPerCall bounds a call to a coordinator. A queue may have thousands of runs.
+	// queuesPerCall bounds a call to a coordinator. A queue may have thousands of offset ranges.
 	queuesPerCall = 16
 	// offsetsPerCommit keeps a commit below the largest batch of __consumer_offsets.
 	offsetsPerCommit = 200
@@ -75,7 +75,7 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 	return &p.plan, nil
 }
 
-// plan surveys the store. final is set for the plan that is carried out.
+// plan scans the store and plans the recovery. final is set for the plan that is carried out.
 func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final bool) (*planner, error) {
 	v, err := s.survey(ctx, j, owner, final)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 	return preview, nil
 }
 
-// apply carries a plan out. Rights come before the topics, and the topics get their leaders last.
+// apply carries a plan out. Users and ACLs come before the topics, and the topics get their leaders last.
 func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	var total int64
 	for _, t := range p.topics {
@@ -325,8 +325,8 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 	return err
 }
 
-// removeFinals lists the manifests again, because the sweeper may have written a final one
-// since the survey. It retracts those that it writes once the topic is back.
+// removeFinalManifests deletes the manifests that mark a partition as deleted. It lists them again,
+// since the sweeper may have written one after the scan. The sweeper itself deletes any later one.
 func removeFinals(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
 	for {
 		m, err := w.Latest(ctx, tp)
@@ -357,7 +357,7 @@ func (s *Service) submit(ctx context.Context, req request.Request) (result reque
 
 func anyError(error) bool { return true }
 
-// persist calls try until it succeeds, fails for a cause that does not pass, or patience ends.
+// retry calls try until it succeeds, fails with an error that is not retriable, or retryTimeout passes.
 func persist(ctx context.Context, passing func(error) bool, try func(context.Context) error) error {
 	for failures, began := 0, time.Now(); ; failures++ {
 		attempt, cancel := context.WithTimeout(ctx, attemptMax)

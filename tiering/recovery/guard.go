@@ -28,18 +28,18 @@ import (
 )
 
 const (
-	// causeName is a file in metadata.log.dir; see FORMAT.md.
+	// comparisonPendingFile is a file in metadata.log.dir; see FORMAT.md.
 	causeName = "comparison-pending"
-	// methodCompare gives another broker cause to compare.
+	// methodCompare asks another broker to compare its metadata with the store.
 	methodCompare = "recovery.compare"
-	// roundPause is the time between a Guard's rounds while it has a cause.
+	// roundPause is the time between a Guard's rounds while a comparison with the store is pending.
 	roundPause = 100 * time.Millisecond
 
 	causeMissing = "remote-claim.json was removed"
 	causeForeign = "the store has a claim from a process that never ran on this disk"
 )
 
-// GuardConfig is what a Guard is made of.
+// GuardConfig configures a Guard.
 type GuardConfig struct {
 	Broker    config.Broker
 	Files     location.Files
@@ -56,24 +56,24 @@ type GuardConfig struct {
 }
 
 // Guard keeps a cluster's broker from changing partitions whose store is ahead (V10).
-// Without a cause it withholds nothing and sends no request.
+// Unless the metadata may be out of date, it withholds nothing and sends no request.
 type Guard struct {
 	cfg    GuardConfig
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	raised chan struct{}
-	// told holds the registrations of the brokers that have the cause. It belongs to run.
+	// notified holds the epoch of each broker that was asked to compare. Only run uses it.
 	told map[cluster.BrokerID]cluster.BrokerEpoch
 
-	causeMu sync.Mutex // orders changes of active and of its file
+	causeMu sync.Mutex // serialises changes of active and of the comparison-pending file
 	active  atomic.Bool
 
 	mu       sync.Mutex
 	verdicts verdicts
 }
 
-// StartGuard looks for a cause. Call it before the logs are opened, and before the claim
-// is taken, which writes remote-claim.json again. A lone broker repairs itself instead.
+// StartGuard checks whether the metadata may be older than the store. Call it before the logs are opened, and
+// before the claim is taken, which writes remote-claim.json again. A lone broker repairs itself instead.
 func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), told: map[cluster.BrokerID]cluster.BrokerEpoch{}, verdicts: verdicts{}}
 	if cause := g.causeAtStart(ctx); cause != "" {
@@ -89,7 +89,7 @@ func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 	return g, nil
 }
 
-// Close ends the comparisons. A cause stays for the next start.
+// Close stops the Guard. A pending comparison continues at the next start.
 func (g *Guard) Close() {
 	g.cancel()
 	g.done.Wait()
@@ -111,7 +111,7 @@ func (g *Guard) causeAtStart(ctx context.Context) string {
 	return ""
 }
 
-// raise withholds every tiered partition until it is compared, even if the file cannot be written.
+// requireComparison withholds every tiered partition until it is compared, even if the file cannot be written.
 func (g *Guard) raise(cause string) error {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
@@ -129,7 +129,7 @@ func (g *Guard) raise(cause string) error {
 	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.causePath(), []byte(cause+"\n"))
 }
 
-// settle ends the cause. A file that stays costs the next start one comparison.
+// endComparison releases all partitions. If comparison-pending cannot be removed, the next start compares again.
 func (g *Guard) settle() {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
@@ -142,8 +142,8 @@ func (g *Guard) settle() {
 	g.cfg.Logger.Info("the metadata of every tiered partition matches the object store")
 }
 
-// Withheld returns why a partition must take no writes, and upload, expire, compact and
-// delete nothing. It is nil for most, and never waits for I/O.
+// Withheld returns why a partition must take no writes, and upload, expire, compact
+// and delete nothing. It is nil for most partitions, and never waits for I/O.
 func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	if !g.active.Load() {
 		return nil
@@ -172,7 +172,7 @@ func (g *Guard) Problem() error {
 	return nil
 }
 
-// Ahead returns Problem if that is an ErrAhead, which waiting does not end.
+// Ahead returns ErrStoreAhead if the store is ahead for any partition. Waiting does not resolve that.
 func (g *Guard) Ahead() error {
 	if err := g.Problem(); errors.Is(err, ErrAhead) {
 		return err
@@ -180,7 +180,7 @@ func (g *Guard) Ahead() error {
 	return nil
 }
 
-// count returns how many partitions are ahead, how many wait for a comparison, and why one waits.
+// countWithheld returns how many partitions are ahead, how many wait for a comparison, and why one waits.
 func (g *Guard) count(all []guardedPartition) (ahead, waiting int, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -200,9 +200,9 @@ type guardedPartition struct {
 	epoch cluster.LeaderEpoch
 }
 
-// guarded lists the tiered partitions of the whole cluster, because any may come to this
-// broker. Those that it leads are first. Each topic has one more than in the metadata:
-// objects there show that the topic has grown since the backup.
+// guardedPartitions lists the tiered partitions of the whole cluster, because any may
+// come to this broker. Those that it leads are first. Each topic has one more than in
+// the metadata: objects there show that the topic has grown since the backup.
 func (g *Guard) guarded(img *image.Image) []guardedPartition {
 	var led, others []guardedPartition
 	for t := range img.Topics() {
@@ -244,7 +244,7 @@ func (g *Guard) run(ctx context.Context) {
 	}
 }
 
-// round compares the partitions that are due, and ends the cause once all match.
+// compareDuePartitions compares the due partitions with the store, and ends the comparison once all match.
 func (g *Guard) round(ctx context.Context) {
 	now, due := time.Now(), g.guarded(g.cfg.Metadata.Image())
 	g.mu.Lock()
@@ -297,10 +297,10 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 			return nil
 		})
 	}
-	_ = work.Wait() // failures are verdicts
+	_ = work.Wait() // each error is recorded with its partition's comparison
 }
 
-// compare reads one partition as a survey does, so `tier recover` mends all that it finds ahead.
+// compare reports whether a partition's store is ahead. It reads as `tier recover` does, so both agree.
 func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
 	p := surveyed{stored: stored{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidate{}}}
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
@@ -328,8 +328,8 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	return p.ahead, err
 }
 
-// tellOthers passes the cause to each registration of another broker once. A broker on a
-// new disk has no cause of its own, and may come to lead a partition that is ahead.
+// notifyOtherBrokers asks every other broker, once per broker epoch, to compare with the store. A
+// broker on a new disk sees no reason to, but may come to lead a partition that is ahead.
 func (g *Guard) tellOthers(ctx context.Context) {
 	for _, b := range g.cfg.Metadata.Image().Brokers() {
 		to, ok := g.cfg.Endpoint(b.ID)

@@ -14,10 +14,10 @@ import (
 	"strandline/tiering/backup"
 )
 
-// A recovery carries every topic config, own or inherited, apart from those below (V12).
+// A recovery restores every topic config, own or inherited, apart from those below (V12).
 
-// followsBrokers returns why a topic takes the new cluster's default for a key, or "".
-// The topic's own value of such a key still returns.
+// whyUsesNewDefault returns why a topic takes the new cluster's default for a key, or
+// "". The topic's own value of such a key still returns.
 func followsBrokers(key string) string {
 	switch key {
 	case "local.retention.bytes", "local.retention.ms":
@@ -30,7 +30,7 @@ func followsBrokers(key string) string {
 	return ""
 }
 
-// neverCarried returns why a topic's own value of a key does not return, or "".
+// whyNeverRestored returns why a topic's own value of a key is not restored, or "".
 func neverCarried(key string) string {
 	if key == config.ReassignmentRateKey {
 		return "it belongs to a reassignment of the lost cluster, and only the end of that would delete it"
@@ -43,7 +43,7 @@ const (
 	minISRKey = "min.insync.replicas"
 )
 
-// overlaid returns a copy of base with the values of top.
+// mergeConfigs returns a copy of base with the values of top.
 func overlaid(base, top map[string]string) map[string]string {
 	all := make(map[string]string, len(base)+len(top))
 	maps.Copy(all, base)
@@ -61,12 +61,12 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []Differenc
 	}
 	own := overlaid(t.own, nil)
 	maps.DeleteFunc(own, func(key, _ string) bool { return neverCarried(key) != "" })
-	if t.Name == cluster.SchemasTopic { // its objects may be all that is left of it
+	if t.Name == cluster.SchemasTopic { // the store may have this topic's objects but not its configs
 		maps.Copy(own, config.SchemasTopicConfigs(len(p.survey.topics[t.ID]) > 0))
 	}
 	t.Configs = own
 	if t.clusterID == p.img.ClusterID() {
-		return replication, diffs // the topic was deleted here, and inherits as it did
+		return replication, diffs // the topic was deleted in this cluster, so its defaults are unchanged
 	}
 	now := config.Layers{Topic: own, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
 	was, known := formerLayers(now, p.snapshotOf(t), t.saved)
@@ -87,13 +87,13 @@ func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
 			return b.Snapshot
 		}
 	}
-	if t.clusterID == "" { // only its objects are left
+	if t.clusterID == "" { // no snapshot or manifest names the topic's cluster
 		return p.legacyOf(t)
 	}
 	return nil
 }
 
-// nameInheritors lists what the restored broker configs change for the topics that this cluster has.
+// listInheritors lists what the restored broker configs change for the topics that this cluster has.
 func (p *planner) nameInheritors() {
 	if p.plan.Inheritors = nil; !p.everything {
 		return
@@ -117,7 +117,7 @@ func (p *planner) nameInheritors() {
 	slices.SortFunc(p.plan.Inheritors, func(a, b Inheritor) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// planWithout plans the topics' configs again, because the cluster has refused the saved broker configs.
+// replanWithoutConfigs plans the topics' configs again, because the cluster has refused the saved broker configs.
 func (p *planner) planWithout(refused []request.ConfigOp) {
 	for _, op := range refused {
 		delete(p.defaults, op.Key)
@@ -131,8 +131,8 @@ func (p *planner) planWithout(refused []request.ConfigOp) {
 	p.nameDifferences()
 }
 
-// formerLayers returns what a topic's configs came from in its lost cluster. known says
-// for which keys the store tells that.
+// formerLayers returns a topic's config layers in its lost cluster. known reports
+// whether the store has a key's old value.
 func formerLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was config.Layers, known func(config.Key) bool) {
 	was = config.Layers{Topic: now.Topic, TieredByDefault: now.TieredByDefault}
 	if s != nil && s.TopicDefaults != nil {
@@ -172,7 +172,7 @@ func differences(was, now config.Layers, known func(config.Key) bool, replicatio
 		case !known(v.Key) || offered == v.Value:
 			continue
 		case v.Name == policyKey && old.Tiered && old.CleanupPolicy.Compact():
-			// Only a topic's own policy starts compaction in the tier, so this one never ran.
+			// Only a topic's own policy starts compaction in the tier, so this inherited policy never did.
 			if d.Now = ""; old.CleanupPolicy.Delete() {
 				d.Now = "delete"
 			}
@@ -212,7 +212,7 @@ func valid(l config.Layers, diffs []Difference) bool {
 	return config.ValidateTopic(config.TopicCheck{Layers: l, TierAvailable: true}) == nil
 }
 
-// nameDifferences warns once of each difference, with the topics that have it.
+// warnOfDifferences warns once of each difference, with the topics that have it.
 func (p *planner) nameDifferences() {
 	topics := map[string][]string{}
 	var order []string
@@ -262,7 +262,7 @@ func (d Difference) text() string {
 	return fmt.Sprintf("this cluster's default %s in place of %s", setting, d.Was)
 }
 
-// namesMax bounds the names in one warning. The plan's fields have all.
+// namesMax bounds the names in one warning. The plan's fields list all names.
 const namesMax = 20
 
 func someOf(names []string, separator string) string {

@@ -8,8 +8,8 @@ import (
 	"strandline/tiering/backup"
 )
 
-// legacy is the backup of a lost cluster from which this one may still recover. There are
-// several if a cluster was lost after it had recovered only chosen topics.
+// earlierBackup is the backup of a lost cluster from which this one may still recover.
+// There are several if a cluster was lost after it had recovered only chosen topics.
 type legacy struct {
 	*backup.Backup
 	// settled is what the later clusters have recovered or deleted.
@@ -29,7 +29,7 @@ func (m marks) with(more []image.Mark) marks {
 	return all
 }
 
-// takeBackups finds the legacies, the latest first, and reports damage to them.
+// findEarlierBackups collects the lost clusters' backups, the latest first, and reports damage to them.
 func (p *planner) takeBackups() {
 	p.settled = p.settled.with(p.img.Settled())
 	complete, reported := false, false
@@ -62,8 +62,8 @@ func (p *planner) takeBackups() {
 
 const snapshotContent = "the cluster's configs, users, ACLs, quotas and topics without objects"
 
-// servedAfter reports whether another lost cluster wrote manifests after a snapshot. A recovery
-// writes a snapshot before its topics get leaders, so that cluster's own is missing.
+// otherClusterWroteAfter reports whether another lost cluster wrote manifests after a snapshot. A
+// recovery writes a snapshot before its topics get leaders, so that cluster's own is missing.
 func (p *planner) servedAfter(s *backup.Snapshot) bool {
 	for _, partitions := range p.survey.topics {
 		for _, part := range partitions {
@@ -89,12 +89,12 @@ func (p *planner) reportDamage(b *backup.Backup) {
 	}
 }
 
-// listed reports whether a legacy's snapshot has a topic that is not settled.
+// inEarlierBackup reports whether an earlier backup has a topic that was neither recovered nor deleted since.
 func (p *planner) listed(t *foundTopic) bool {
 	return slices.ContainsFunc(p.legacies, func(l legacy) bool { return l.Backup == t.backup && !l.settled[image.TopicMark(t.ID)] })
 }
 
-// owed reports whether the recovery of the whole cluster brings back a topic that this one lacks.
+// isUnrecovered reports whether the recovery of the whole cluster brings back a topic that this one lacks.
 func (p *planner) owed(t *foundTopic) bool {
 	switch {
 	case t.deletedMs != 0:
@@ -104,13 +104,13 @@ func (p *planner) owed(t *foundTopic) bool {
 	case len(p.survey.topics[t.ID]) == 0 || p.settled[image.TopicMark(t.ID)]:
 		return false
 	}
-	// No snapshot has the topic, so it must be later than that of its cluster.
+	// No snapshot has the topic, so it is recovered only if it is newer than its cluster's snapshot.
 	l := p.legacyOf(t)
 	return l == nil || t.seenMs > l.CreatedMs
 }
 
-// legacyOf returns the snapshot of the cluster that last had a topic, or else the earliest
-// legacy's. It returns nil without legacies.
+// earlierSnapshotOf returns the snapshot of the cluster that last had a topic, or else
+// the earliest backup's. It returns nil without earlier backups.
 func (p *planner) legacyOf(t *foundTopic) (s *backup.Snapshot) {
 	for _, l := range p.legacies {
 		if s = l.Snapshot; s.ClusterID == t.clusterID {

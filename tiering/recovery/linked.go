@@ -10,21 +10,21 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// linked is the chain of a partition that has no local log to compare with.
+// recoveredChain holds the segments to restore for a partition that has no local log to compare with.
 type linked struct {
 	chain
 	// end is the remote end offset after the recovery.
 	end cluster.Offset
-	// beyond counts the objects that are left out because they follow an unfinished upload.
+	// skippedObjects counts the objects that are left out because they follow an unfinished upload.
 	beyond int
 }
 
-// missing returns the keys of the candidates that the store lacks, or has with another size.
+// missingKeys returns the keys of the candidates that the store lacks, or has with another size.
 func (s *stored) missing() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.found)), func(key string) bool { return s.sizes[key] == s.found[key].Object.ObjectBytes })
 }
 
-// named returns the offset up to which the manifest promises records.
+// manifestEnd returns the offset up to which the manifest promises records.
 func (s *stored) named() cluster.Offset {
 	if m := s.manifest; m != nil && (s.whole || m.Generation >= s.summary.Generation) {
 		return m.RemoteEnd
@@ -32,7 +32,7 @@ func (s *stored) named() cluster.Offset {
 	return 0
 }
 
-// link decides which objects become live, and which offsets are lost. It does no I/O.
+// buildChain decides which objects become live, and which offsets are lost. It does no I/O.
 //
 // A gap is a loss, and the objects after it stay. The exception is a gap past the manifest's
 // end that only overlapping uploads follow. They were waiting for the gap's upload, so the

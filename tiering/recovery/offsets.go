@@ -22,7 +22,7 @@ func (p *planner) planOffsets() {
 		tp    cluster.TopicPartition
 	}
 	taken, leftOut := map[position]bool{}, map[string]bool{}
-	later := marks{}.with(p.img.Settled()) // of the clusters after b's
+	later := marks{}.with(p.img.Settled()) // what the clusters after b's have recovered or deleted
 	for _, b := range p.backups {
 		if b.Generation >= p.generation {
 			continue
@@ -81,8 +81,8 @@ func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, ta
 	}
 }
 
-// planQueue cuts a queue at its partition's end. An undecided start becomes the log start,
-// because the lost cluster may have decided it since, and left any record unfinished.
+// planQueue truncates a share group's queue at its partition's end. An unset start offset becomes
+// the log start: the lost cluster may have set it later, and left any record unfinished.
 func (p *planner) planQueue(q group.StoredQueue) {
 	part := p.partition(cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition})
 	if q.Check() != nil || q.Start == cluster.NoOffset {

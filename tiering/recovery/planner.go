@@ -19,14 +19,14 @@ import (
 // Request is what the operator asks of `tier recover`.
 type Request struct {
 	// Names are the chosen topics. With none, a cluster takes all that it has not yet
-	// recovered of a lost one, and mends the topics whose store is ahead.
+	// recovered of a lost one, and repairs the topics whose store is ahead.
 	Names               []string
 	Execute, AcceptLoss bool
-	// LeaveRest gives up what a lost cluster had beside the topics that were chosen, now or earlier.
+	// AbandonUnrecovered gives up what a lost cluster had beside the topics that were chosen, now or earlier.
 	LeaveRest bool
 }
 
-// planner turns a survey into a Plan and the changes behind it. It does no I/O.
+// planner turns a storeScan into a Plan and the changes behind it. It does no I/O.
 type planner struct {
 	Request
 	*survey
@@ -35,17 +35,17 @@ type planner struct {
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
 	brokers          int
-	// inherits is set until a lost cluster is wholly recovered, and everything if this plan does that.
+	// inherits is set until a lost cluster is wholly recovered, and recoversAll if this plan completes that.
 	inherits, everything bool
 	// generation is the owner generation of this cluster, once it has taken over.
 	generation uint64
 	legacies   []legacy
-	// settled is what this cluster and all legacies have settled.
+	// settled is what this cluster and those of the earlier backups have recovered or deleted.
 	settled marks
 
 	plan   Plan
 	topics []*foundTopic
-	// waiting names the topics that only a recovery of everything would take.
+	// waiting names the topics that are left for a recovery of the whole cluster.
 	waiting  []string
 	counters request.RaiseCounters
 	configs  []request.AlterConfig
@@ -105,7 +105,7 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	return p
 }
 
-// about begins a finding, and worded completes it.
+// newFinding returns a finding without text, which withText adds.
 func about(code finding.Code, topics ...string) finding.Finding {
 	return finding.Finding{Code: code, Topics: topics}
 }

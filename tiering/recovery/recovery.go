@@ -28,7 +28,7 @@ const (
 // ErrIncomplete refuses a repair that would lose records. Options.AcceptLoss overrides it.
 var ErrIncomplete = errors.New("metadata.log.dir is older than the logs or does not match them, and cannot be repaired")
 
-// Config is what a Recovery is made of.
+// Config configures a Recovery.
 type Config struct {
 	FS       disk.FS
 	Broker   config.Broker
@@ -79,7 +79,7 @@ func Inspect(cfg Config) (*Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A repair uses indexes again, so those from before and after it cannot be compared.
+	// A repair reuses metadata indexes, so indexes from before and after it cannot be compared.
 	if r.saved.Repairs > repairs {
 		r.cfg.FoundIndex = 0
 	} else if r.saved.Repairs < repairs {
@@ -128,7 +128,7 @@ func (r *Recovery) writeNumber(name string, n uint64) error {
 func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
 	defer func() { r.survey, r.saved.Topics = logdir.Survey{}, nil }() // the Checkpointer keeps r alive
 	if r.cfg.Metadata.Image().Clustered() {
-		return false, nil // V4
+		return false, nil // a cluster's metadata is never repaired from one node's logs (V4)
 	}
 	if !r.behind && len(r.cfg.Metadata.Image().Held(cluster.HoldOffline)) > 0 {
 		return false, nil // `tier recover` has yet to finish (V9)
@@ -221,7 +221,7 @@ func (r *Recovery) hasHoles() bool {
 	return false
 }
 
-// finish ties the log directories to the repaired metadata.
+// finishRepair ties the log directories to the repaired metadata.
 func (r *Recovery) finish() error {
 	img := r.cfg.Metadata.Image()
 	if err := r.cfg.Dirs.Rebase(img.Index(), cluster.NoBrokerEpoch); err != nil {

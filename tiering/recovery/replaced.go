@@ -17,19 +17,19 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// replacedMax bounds the replaced objects of a partition, which travel in one request.
+// replacedObjectsMax bounds the replaced objects of a partition, which travel in one request.
 const replacedMax = 10_000
 
-// leftovers are the segment objects of a partition that neither the catalog nor the recovery names.
+// unlistedObjects are the segment objects of a partition that neither the catalog nor the recovery names.
 type leftovers struct {
-	// replaced are those that the lost cluster had rewritten and not yet deleted (V13).
+	// replaced lists the objects that the lost cluster had rewritten and not yet deleted (V13).
 	replaced []request.RestoredSegment
-	// staying counts the others.
+	// staying counts the unlisted objects that remain in the store.
 	staying int
 }
 
-// readLeftovers sorts a linked partition's leftovers. With thorough, it reads each rewrite
-// whole before it gives up the objects that the rewrite covers.
+// classifyUnlisted finds the unlisted objects that a rewrite has replaced. With thorough, it
+// reads each rewrite whole before it gives up the objects that the rewrite covers.
 func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
 	unnamed := maps.Clone(p.sizes)
 	for _, s := range p.segments {
@@ -41,7 +41,7 @@ func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known w
 		}
 		delete(unnamed, s.Key)
 	}
-	under := map[int][]string{} // by the place of the rewrite in p.segments
+	under := map[int][]string{} // keys of the covered objects, by the index of their rewrite in p.segments
 	for _, key := range slices.Sorted(maps.Keys(unnamed)) {
 		base, isSegment := manifest.SegmentBase(key)
 		if !isSegment {

@@ -27,7 +27,7 @@ const (
 type Progress struct {
 	State State  `json:"state"`
 	Step  string `json:"step,omitempty"`
-	// Moves rises whenever the run gets further.
+	// Moves is a counter that rises whenever the recovery makes progress.
 	Moves int64 `json:"moves"`
 	// Objects and Bytes count what is restored, of TotalBytes.
 	Objects    int64  `json:"objects"`
@@ -48,8 +48,8 @@ type Plan struct {
 	// SnapshotMs is when the snapshot was written, and OffsetsMs the latest group offsets; 0: none.
 	SnapshotMs int64 `json:"snapshotMs"`
 	OffsetsMs  int64 `json:"offsetsMs"`
-	// Whole says that the plan ends the recovery of a lost cluster. RestWaits says that it
-	// leaves a part for a later run without --topic.
+	// Whole is set if the plan completes the recovery of a lost cluster. LeavesUnrecovered
+	// is set if some state waits for a later run without --topic.
 	Whole     bool        `json:"whole"`
 	RestWaits bool        `json:"restWaits"`
 	Topics    []PlanTopic `json:"topics"`
@@ -65,14 +65,14 @@ type Plan struct {
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
 	Warnings  []string `json:"warnings"`
-	// HiddenTopics counts those that Topics lacks, because the caller may not describe them.
+	// HiddenTopics counts the topics that Topics lacks, because the caller may not describe them.
 	HiddenTopics int `json:"hiddenTopics,omitempty"`
 
 	// These are the findings behind Obstacles and Warnings.
 	obstacles, warnings []finding.Finding
 }
 
-// LeftOut names settings of the lost cluster that a plan does not bring back.
+// OmittedSettings names settings of the lost cluster that a plan does not bring back.
 type LeftOut struct {
 	// ACLs are those that covered the chosen topics or their groups.
 	ACLs  []string `json:"acls,omitempty"`
@@ -83,21 +83,21 @@ type LeftOut struct {
 	Features      []string `json:"features,omitempty"`
 }
 
-// ReplicationKey is the Key of a Difference in the replication factor.
+// ReplicationKey is the Key of a ConfigDifference in the replication factor.
 const ReplicationKey = "replication.factor"
 
-// Difference is a setting of a topic whose value or source a recovery changes.
+// ConfigDifference is a setting of a topic whose value or source a recovery changes.
 type Difference struct {
 	Key string `json:"key"`
 	Was string `json:"was"`
 	Now string `json:"now"`
 	// Own says that the topic inherited the setting, and gets Now as its own config.
 	Own bool `json:"own"`
-	// Unknown says that the store does not have Was.
+	// Unknown is set if the store does not have the old value.
 	Unknown bool `json:"unknown"`
 }
 
-// Inheritor is a topic with the settings that change for it.
+// InheritingTopic is an existing topic whose settings change through restored broker configs.
 type Inheritor struct {
 	Name        string       `json:"name"`
 	Differences []Difference `json:"differences"`
@@ -106,11 +106,11 @@ type Inheritor struct {
 // Action is what a recovery does to a topic.
 type Action string
 
-// Actions.
+// The values of Action.
 const (
 	Create   Action = "create"
 	Undelete Action = "undelete"
-	// Mend brings the catalog of an existing topic up to the store.
+	// Repair brings the catalog of an existing topic up to date with the store.
 	Mend Action = "mend"
 )
 
@@ -138,7 +138,7 @@ type PlanPartition struct {
 	ErasedMayRemain bool `json:"erasedMayRemain,omitempty"`
 }
 
-// Loss is something that the store should have and has not.
+// Loss describes records, metadata or group offsets that the store should have but lacks.
 type Loss struct {
 	// Records is nil for a loss of metadata or group offsets.
 	Records *LostRecords `json:"records,omitempty"`
@@ -157,7 +157,7 @@ func (r LostRecords) text() string {
 	return fmt.Sprintf("offsets %d to %d of %s-%d are lost", r.From, r.To-1, r.Topic, r.Partition)
 }
 
-// Resumed answers `tier resume`.
+// ResumeResponse answers `tier resume`.
 type Resumed struct {
 	Topics []string `json:"topics"`
 }

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/moves"
 )
 
-// checkRoom places the new partitions as the controller will. It obstructs the plan if they
-// do not fit within the brokers' limits of replicas.
+// checkReplicaLimits places the new partitions as the controller will. It obstructs
+// the plan if they do not fit within the brokers' limits of replicas.
 func (p *planner) checkRoom() {
 	open := 0 // a broker that has not started yet has no known limit, and is left out
 	for _, b := range p.img.Brokers() {

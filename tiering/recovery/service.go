@@ -18,10 +18,10 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// pollMax is how long Recover waits for a run to end.
+// pollTimeout is how long Recover waits for a run to end.
 const pollMax = 200 * time.Millisecond
 
-// ServiceConfig is what a Service is made of.
+// ServiceConfig configures a Service.
 type ServiceConfig struct {
 	Broker    config.Broker
 	Store     objstore.Store
@@ -33,7 +33,7 @@ type ServiceConfig struct {
 	CatchUp func(context.Context) error
 	// RestoreOffsets gives a group those of the offsets that it lacks. It may be repeated.
 	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
-	// RestoreQueues does the same for the queues of a share group.
+	// RestoreQueues gives a share group the queues that it lacks. It may be repeated.
 	RestoreQueues func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 	// SaveRecovered writes the group offsets and the snapshot to the store. It may be repeated.
 	SaveRecovered func(context.Context) error
@@ -69,10 +69,10 @@ func (s *Service) Close() {
 	s.done.Wait()
 }
 
-// job is one run. It outlives the command that began it.
+// job is one run of `tier recover`. It outlives the command that began it.
 type job struct {
 	Request
-	id    string // of the command that follows it; guarded by Service.mu
+	id    string // identifies the command that polls the job; guarded by Service.mu
 	ended chan struct{}
 
 	mu       sync.Mutex
@@ -115,7 +115,7 @@ func (r Request) Query(run string) url.Values {
 	return q
 }
 
-// Recover begins the run that a query asks for, or follows it. It answers with a Progress.
+// Recover begins the run that a query asks for, or polls it. It answers with a Progress.
 func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
 	j, err := s.follow(Request{
 		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", LeaveRest: q.Get("leave-rest") == "true",
@@ -170,7 +170,7 @@ func (s *Service) follow(r Request, id string) (*job, error) {
 	return j, nil
 }
 
-// Resume lets retention, compaction and deletion go on. It answers with a Resumed.
+// Resume lets retention, compaction and deletion go on. It answers with a ResumeResponse.
 func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return nil, err

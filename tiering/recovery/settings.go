@@ -13,18 +13,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// settings are the configs, users, ACLs and quotas that the legacies have and this cluster lacks.
+// savedSettings are the configs, users, ACLs and quotas that the earlier backups have and this cluster lacks.
 type settings struct {
-	// configs holds those of each group, and under "" those of all brokers.
+	// configs holds each group's configs by group id, and the cluster-wide broker configs under "".
 	configs map[string]map[string]string
 	rows    []access.Row
-	tables  access.Tables // of rows
+	tables  access.Tables // rows, indexed as tables
 	// unsaved are the users whose credentials no snapshot has. Older snapshots only count them.
 	unsaved      []string
 	unsavedCount int
 }
 
-// owedSettings merges the legacies. What a later cluster has set or deleted stays so (V11).
+// unrecoveredSettings merges the earlier backups, without what a later cluster has set or deleted (V11).
 func (p *planner) owedSettings() (s settings) {
 	s.configs = map[string]map[string]string{}
 	taken := marks{}
@@ -57,13 +57,13 @@ func (p *planner) owedSettings() (s settings) {
 		maps.Copy(taken, found)
 	}
 	slices.Sort(s.unsaved)
-	s.tables, _ = access.Tables{}.Apply(s.rows) // savedRows has tried each row
+	s.tables, _ = access.Tables{}.Apply(s.rows) // cannot fail: savedAccessRows has validated each row
 	return s
 }
 
 // withoutRevoked drops the ACLs that a later cluster's deletions would have matched.
 func withoutRevoked(rows []access.Row, settled marks) []access.Row {
-	tables, _ := access.Tables{}.Apply(rows) // savedRows has tried each row
+	tables, _ := access.Tables{}.Apply(rows) // cannot fail: savedAccessRows has validated each row
 	revoked := map[access.Row]bool{}
 	for m := range settled {
 		if f, ok := m.Filter(); ok {
@@ -101,7 +101,7 @@ func (p *planner) savedRows(l legacy) []access.Row {
 	return rows
 }
 
-// planSettings has a recovery of the whole cluster restore the settings.
+// planSettings adds the saved configs, users, ACLs and quotas to the plan of a whole recovery.
 func (p *planner) planSettings(s settings) {
 	p.protectExistingTopics(s.configs[""])
 	maps.Copy(p.defaults, s.configs[""])
@@ -131,12 +131,12 @@ func (p *planner) planConfigChange(name string, configs map[string]string) {
 	}
 }
 
-// planShareGroupConfigs restores the configs of the groups whose queues return, and takes them
-// out of owed. Without its dead-letter topic, for example, a queue would drop records.
+// planShareGroupConfigs restores the configs of the groups whose queues return, and takes them out
+// of unrecovered. Without its dead-letter topic, for example, a queue would drop records.
 func (p *planner) planShareGroupConfigs(owed settings) {
 	for _, id := range slices.Sorted(maps.Keys(p.queues)) {
 		configs := owed.configs[id]
-		// Once the rest is given up, deleted configs are not noted. A group with any config stays as it is.
+		// After --leave-rest, deleted configs are not tracked. So a group with any config stays as it is.
 		if !p.inherits && len(p.img.GroupConfig(id)) == 0 && len(p.legacies) > 0 {
 			configs = p.legacies[0].Snapshot.GroupConfigs[id]
 		}
@@ -151,7 +151,7 @@ func (p *planner) protectExistingTopics(saved map[string]string) {
 	if p.loserUnder(saved) == "" {
 		return
 	}
-	taken := map[string]string{} // two configs may do together what neither does alone
+	taken := map[string]string{} // applied cumulatively: two configs together may delete records that neither does alone
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
 		taken[key] = saved[key]
 		if name := p.loserUnder(taken); name != "" {
@@ -163,7 +163,8 @@ func (p *planner) protectExistingTopics(saved map[string]string) {
 	}
 }
 
-// loserUnder names a topic of this cluster that would keep fewer records under more broker configs, or is "".
+// topicLosingRecordsUnder names a topic of this cluster that would keep fewer records under
+// more broker configs, or is "".
 func (p *planner) loserUnder(more map[string]string) string {
 	after := overlaid(p.defaults, more)
 	for t := range p.img.Topics() {
@@ -199,7 +200,7 @@ func (p *planner) nameFeatures() {
 	}
 }
 
-// nameRest says what a recovery of chosen topics does not bring back.
+// warnOfUnrecoveredState says what a recovery of chosen topics does not bring back.
 func (p *planner) nameRest(s settings) {
 	remedy := "; `strandline tier recover --execute` restores them"
 	if p.LeaveRest {

@@ -15,22 +15,22 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// stored is what the store has of one partition beyond its catalog. The repair at a start
-// and `tier recover` both read it in this way, and then call link.
+// storedPartition is what the store has of one partition beyond its catalog. The repair at a
+// start and `tier recover` both read it in this way, and then call buildChain.
 type stored struct {
 	tp      cluster.TopicPartition
 	summary catalog.Summary
-	// sizes lists the partition's objects.
+	// sizes maps the key of each of the partition's objects to its size.
 	sizes    map[string]int64
 	manifest *manifest.Manifest // nil if there is none
-	// whole is set if the manifest's list replaces the catalog's (V7). summary is then
-	// that of an empty tier.
+	// replacesCatalog is set if the manifest's list replaces the catalog's (V7). summary
+	// is then that of an empty tier.
 	whole bool
 	found map[string]candidate // by key
-	// unusable is the end of the last object that no manifest names and whose footer
+	// unusableEnd is the end of the last object that no manifest names and whose footer
 	// cannot make it live.
 	unusable cluster.Offset
-	// name is the topic's in a footer.
+	// name is the topic's name, as read from an object's footer.
 	name string
 	// damaged holds an error for each object that could not be read.
 	damaged []error
@@ -50,11 +50,11 @@ func (s *stored) skipDamage(err error) error {
 	return nil
 }
 
-// takeManifest finds the segments of a manifest that the catalog lacks.
+// addManifestSegments finds the segments of a manifest that the catalog lacks.
 func (s *stored) takeManifest(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
 	s.manifest, s.found = m, map[string]candidate{}
 	switch {
-	case m == nil, m.Generation < s.summary.Generation: // the catalog has replaced some of its objects
+	case m == nil, m.Generation < s.summary.Generation: // the catalog has replaced some of the manifest's objects
 		return nil
 	case m.Generation > s.summary.Generation && !m.Deleted:
 		start := max(s.summary.LogStart, m.LogStart)
@@ -76,14 +76,14 @@ func (s *stored) takeManifest(ctx context.Context, w manifest.Writer, m *manifes
 	return nil
 }
 
-// namedRank is the rank of a candidate that a manifest names.
+// inManifestRank is the rank of a candidate that a manifest names.
 const namedRank = math.MaxInt64
 
 // readFooters finds the objects that neither the catalog nor the manifest covers.
 func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
 	from := max(s.summary.RemoteEnd, s.summary.Floor)
 	if m := s.manifest; m != nil && m.Compacted() && m.Generation >= s.summary.Generation {
-		from = max(from, m.RemoteEnd) // other objects below it are replaced ones
+		from = max(from, m.RemoteEnd) // unlisted objects below the manifest's end were replaced
 	}
 	for key, size := range s.sizes {
 		base, isSegment := manifest.SegmentBase(key)
@@ -104,7 +104,7 @@ func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch
 		case err != nil:
 			return err
 		case listed && seg.State == catalog.Replaced:
-		case f.Rewritten || f.Imported: // V7
+		case f.Rewritten || f.Imported: // such an object becomes live only through a manifest (V7)
 			s.unusable = max(s.unusable, f.End)
 		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
 			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
@@ -125,7 +125,7 @@ func (s *stored) leaderEpoch(segments []request.RestoredSegment) (highest cluste
 	return highest
 }
 
-// requests returns what makes a chain the partition's catalog, in order.
+// restoreRequests returns, in order, the controller requests that put a chain of segments into the catalog.
 func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request {
 	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor, Replaced: s.replaced}
 	if s.whole {
@@ -138,7 +138,7 @@ func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request 
 	}
 	segments := slices.Clone(c.segments)
 	for i := range segments {
-		// The filter may have seen records that are lost, and new records take their offsets.
+		// Compaction may have seen records that are lost, and new records take their offsets.
 		segments[i].FilteredAt = min(segments[i].FilteredAt, segments[len(segments)-1].End)
 	}
 	var all []request.Request

@@ -25,10 +25,10 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// surveysMax bounds the partitions that `tier recover` reads or restores at a time.
+// concurrentPartitionsMax bounds the partitions that `tier recover` reads or restores at a time.
 const surveysMax = 32
 
-// survey is all that a plan follows from.
+// storeScan holds the input of a recovery plan: the store's contents and this cluster's metadata.
 type survey struct {
 	owner   location.Owner
 	backups []backup.Backup // the latest first
@@ -36,16 +36,16 @@ type survey struct {
 	deleted []catalog.DeletedTopic
 	topics  map[cluster.TopicID]map[int32]*surveyed
 	now     time.Time
-	limits  moves.Limits // this broker's own
+	limits  moves.Limits // this broker's own replica limit
 }
 
-// surveyed is one partition of a survey.
+// scannedPartition is one partition of a storeScan.
 type surveyed struct {
 	stored
 	linked
 	// final is the manifest that says that the topic is deleted, or nil.
 	final *manifest.Manifest
-	// manifestDamaged is set if a later manifest than stored.manifest cannot be used.
+	// manifestDamaged is set if a later manifest than storedPartition.manifest cannot be used.
 	manifestDamaged bool
 	// ahead is set if the store knows more than the catalog.
 	ahead bool
@@ -53,7 +53,7 @@ type surveyed struct {
 	producer cluster.ProducerID
 }
 
-// survey reads the location. thorough is that of readLeftovers.
+// scanStore reads the store's backups, manifests and footers. With thorough, it also verifies rewrites.
 func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, thorough bool) (*survey, error) {
 	names := j.Names
 	j.step("listing the store", 0)
@@ -104,7 +104,7 @@ func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, thor
 	return v, reads.Wait()
 }
 
-// list lists the location, in one part for each first digit of a shard.
+// list lists all objects in 16 parallel listings, one for each first hex digit of the keys.
 func (v *survey) list(ctx context.Context, w manifest.Writer, j *job) error {
 	var mu sync.Mutex
 	lists, ctx := errgroup.WithContext(ctx)
@@ -140,15 +140,15 @@ func (v *survey) partition(tp cluster.TopicPartition) *surveyed {
 	return p
 }
 
-// readManifests takes the latest manifest that is not final. The predecessor of a damaged
-// one counts only if all its objects exist.
+// readManifests loads the latest manifest that does not mark a deletion. It falls back
+// from a damaged manifest to an earlier one only if all objects of that one exist.
 func (p *surveyed) readManifests(ctx context.Context, w manifest.Writer) error {
 	prefix := w.Layout.ManifestPrefix(p.tp)
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(p.sizes)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 	for _, key := range slices.Backward(keys) {
 		m, err := w.Read(ctx, key)
 		if errors.Is(err, objstore.ErrNotFound) {
-			continue // a running cluster has written a later one
+			continue // a running cluster has replaced this manifest
 		}
 		if err == nil && m.Deleted {
 			p.final = m
@@ -170,8 +170,8 @@ func (p *surveyed) readManifests(ctx context.Context, w manifest.Writer) error {
 	return nil
 }
 
-// readObjects links the partition's objects. It reads the index of the last one, because
-// a leader cannot start without it.
+// readObjects builds the partition's chain of segments. It reads the index of the last
+// one, because a leader cannot start without it.
 func (p *surveyed) readObjects(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
 	if err := p.readFooters(ctx, w, known); err != nil {
 		return err
@@ -208,7 +208,7 @@ func (p *surveyed) readObjects(ctx context.Context, w manifest.Writer, known wat
 
 func highestProducer(x *segmentobject.Index) (highest cluster.ProducerID) {
 	producers := producerstate.New(producerstate.Config{})
-	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // the gap stands in for a missing one
+	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // if the snapshot is missing, producerIDGap makes up for it
 	for _, e := range producers.Entries() {
 		if e.ProducerID < plausibleGaps*plausibleGaps*producerIDGap {
 			highest = max(highest, e.ProducerID)

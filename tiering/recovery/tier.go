@@ -28,13 +28,13 @@ import (
 const (
 	// storeWaitMax bounds the wait for the store's first answer.
 	storeWaitMax = 10 * time.Second
-	// scansMax bounds the partitions that are read from the store at a time.
+	// concurrentScansMax bounds the partitions that are read from the store at a time.
 	scansMax = 8
 	// compareBytes is how much of an object is compared with its local segment.
 	compareBytes = 256 << 10
 )
 
-// partitionPlan is what is known of one partition, and what follows from it.
+// partitionPlan is one partition's local and remote state, and the segments that the repair restores.
 type partitionPlan struct {
 	stored
 	topic *topic
@@ -46,7 +46,7 @@ type partitionPlan struct {
 	manifestKnown bool
 	// trimmed is set if the manifest moves the log start although the metadata matches the logs.
 	trimmed bool
-	// unverified is set if a whole manifest covers local records which cannot be compared with it.
+	// unverified is set if a manifest replaces the catalog and covers local records which cannot be compared with it.
 	unverified bool
 	chain
 }
@@ -130,7 +130,7 @@ func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
 	return part
 }
 
-// scan plans one partition from its manifest and from the footers of later objects.
+// scanPartition plans one partition from its manifest and from the footers of later objects.
 func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
 	sizes := map[string]int64{}
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(part.tp), "") {
@@ -184,8 +184,8 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 	return nil
 }
 
-// storeContinuesLog reports whether a linked object holds the active segment. The
-// object agrees with that segment (V3), so the store has the later history of this log.
+// storeContinuesLog reports whether a restored object holds the active segment. The object
+// agrees with that segment (V3), so the store has the later history of this log.
 func (part *partitionPlan) storeContinuesLog() bool {
 	n := len(part.bases)
 	return n > 0 && slices.ContainsFunc(part.segments, func(s request.RestoredSegment) bool {
@@ -193,7 +193,7 @@ func (part *partitionPlan) storeContinuesLog() bool {
 	})
 }
 
-// takeManifestStart links the objects again, from the manifest's log start offset.
+// useManifestLogStart rebuilds the chain of segments from the manifest's log start offset.
 func (part *partitionPlan) takeManifestStart(usable []candidate) {
 	pastLog := part.storeContinuesLog() && part.manifest.LogStart >= part.segments[len(part.segments)-1].End
 	part.trimmed, part.chain = true, link(part.summary, part.manifest.LogStart, part.bases, usable)
@@ -209,14 +209,14 @@ func (r *Recovery) logStart(part *partitionPlan) cluster.Offset {
 		start = max(start, part.manifest.LogStart)
 	}
 	if !r.behind && len(part.bases) > 0 {
-		// The catalog may be current. A damaged checkpoint or the manifest of a copy of
-		// this broker must not delete local records. scan lifts this for a manifest of this log.
+		// The catalog may be current. A damaged checkpoint or the manifest of a copy of this broker
+		// must not delete local records. scanPartition lifts this for a manifest of this log.
 		start = min(start, part.bases[0])
 	}
 	return max(start, part.summary.LogStart)
 }
 
-// readManifest takes the latest manifest.
+// readManifest loads a partition's latest manifest into its plan.
 func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
 	m, err := w.Latest(ctx, part.tp)
 	part.manifestKnown = err == nil
@@ -231,12 +231,12 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 	return part.skipDamage(err)
 }
 
-// agreesWithLog is V3. A local segment is deleted once an object covers it, so that
-// object must not be missing or come from a copy of this broker with other records.
+// agreesWithLog reports whether an object matches the local log (V3). A local segment is deleted once an
+// object covers it, so that object must not be missing or come from a copy of this broker with other records.
 func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part *partitionPlan, c candidate, storedBytes int64) (bool, error) {
 	bases := part.bases
 	if len(bases) > 0 && c.End <= bases[0] {
-		return true, nil // if it is missing, reads name its key until it is restored
+		return true, nil // if the object is missing, reads report its key until it is restored
 	}
 	after, _ := slices.BinarySearch(bases, c.Base+1)
 	if storedBytes != c.Object.ObjectBytes || after < len(bases) && !slices.Contains(bases[after:], c.End) {

@@ -13,10 +13,10 @@ import (
 	"strandline/metadata/config"
 )
 
-// plan is the wanted state of the metadata.
+// repairPlan is the wanted state of the metadata.
 type plan struct {
 	topics     map[string]*topic // by name; other topics are deleted
-	partitions []*partitionPlan  // those that may have remote segments
+	partitions []*partitionPlan  // the partitions that may have remote segments
 	// local holds the topics that have a folder.
 	local map[cluster.TopicID]bool
 }
@@ -90,7 +90,7 @@ func (r *Recovery) addFolders(p *plan) {
 	}
 }
 
-// guessTopic gives a topic with unknown configs ones under which no record expires.
+// guessTopic describes a topic whose configs are lost, and gives it unlimited retention.
 func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
 	t := &topic{ID: topicID{id}, Name: name, guessed: true}
 	t.Configs = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}

@@ -9,10 +9,10 @@ import (
 )
 
 var (
-	// ErrAhead withholds a partition whose objects go past its metadata.
+	// ErrStoreAhead withholds a partition whose objects go past its metadata.
 	ErrAhead = errors.New("the object store is ahead of the metadata, as after a restore from a backup; " +
 		"nothing is written, uploaded or deleted until you run `strandline tier recover --execute`")
-	// ErrUncompared withholds a partition that may be one of those.
+	// ErrUncompared withholds a partition that has not been compared with the store yet.
 	ErrUncompared = errors.New("the metadata may be older than the object store, and writes wait until the two are compared; " +
 		"`strandline tier recover` shows the difference")
 )
@@ -23,15 +23,15 @@ const (
 	pauseWhileAhead   = time.Minute
 )
 
-// comparison is the outcome of one look at a partition's objects.
+// storeComparison is the result of comparing a partition's objects with its metadata.
 type comparison struct {
 	ahead bool
 	err   error
-	epoch cluster.LeaderEpoch // before the look
+	epoch cluster.LeaderEpoch // the leader epoch before the comparison
 	at    time.Time
 }
 
-// verdicts holds the latest comparison of each partition since a cause arose. It does no I/O.
+// storeComparisons holds each partition's latest comparison with the store. It does no I/O.
 type verdicts map[cluster.TopicPartition]comparison
 
 // record notes a comparison, and reports whether the partition is newly found ahead. A
@@ -45,7 +45,7 @@ func (v verdicts) record(tp cluster.TopicPartition, c comparison) (found bool) {
 	return c.ahead && !before.ahead
 }
 
-// refusal returns why a partition must not change, or nil.
+// whyWithheld returns why a partition must not change, or nil.
 func (v verdicts) refusal(tp cluster.TopicPartition) error {
 	switch c, compared := v[tp]; {
 	case !compared:
@@ -58,8 +58,8 @@ func (v verdicts) refusal(tp cluster.TopicPartition) error {
 	return nil
 }
 
-// due reports whether a partition needs a comparison now. `tier recover` raises the leader
-// epoch of what it mends. A partition that has matched once stays so.
+// due reports whether a partition needs a comparison now. `tier recover` raises the
+// leader epoch of what it repairs. A partition that has matched once stays so.
 func (v verdicts) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
 	switch c, compared := v[tp]; {
 	case !compared:

@@ -20,13 +20,13 @@ import (
 // missing, archived or denied, or the store failed.
 type BadObject struct {
 	Key string
-	// Partition and Segment are zero where they are in a Finding.
+	// Partition is zero for a backup object, and Segment for any object without records.
 	Partition cluster.TopicPartition
 	Segment   catalog.Segment
 	Err       error
-	// noted is when it last failed, and until when it is read again.
+	// failedAt is when a read last failed, and retryAt is when the object may be read again.
 	noted, until time.Time
-	// verified: it is a Finding.
+	// verified is set if the entry comes from a Finding, not from a failed fetch.
 	verified bool
 	// withheld: the store did not hand the object out, but it may be intact.
 	withheld bool
@@ -34,7 +34,7 @@ type BadObject struct {
 	onlyCompacted bool
 }
 
-// position is where the damage is; -1: nowhere in particular.
+// damagePosition returns the byte position of the damage in the object, or -1 if it is unknown.
 func (b BadObject) position() int64 {
 	var c *segmentobject.CorruptError
 	if errors.As(b.Err, &c) {
@@ -43,7 +43,7 @@ func (b BadObject) position() int64 {
 	return -1
 }
 
-// Lasting is false where only one read was refused or failed, which may pass by itself.
+// IsPersistent is false where only one read was refused or failed, which may pass by itself.
 func (b BadObject) Lasting() bool { return b.verified || !b.withheld }
 
 // Remedy returns the operator's remedy.
@@ -70,19 +70,19 @@ func (b BadObject) Remedy() string {
 }
 
 const (
-	// refusedFor is the pause after the store refused an object. It keeps a
+	// refusedReadBackoff is the pause after the store refused an object. It keeps a
 	// consumer's retries from becoming as many requests.
 	refusedFor = time.Second
-	// failureLasts is how long a passing failure is reported if no read follows.
+	// transientFailureTTL is how long a transient failure is reported if no read follows.
 	failureLasts = time.Minute
 )
 
-// BadLimit bounds the findings, and the objects that readers found bad. Of those, the one
-// nearest to its end is forgotten early.
+// MaxBadObjects bounds the findings, and separately the objects that readers found
+// bad. At the limit, readers' entries are dropped in the order of their retry times.
 const BadLimit = 1000
 
-// badObjects remembers which objects not to read for a while, and which were not
-// read well since.
+// badObjects tracks the objects that failed a read or a verification, until they are
+// read successfully.
 type badObjects struct {
 	mu       sync.Mutex
 	objects  map[cluster.SegmentID]BadObject
@@ -91,7 +91,7 @@ type badObjects struct {
 	unrepairable sync.Map
 }
 
-// get is why an object is not to be read now.
+// get returns an object's last error while its reads are backed off, and otherwise nil.
 func (b *badObjects) get(id cluster.SegmentID) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,7 +101,7 @@ func (b *badObjects) get(id cluster.SegmentID) error {
 	return nil
 }
 
-// add remembers an object, and reports whether that is news.
+// add records a bad object, and reports whether it or its kind of failure is new.
 func (b *badObjects) add(bad BadObject) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,7 +126,7 @@ func (b *badObjects) add(bad BadObject) bool {
 	return !known || before.withheld != bad.withheld || objstore.IsRetriable(before.Err) != objstore.IsRetriable(bad.Err)
 }
 
-// well forgets an object if the damage was in [from, to), which was read well.
+// clearAfterGoodRead forgets a bad object if its damage was in [from, to), which was just read intact.
 func (b *badObjects) well(id cluster.SegmentID, key string, from, to int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,8 +158,8 @@ func (b *badObjects) all() []BadObject {
 	return all
 }
 
-// judge remembers and logs an object that could not be read. It returns err, with
-// the object's key.
+// recordReadError remembers and logs an object that could not be read. It returns err,
+// with the object's key.
 func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) error {
 	short := errors.Is(err, io.ErrUnexpectedEOF) && !objstore.IsRetriable(err)
 	if short && !errors.Is(err, segmentobject.ErrCorrupt) {
@@ -183,7 +183,7 @@ func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) e
 	return err
 }
 
-// noteWithheld remembers and logs an object that the store refused or failed to send.
+// recordUnavailable remembers and logs an object that the store refused or failed to send.
 func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err error) {
 	if !errors.As(err, new(*objstore.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, objstore.ErrClosed) {
 		return
@@ -198,7 +198,7 @@ func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err e
 	}
 }
 
-// well records a range that was read and checked.
+// recordGoodRead records a range that was read and checked.
 func (l *Log) well(seg catalog.Segment, from, to int64) {
 	if l.bad.well(seg.ID, seg.Key, from, to) {
 		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
@@ -216,7 +216,7 @@ func (l *Log) BadObjects() []BadObject {
 		}
 		return gone
 	})
-	all = append(l.verified(), all...) // of two with one key, the finding stays
+	all = append(l.verified(), all...) // if a key appears twice, the finding wins over the reader's entry
 	slices.SortStableFunc(all, func(a, b BadObject) int { return strings.Compare(a.Key, b.Key) })
 	return slices.CompactFunc(all, func(a, b BadObject) bool { return a.Key == b.Key })
 }

@@ -23,13 +23,13 @@ type Finding struct {
 	Problem  string `json:"problem"`
 }
 
-// Verdict is the result of a verification. Everything that it covers is intact or out of use, apart from Bad.
+// VerifyResult is the result of a verification. Everything that it covers is intact or out of use, apart from Bad.
 type Verdict struct {
-	// It covers the whole store, or else the objects of Topics and those in Keys.
+	// The result covers the whole store if WholeStore is set, or else the objects of Topics and Keys.
 	WholeStore bool              `json:"wholeStore,omitempty"`
 	Topics     []cluster.TopicID `json:"topics,omitempty"`
 	Keys       []string          `json:"keys,omitempty"`
-	// Took is the time since it began. It says nothing of damage that was noted later.
+	// Took is the time since the verification began. Damage that was found after that start stays recorded.
 	Took time.Duration `json:"took"`
 	Bad  []Finding     `json:"bad,omitempty"`
 }
@@ -40,16 +40,16 @@ const (
 	recheckMax = 10 * time.Minute
 )
 
-// finding keeps no reader away: the other parts of its object may be intact, or cached. For
-// the same reason a good read does not end it, and only asks for another check (R12).
+// trackedFinding is a Finding with its recheck schedule. It blocks no read, as other parts of the
+// object may be intact or cached. So a good read does not clear it, but triggers a recheck (R12).
 type finding struct {
 	Finding
 	segment    catalog.Segment
 	noted, due time.Time
-	read       bool // since the last check
+	read       bool // a read of the object has succeeded since the last check
 }
 
-// Found logs and remembers what a verification on this broker has found.
+// RecordFinding logs and remembers what a verification on this broker has found.
 func (l *Log) Found(f Finding) {
 	l.counts.badObjects.Add(1)
 	if o, inUse := l.describe(f); inUse && l.bad.note(f, o.Segment, false) {
@@ -57,7 +57,7 @@ func (l *Log) Found(f Finding) {
 	}
 }
 
-// Accept brings the bad objects up to date with a verdict, also those that readers found.
+// ApplyVerifyResult brings the bad objects up to date with a verification, also those that readers found.
 func (l *Log) Accept(v Verdict) {
 	began, bad, topics := time.Now().Add(-v.Took), map[string]bool{}, map[cluster.TopicID]bool{}
 	for _, f := range v.Bad {
@@ -80,8 +80,8 @@ func (l *Log) Accept(v Verdict) {
 	}
 }
 
-// Doubts returns the findings that are due for another check. A segment is due only after
-// a good read. Consumers read no other objects, so those are always checked again.
+// FindingsToRecheck returns the findings that are due for another check. A segment is due only
+// after a good read. Consumers read no other objects, so those are always checked again.
 func (l *Log) Doubts() (due []Finding) {
 	l.bad.mu.Lock()
 	defer l.bad.mu.Unlock()
@@ -95,7 +95,7 @@ func (l *Log) Doubts() (due []Finding) {
 	return due
 }
 
-// describe returns false for a segment that is no longer live.
+// badObjectOf converts a finding. It returns false if the segment is no longer live.
 func (l *Log) describe(f Finding) (BadObject, bool) {
 	o := BadObject{Key: f.Key, Partition: f.Partition, Err: errors.New(f.Problem), withheld: f.Withheld, verified: true}
 	if f.Segment == (cluster.SegmentID{}) {
@@ -106,7 +106,7 @@ func (l *Log) describe(f Finding) (BadObject, bool) {
 	return o, err != nil || ok && seg.State == catalog.Live
 }
 
-// verified returns the findings whose objects are still in use, and forgets the others.
+// liveFindings returns the findings whose objects are still in use, and forgets the others.
 func (l *Log) verified() (all []BadObject) {
 	var findings []Finding
 	l.bad.mu.Lock()
@@ -127,8 +127,8 @@ func (l *Log) verified() (all []BadObject) {
 	return all
 }
 
-// note remembers a finding and reports whether it is new. Known damage outweighs a doubt. At the
-// limit, the latest uploads stay, because those may still have a local copy.
+// addFinding remembers a finding and reports whether it is new. Known damage outweighs an unconfirmed
+// finding. At the limit, the latest uploads stay, because those may still have a local copy.
 func (b *badObjects) note(f Finding, seg catalog.Segment, doubtful bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -83,7 +83,7 @@ func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.In
 	return l.indexIn(ctx, seg, indexKey(seg))
 }
 
-// indexToRead is index for a caller that reads batches next. A small object comes whole.
+// indexToRead returns an object's index for a caller that reads batches next. It downloads a small object whole.
 func (l *Log) indexToRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
 	if key, whole := l.wholeKey(seg); whole {
 		return l.indexIn(ctx, seg, key)
@@ -91,7 +91,7 @@ func (l *Log) indexToRead(ctx context.Context, seg catalog.Segment) (*segmentobj
 	return l.index(ctx, seg)
 }
 
-// indexIn is index, where a range that ends with the index is to be read.
+// indexFromRange returns an object's index, and on a miss reads it from the end of the range key.
 func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.Key) (*segmentobject.Index, error) {
 	if x := l.indexes.get(seg.ID); x != nil {
 		return x, nil
@@ -113,7 +113,7 @@ func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.K
 // errDamagedCache means that a cached range was discarded as corrupt.
 var errDamagedCache = errors.New("the cached copy of a remote range is damaged")
 
-// acquire is how ranges are had: Cache.Acquire or Cache.Bypass.
+// acquireFunc fetches byte ranges: Cache.Acquire or Cache.Bypass.
 type acquire func(context.Context, []rangecache.Key, rangecache.Source) ([]disk.Region, error)
 
 func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache.Key, from acquire) (*segmentobject.Index, error) {
@@ -126,7 +126,7 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache
 		return nil, err
 	}
 	defer releaseAll(regions)
-	if x := l.indexes.get(seg.ID); x != nil { // parsed when it came in
+	if x := l.indexes.get(seg.ID); x != nil { // objectSource.Check parsed the index during the download
 		return x, nil
 	}
 	b := make([]byte, indexKey(seg).Bytes)
@@ -141,7 +141,7 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache
 	return nil, errDamagedCache
 }
 
-// loadingLimit bounds the indexes that are loaded in the background at a time.
+// backgroundIndexLoadsMax bounds the indexes that are loaded in the background at a time.
 const loadingLimit = 4
 
 // loadIndexLater brings an index into memory in the background, unless too many are on their way.
@@ -157,7 +157,7 @@ func (l *Log) loadIndexLater(tp cluster.TopicPartition, seg catalog.Segment) {
 		defer cancel()
 		l.owners.note(tp, seg.ID)
 		_, err := l.index(ctx, seg)
-		_ = l.judge(tp, seg, err) // logs and remembers it
+		_ = l.judge(tp, seg, err) // the error is logged and remembered
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.loading, seg.ID)

@@ -5,12 +5,12 @@ import (
 	"strandline/tiering/rangecache"
 )
 
-// wholeBytes is the size up to which an object is read and cached as one range. That
-// saves a request and a round trip for its index.
+// wholeObjectBytesMax is the size up to which an object is read and cached as one
+// range. That saves a request and a round trip for its index.
 const wholeBytes = 5 << 19
 
-// wholeKey returns the range of an object that is read whole. An object is not if that
-// would bring in a large key block, or take much of the cache.
+// wholeObjectKey returns the cache key of a whole object, and whether to read it whole. That
+// is false if the object has a large key block or would take much of the cache.
 func (l *Log) wholeKey(seg catalog.Segment) (rangecache.Key, bool) {
 	o := seg.Object
 	small := o.ObjectBytes <= min(wholeBytes, l.cfg.Cache.LimitBytes()/8)
@@ -23,7 +23,7 @@ func indexKey(seg catalog.Segment) rangecache.Key {
 	return rangecache.Key{Object: seg.ID, Position: o.IndexPosition, Bytes: o.ObjectBytes - o.IndexPosition}
 }
 
-// keys are the ranges that hold the batches in [from, to).
+// chunkKeys are the ranges that hold the batches in [from, to).
 func (l *Log) keys(seg catalog.Segment, from, to int64) []rangecache.Key {
 	chunk, limit := l.cfg.ChunkBytes, seg.Object.SegmentBytes
 	if key, whole := l.wholeKey(seg); whole && from < limit {

@@ -57,14 +57,14 @@ type Config struct {
 	// IndexBytes bounds the parsed indexes kept in memory; the one in use is
 	// kept whatever its size.
 	IndexBytes int64
-	// BadFor is how long an object that was found bad is not read again.
+	// BadObjectBackoff is how long an object that was found bad is not read again.
 	BadFor time.Duration
 	Logger *slog.Logger
 	// Topic finds a topic in the current image. Nil: none is known.
 	Topic func(cluster.TopicID) (*image.Topic, bool)
 }
 
-// nameOf returns a topic's name for log lines, or its id.
+// topicName returns a topic's name for log lines, or its id.
 func (l *Log) nameOf(id cluster.TopicID) string {
 	if t, ok := l.cfg.Topic(id); ok {
 		return t.Name
@@ -122,7 +122,7 @@ type Log struct {
 
 	stateFailures atomic.Int64
 
-	mu      sync.Mutex // guards closed against jobs, and loading
+	mu      sync.Mutex // guards closed and loading; no job starts once closed is set
 	closed  bool
 	loading map[cluster.SegmentID]bool // indexes that are being loaded in the background
 }
@@ -228,10 +228,10 @@ func remoteError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", partition.ErrRemote, err)
 }
 
-// onSegment runs f on the segment that find returns. Where its object is not
-// found, the catalog catches up and is asked again, as the segment may have been
-// replaced or expired meanwhile, and so is the store (R5). ok is false where find found none. An object
-// that turns out bad is remembered.
+// withSegment runs f on the segment that find returns. Where its object is not found,
+// the catalog catches up and is asked again, as the segment may have been replaced or
+// expired meanwhile, and so is the store (R5). ok is false where find found none. An
+// object that turns out bad is remembered.
 func (l *Log) onSegment(ctx context.Context, tp cluster.TopicPartition, find func() (catalog.Segment, bool, error), f func(catalog.Segment) error) (ok bool, err error) {
 	seg, ok, err := find()
 	if err != nil || !ok {
@@ -248,8 +248,8 @@ func (l *Log) onSegment(ctx context.Context, tp cluster.TopicPartition, find fun
 		if err := l.cfg.CatchUp(ctx); err != nil {
 			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
 		}
-		// The same one, too: a store that lost it for a moment costs a request, not
-		// the time for which a bad object is left alone.
+		// Retry even if the catalog returns the same segment. A brief miss in the store then
+		// costs one request, not the backoff of a bad object.
 		before := seg.ID
 		if seg, ok, err = find(); err != nil || !ok {
 			return ok, err

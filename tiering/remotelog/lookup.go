@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// lookupBytes is how much is asked for at once where one batch is looked for.
+// lookupBytes is how many bytes are requested at once in the search for one batch.
 const lookupBytes = 64 << 10
 
 // OffsetForTimestamp implements partition.RemoteLog.
@@ -32,7 +32,7 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 		})
 		switch {
 		case errors.Is(err, errPastLast) && end > from:
-			from = end // its highest timestamps lie below from, or their records were removed
+			from = end // this segment's matching records are below from, or were removed
 		case err != nil:
 			return partition.TimestampOffset{}, false, remoteError(ctx, err)
 		default:
@@ -99,7 +99,7 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 	}, func(seg catalog.Segment) error {
 		x, err := l.index(ctx, seg)
 		if err == nil {
-			state.End = seg.End // a merge with later objects may have moved it
+			state.End = seg.End // a merge with later objects may have moved the end offset
 			state.Epochs, state.ProducerSnapshot = l.history(ctx, tp, x.Epochs(), sum.LogStart), x.ProducerSnapshot()
 			state.Aborted = x.Aborted(seg.End, seg.End)
 		}

@@ -12,8 +12,8 @@ const (
 	leastWindowChunks = 4
 	mostWindowBytes   = 192 << 20
 	mostGetBytes      = 8 << 20
-	// objectCharge is what each object counts for beside its bytes, since it costs a
-	// request. It keeps a window from spanning thousands of tiny objects.
+	// objectOverheadBytes is what each object counts for beside its bytes, since it costs
+	// a request. It keeps a window from spanning thousands of tiny objects.
 	objectCharge = 128 << 10
 )
 
@@ -21,23 +21,23 @@ const (
 	// windowSeconds bounds a window by the reader's rate. So a slow reader keeps a small
 	// one, and a reader that stops early leaves little behind.
 	windowSeconds = 4
-	// A reader lapses after lapseGaps times its usual pause, within these bounds.
+	// A reader counts as idle after idleTimeoutFactor times its usual pause, within these bounds.
 	lapseGaps             = 3
 	leastLapse, mostLapse = 5 * time.Second, 2 * time.Minute
 )
 
-// pace holds what is known of a reader's speed. The zero value reads nothing ahead.
+// readRate holds what is known of a reader's speed. The zero value reads nothing ahead.
 type pace struct {
-	// wanted grows fourfold whenever the reader has waited for the store.
+	// wanted is the desired read-ahead in bytes. It grows fourfold whenever the reader waits for the store.
 	wanted int64
-	// recent is the bytes read, each fading with a time constant of one second.
+	// recent sums the bytes read, decaying exponentially with a time constant of one second.
 	recent float64
 	// pause is the longest recent time between two reads.
 	pause time.Duration
 	last  time.Time
 }
 
-// seen returns the pace after any read at now.
+// afterRead returns the rate with its decay and pause updated for a read at now.
 func (p pace) seen(now time.Time) pace {
 	if !p.last.IsZero() {
 		idle := max(now.Sub(p.last), 0)
@@ -48,7 +48,7 @@ func (p pace) seen(now time.Time) pace {
 	return p
 }
 
-// advanced returns the pace after a read that went on from an earlier one.
+// afterSequentialRead returns the rate after a read that continued where an earlier read ended.
 func (p pace) advanced(bytes int64, waited bool, chunk int64) pace {
 	p.recent += float64(bytes)
 	if waited {
@@ -58,17 +58,17 @@ func (p pace) advanced(bytes int64, waited bool, chunk int64) pace {
 	return p
 }
 
-// window is how far the reader should be read ahead of, if the budget allows.
+// window returns how many bytes to read ahead, if the budget allows.
 func (p pace) window(chunk int64) int64 {
 	return min(p.wanted, max(int64(windowSeconds*p.recent), leastWindowChunks*chunk))
 }
 
-// lapsed reports whether the reader has stayed away for much longer than it usually does.
+// isIdle reports whether the reader has stayed away for much longer than it usually does.
 func (p pace) lapsed(now time.Time) bool {
 	return now.Sub(p.last) > min(max(lapseGaps*p.pause, leastLapse), mostLapse)
 }
 
-// getBytes is the size of each GET in a window: whole chunks, and several GETs at once.
+// bytesPerGet is the size of each GET in a window: whole chunks, and several GETs at once.
 func getBytes(window, chunk int64) int64 {
 	n := min(max(window/8, min(2*chunk, window/2)), mostGetBytes)
 	return max(n/chunk, 1) * chunk

@@ -15,36 +15,36 @@ import (
 )
 
 const (
-	// reachChecksMax bounds the partitions whose objects are looked up at a time.
+	// concurrentLookupsMax bounds the partitions whose objects are looked up at a time.
 	reachChecksMax = 8
 	// A failed lookup is repeated after a pause that doubles between these bounds.
 	reachPauseMin = 250 * time.Millisecond
 	reachPauseMax = 15 * time.Second
-	// lookupMax bounds one lookup of Recheck.
+	// lookupTimeout bounds one lookup of Recheck.
 	lookupMax = 2 * time.Second
 )
 
-// reach tracks which objects this broker has found in its own store (R7).
+// reachabilityTracker tracks which objects this broker has found in its own store (R7).
 type reach struct {
 	mu         sync.Mutex
 	partitions map[cluster.TopicPartition]*reached
 	queue      []cluster.TopicPartition // each partition at most once
 	workers    int
-	// recheckAfter is in Unix nanoseconds. It needs no lock.
+	// recheckAfter is when Recheck may ask the store again, in Unix nanoseconds. It needs no lock.
 	recheckAfter atomic.Int64
 }
 
-// reached says that the objects of the offsets [from, end) were found.
+// reachableRange says that the objects of the offsets [from, end) were found.
 type reached struct {
 	from, end cluster.Offset
-	objects   []foundObject // those objects, in order
-	// generation is the catalog's when the objects were last known to be live.
+	objects   []foundObject // the objects of [from, end), in order
+	// generation is the catalog's generation when the objects were last known to be live.
 	generation int64
 
 	busy      bool
 	failures  int
 	notBefore time.Time
-	missing   cluster.SegmentID // the last one that was logged
+	missing   cluster.SegmentID // the last segment that was logged as missing
 }
 
 type foundObject struct {
@@ -107,7 +107,7 @@ func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.O
 	return r.end
 }
 
-// reachReplacements looks for new objects right after a swap. Otherwise a trim could
+// lookUpReplacements looks for new objects right after a swap. Otherwise a trim could
 // meet another unseen replacement each time, and never proceed.
 func (l *Log) reachReplacements(tp cluster.TopicPartition) {
 	sum, _ := l.summary(tp)
@@ -118,8 +118,8 @@ func (l *Log) reachReplacements(tp cluster.TopicPartition) {
 	}
 }
 
-// reachOnLocked moves r.end back to the first object that was replaced, and starts
-// to look up the objects from there on.
+// queueLookupsLocked moves r.end back to the first object that was replaced, and
+// starts to look up the objects from there on.
 func (l *Log) reachOnLocked(tp cluster.TopicPartition, r *reached, sum catalog.Summary) {
 	if r.generation != sum.Generation {
 		r.generation, r.end, r.notBefore = sum.Generation, r.from, time.Time{}
@@ -149,7 +149,7 @@ func (l *Log) Forget(tp cluster.TopicPartition) {
 	delete(l.reach.partitions, tp)
 }
 
-// checkQueued looks up one object of each queued partition in turn, until none is left.
+// runQueuedLookups looks up one object of each queued partition in turn, until none is left.
 func (l *Log) checkQueued() {
 	l.reach.mu.Lock()
 	defer l.reach.mu.Unlock()

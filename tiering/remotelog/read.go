@@ -15,18 +15,18 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// randomChunks is how many chunks a read takes that does not go on where another
-// had ended; sequentialChunks is the most that any read takes.
+// randomReadChunks bounds the chunks of a read at a new position, and
+// sequentialReadChunks those of a read that continues an earlier read.
 const (
 	randomChunks     = 2
 	sequentialChunks = 8
 )
 
-// uncachedFor is how long a reader goes around a cache whose disk has failed. Each try
-// of the cache downloads bytes that may be lost.
+// cacheBypassTime is how long a reader bypasses a cache whose disk has failed. Each
+// try of the cache downloads bytes that may be lost.
 const uncachedFor = 5 * time.Second
 
-// errPastLast tells that a segment has no batch that reaches past the offset,
+// errPastLastBatch tells that a segment has no batch that reaches past the offset,
 // though the offset is in its range: compaction removed it.
 var errPastLast = errors.New("no batch at or after the offset in this segment")
 
@@ -86,7 +86,7 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 	}
 }
 
-// twice calls f again where the cached copy of the object was damaged.
+// retryIfCacheDamaged calls f again where the cached copy of the object was damaged.
 func twice(f func(final bool) error) error {
 	err := f(false)
 	if errors.Is(err, errDamagedCache) {
@@ -95,7 +95,7 @@ func twice(f func(final bool) error) error {
 	return err
 }
 
-// passedOver reports whether a read skips an object, because compaction has emptied it.
+// skipsEmptiedObject reports whether a read skips an object, because compaction has emptied it.
 func passedOver(seg catalog.Segment, rd partition.RemoteRead) bool {
 	return rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported) && seg.Object.RecordCount == 0 && seg.End < rd.Bound
 }
@@ -113,7 +113,7 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 	short, start, reach := reader.short, reader.position, int64(0)
 	if reader.segment != seg.ID || reader.next != rd.Offset {
 		if sequential && rd.Offset == seg.Base {
-			l.notice(reader, seg, 0, 1) // the wait for the index counts too
+			l.notice(reader, seg, 0, 1) // waiting for the index also counts as waiting for the store
 		}
 		x, err := l.indexToRead(ctx, seg)
 		if err != nil {
@@ -126,7 +126,7 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		}
 		short, start = x.Short(), where.Start
 		if rd.MinOneBatch {
-			reach = where.End // the batch's end at the latest: one range brings it in whole
+			reach = where.End // the batch ends here at the latest, so one download covers it
 		}
 	}
 	chunk, chunks := l.cfg.ChunkBytes, int64(randomChunks)
@@ -153,16 +153,16 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 	return r, slice, err
 }
 
-// reading is one read of one object's batches.
+// objectRead is one read of one object's batches.
 type reading struct {
 	log *Log
 	ctx context.Context
 	seg catalog.Segment
 	src *source
 	v   view
-	// from is the start of the last view, seen its end; both outlive it.
+	// from and seen are the start and end positions of the last view, kept after its release.
 	from, seen int64
-	// end is the position after the answer.
+	// end is the position after the last batch returned.
 	end int64
 	// final is set once damaged data has already been downloaded again.
 	final bool
@@ -217,8 +217,8 @@ func (r *reading) walk(start int64) *walker {
 	return &walker{v: &r.v, position: start, limit: r.seg.Object.SegmentBytes}
 }
 
-// find walks to the first batch that is wanted, bringing in more chunks as it
-// goes; errPastLast where there is none.
+// find returns the first wanted batch, downloading more chunks as needed. It returns
+// errPastLastBatch if there is none.
 func (r *reading) find(w *walker, wanted func(batch) bool) (batch, error) {
 	for {
 		b, err := w.next()
@@ -237,9 +237,9 @@ func (r *reading) find(w *walker, wanted func(batch) bool) (batch, error) {
 	}
 }
 
-// damaged throws away the chunks of the view, which were well when they came in,
-// so that they are fetched again. If they just were, the object is to blame, or
-// the cache's disk.
+// discardDamagedChunks evicts the view's chunks, which were intact when downloaded, so
+// that they are fetched again. If they were just fetched again, it reports a corrupt
+// object or a failed cache disk.
 func (r *reading) damaged(err error) error {
 	switch {
 	case r.final && errors.Is(err, errMalformed):
@@ -254,8 +254,8 @@ func (r *reading) damaged(err error) error {
 	return errDamagedCache
 }
 
-// open makes the view from the chunk that holds from on, up to the chunk that
-// ends at to or as far as there is room.
+// openView loads the chunks that cover [from, to) into the view, or as many as the
+// cache has room for.
 func (r *reading) open(from, to int64) error {
 	keys := r.log.keys(r.seg, from, to)
 	if len(keys) == 0 {
@@ -277,9 +277,8 @@ func (r *reading) open(from, to int64) error {
 	return nil
 }
 
-// ensure makes the view reach from a position that it holds, or that follows it,
-// to another. Where the cache has no room for as much, the range is kept in
-// memory.
+// extendView makes the view cover [from, to); from lies in the view or right after it.
+// If the cache has no room, the range is read into memory.
 func (r *reading) ensure(from, to int64) error {
 	if to <= r.v.end {
 		return nil

@@ -11,24 +11,24 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// progress is where a reader stands, and how far it has been read ahead of.
+// readerProgress is a reader's position and the state of its read-ahead.
 type progress struct {
-	// The batch at offset next lies at position in segment. short is that object's.
+	// The batch at offset next lies at position in segment. short is that object's index.
 	next     cluster.Offset
 	segment  cluster.SegmentID
 	position int64
 	short    *segmentobject.ShortIndex
 
 	pace pace
-	// waited: the reader has waited for the store since its last answer.
+	// waited: the reader has waited for the store since its last read.
 	waited bool
 	plan   plan
-	// Until then the reader goes around the cache, and is not read ahead of.
+	// Until uncachedUntil, the reader bypasses the cache and gets no read-ahead.
 	uncachedUntil time.Time
 }
 
-// plan lists adjacent objects, from the reader's own on. Everything up to position
-// asked in the last one has been asked of the cache.
+// readAheadPlan lists adjacent objects, from the reader's current object on.
+// Everything up to the position asked in the last object has been prefetched.
 type plan struct {
 	objects []catalog.Segment
 	asked   int64
@@ -56,7 +56,7 @@ func (p *plan) bytesFrom(position int64) int64 {
 	return n
 }
 
-// covers reports whether everything before a position in seg has been asked for.
+// covers reports whether everything before a position in seg has been prefetched.
 func (p *plan) covers(seg catalog.Segment, to int64) bool {
 	i := p.indexOf(seg)
 	return i >= 0 && (i < len(p.objects)-1 || min(to, seg.Object.SegmentBytes) <= p.asked)
@@ -66,7 +66,7 @@ func (p *plan) indexOf(seg catalog.Segment) int {
 	return slices.IndexFunc(p.objects, func(s catalog.Segment) bool { return s.ID == seg.ID })
 }
 
-// notice records whether a sequential reader is about to wait for [from, to).
+// recordCacheWait records whether a sequential reader is about to wait for [from, to).
 func (l *Log) notice(rd *reader, seg catalog.Segment, from, to int64) {
 	found := l.cfg.Cache.Presence(l.keys(seg, from, to))
 	rd.waited = rd.waited || found != rangecache.Cached
@@ -76,8 +76,8 @@ func (l *Log) notice(rd *reader, seg catalog.Segment, from, to int64) {
 	}
 }
 
-// goOn moves a reader past the answer that r has given. Unless this
-// was its first answer, it reads ahead. It returns the reader's new claim.
+// advanceReader moves a reader past the batches that r returned, and reads ahead unless this
+// was its first read. It returns the reader's new share of the read-ahead budget.
 func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice partition.RemoteSlice) claim {
 	now, end := time.Now(), r.end
 	rd.pace = rd.pace.seen(now)
@@ -113,8 +113,8 @@ func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice part
 	return c
 }
 
-// extend asks for GETs while they fit into the window, of which held bytes are in use.
-// It returns false if the reader needs nothing more from the tier.
+// extendReadAhead asks for GETs while they fit into the window, of which held bytes
+// are in use. It returns false if the reader needs nothing more from the tier.
 func (l *Log) extend(rd *reader, read partition.RemoteRead, held, window int64) (more bool) {
 	p, get := &rd.plan, getBytes(window, l.cfg.ChunkBytes)
 	for held < window {

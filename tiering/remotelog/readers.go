@@ -13,30 +13,30 @@ const (
 	// readersLimit bounds the readers that are remembered; past it the one that has
 	// been idle longest starts again without reading ahead.
 	readersLimit = 4096
-	// shareEvery is how often reads divide the budget anew.
+	// budgetRebalanceInterval is how often the read-ahead budget is divided among the readers again.
 	shareEvery = 100 * time.Millisecond
 )
 
-// reader is one consumer's way through a partition. Fetches carry no identity, so a
-// read belongs to the reader whose last answer covers or ends at its offset.
+// reader is one consumer's progress through a partition. Fetches carry no identity, so
+// a read belongs to the reader whose last response covers or ends at its offset.
 type reader struct {
 	tp   cluster.TopicPartition
 	elem *list.Element
-	// busy is set between take and put. The read then owns progress, and may read claim.
+	// busy is set between acquire and release. The read then owns readerProgress, and may read readAheadShare.
 	busy bool
 	claim
 	progress
 }
 
-// claim is what other reads see of a reader. readers.mu guards changes.
+// readAheadShare is a reader's offsets and its part of the read-ahead budget. readerRegistry.mu guards changes.
 type claim struct {
-	// from is the offset of the last answer; to is the furthest that any answer ended.
+	// from is the start offset of the last read, and to is the highest end offset of any read.
 	from, to cluster.Offset
 	// demand is the window that the reader wants; held is what it has of the budget.
 	demand, held int64
 }
 
-// readers remembers the readers, and shares the broker's budget for reading ahead (R10).
+// readerRegistry remembers the readers, and shares the broker's budget for reading ahead (R10).
 type readers struct {
 	budget int64
 
@@ -48,7 +48,7 @@ type readers struct {
 	sharedAt    time.Time
 }
 
-// take returns the reader of an offset, or a new one. The caller must put it back.
+// acquire returns the reader of an offset, or a new one. The caller must release it.
 func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +71,7 @@ func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
 	return found
 }
 
-// grant returns how much of its demand a reader may hold now.
+// grantBudget returns how many of the demanded read-ahead bytes a reader may have now.
 func (r *readers) grant(rd *reader, demand int64, now time.Time) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +82,7 @@ func (r *readers) grant(rd *reader, demand int64, now time.Time) int64 {
 	return min(demand, r.share, r.budget-r.held+rd.held)
 }
 
-// shareLocked takes the budget from the readers that have left, and divides it.
+// rebalanceLocked reclaims the read-ahead budget of idle readers, and computes the fair share again.
 func (r *readers) shareLocked(now time.Time) {
 	var demands []int64
 	for e := r.recent.Front(); e != nil; e = e.Next() {
@@ -98,7 +98,7 @@ func (r *readers) shareLocked(now time.Time) {
 	r.share, r.sharedAt = fairShare(demands, r.budget), now
 }
 
-// put ends a read. Of two readers that have met at an offset, the one that holds more stays.
+// release ends a read. Of two readers that have met at an offset, the one with more read-ahead stays.
 func (r *readers) put(rd *reader, c claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +124,7 @@ func (r *readers) removeLocked(rd *reader) {
 	}
 }
 
-// heldBytes is how much of the budget is in use.
+// heldBytes is how much of the read-ahead budget is in use.
 func (r *readers) heldBytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

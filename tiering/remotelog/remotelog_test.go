@@ -445,7 +445,7 @@ func TestEpochsAndState(t *testing.T) {
 	require.Zero(t, state.End)
 }
 
-// TI-19: a store slower than the client's patience still makes progress.
+// TI-19: a store slower than the client's timeout still makes progress.
 func TestSlowStoreMakesProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16<<20)

@@ -9,19 +9,19 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// Finding is the object as brokers pass it on.
+// Finding converts the bad object to the form that brokers exchange.
 func (b BadObject) Finding() Finding {
 	return Finding{Key: b.Key, Partition: b.Partition, Segment: b.Segment.ID, Withheld: b.withheld, Problem: b.Err.Error()}
 }
 
-// Suspect takes note of an object that another task has found damaged or missing.
+// ReportBadObject records an object that another task has found damaged or missing.
 func (l *Log) Suspect(tp cluster.TopicPartition, seg catalog.Segment, err error) {
 	if seg.Repairable() {
 		l.Learn([]Finding{{Key: seg.Key, Partition: tp, Segment: seg.ID, Problem: err.Error()}})
 	}
 }
 
-// Learn takes findings that may be out of date. The new ones are due for a check.
+// AddUnconfirmedFindings records findings that may be out of date, and schedules a recheck of the new ones.
 func (l *Log) Learn(findings []Finding) {
 	for _, f := range findings {
 		if o, inUse := l.describe(f); inUse {

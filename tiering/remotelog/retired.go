@@ -10,22 +10,22 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// dropEvery is how often the caches are searched for objects that are no longer live.
-// A download can end after its object was replaced, so one search is not enough.
+// cacheCleanupInterval is how often the caches are searched for objects that are no longer
+// live. A download can end after its object was replaced, so one search is not enough.
 const dropEvery = 5 * time.Second
 
-// owners remembers the partition of each cached object, since the caches know only ids.
+// cachedObjects remembers the partition of each cached object, since the caches know only ids.
 type owners struct {
 	mu      sync.Mutex
 	byID    map[cluster.SegmentID]*owner
-	changed map[cluster.TopicPartition]bool // since the last search
+	changed map[cluster.TopicPartition]bool // partitions whose catalog entry has changed since the last cleanup
 }
 
 type owner struct {
 	tp cluster.TopicPartition
 	// live: the object was seen live after its partition's last change.
 	live bool
-	// used: the object was read since the last search, so a download may be starting.
+	// used: the object was read since the last cleanup, so a download may be starting.
 	used bool
 }
 
@@ -45,8 +45,8 @@ func (o *owners) partitionChanged(tp cluster.TopicPartition) {
 	o.changed[tp] = true
 }
 
-// review starts a search. It returns the cached objects that may have stopped being live,
-// and those of unknown partitions. It forgets objects that have left the caches.
+// cleanupCandidates starts a cache cleanup. It returns the cached objects that may have stopped
+// being live, and those of unknown partitions. It forgets objects that have left the caches.
 func (o *owners) review(cached map[cluster.SegmentID]bool) (doubtful map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -95,7 +95,7 @@ func (l *Log) CatalogChanged(tp cluster.TopicPartition) {
 	l.reachReplacements(tp)
 }
 
-// dropRetired searches the caches once. If the catalog fails, the next search tries again.
+// dropRetired evicts the objects that are no longer live. If the catalog fails, the next call tries again.
 func (l *Log) dropRetired() {
 	cached := map[cluster.SegmentID]bool{}
 	for _, id := range slices.Concat(l.cfg.Cache.Objects(), l.indexes.ids()) {
@@ -118,8 +118,8 @@ func (l *Log) dropRetired() {
 	}
 }
 
-// findOwners reads the whole catalog for objects that an earlier run has cached, and
-// removes the live ones from ids. It returns false if it could not finish.
+// findPartitionsOf reads the whole catalog for objects that an earlier run has cached,
+// and removes the live ones from ids. It returns false if it could not finish.
 func (l *Log) findOwners(ids map[cluster.SegmentID]bool) bool {
 	for tp := range l.cfg.Catalog.Partitions() {
 		for seg, err := range l.cfg.Catalog.Live(tp, 0) {

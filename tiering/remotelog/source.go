@@ -14,11 +14,11 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// source gives the cache ranges of an object: batches, the index, or both.
+// objectSource gives the cache ranges of an object: batches, the index, or both.
 type source struct {
 	log *Log
 	seg catalog.Segment
-	// short checks batches. If it is nil, Open loads it first.
+	// short has the checksums that verify the batches. If it is nil, Open loads it first.
 	short   *segmentobject.ShortIndex
 	loaded  atomic.Pointer[segmentobject.ShortIndex]
 	corrupt atomic.Int32
@@ -63,7 +63,7 @@ func (s *source) Retriable(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// check refuses a segment that is not worth asking the store for.
+// checkReadable fails for a segment that is known to be bad or lies in another location.
 func (l *Log) check(seg catalog.Segment) error {
 	if err := l.bad.get(seg.ID); err != nil {
 		return err

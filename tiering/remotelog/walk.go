@@ -10,7 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// view is a contiguous part of an object's batches in Regions that it owns.
+// chunkView is a contiguous part of an object's batches in Regions that it owns.
 type view struct {
 	start, end int64 // positions in the object
 	regions    []disk.Region
@@ -47,7 +47,7 @@ func (v *view) readAt(p []byte, position int64) error {
 	return io.ErrUnexpectedEOF
 }
 
-// cut gives up the view for the Regions of [from, to).
+// takeRegions returns the Regions of [from, to), and releases the other parts of the view.
 func (v *view) cut(from, to int64) []disk.Region {
 	var out []disk.Region
 	at := v.start
@@ -77,7 +77,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	return nil
 }
 
-// batch holds a batch's position and header fields.
+// batchHeader holds a batch's position and header fields.
 type batch struct {
 	position, bytes int64
 	base, next      cluster.Offset
@@ -88,7 +88,7 @@ type batch struct {
 
 func (b batch) end() int64 { return b.position + b.bytes }
 
-// errBeyondView tells that the header at hand is not wholly in the view.
+// errBeyondView means that the next batch header is not wholly in the loaded chunks.
 var errBeyondView = errors.New("past the chunks at hand")
 
 // errMalformed tells that there is no batch where one should be.
@@ -101,10 +101,10 @@ const (
 	windowBytes     = 16 << 10
 )
 
-// walker goes from batch to batch by their headers.
+// batchWalker goes from batch to batch by their headers.
 type walker struct {
 	v        *view
-	position int64 // of the next batch
+	position int64 // byte position of the next batch
 	limit    int64 // end of the batches in the object
 	lastNext cluster.Offset
 	lastSize int64

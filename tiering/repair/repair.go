@@ -25,12 +25,12 @@ import (
 )
 
 const (
-	// roundEvery is how often the findings are looked at.
+	// roundInterval is how often the bad objects are shared and their repairs are tried.
 	roundEvery = 500 * time.Millisecond
-	// turnEvery is how much later each follower begins, so that most repairs take one upload.
+	// followerStagger is how much later each follower begins, so that most repairs take one upload.
 	turnEvery = time.Second
-	// pauseMax is the longest pause after a failure. Each attempt reads the records, so the
-	// pause grows by a second for each retryRate bytes.
+	// backoffMax is the longest pause after a failure. Each attempt reads the records, so
+	// the pause grows by a second for each retryBytesPerSecond bytes.
 	pauseMax  = 5 * time.Second
 	retryRate = 8 << 20
 )
@@ -70,8 +70,8 @@ type Repairer struct {
 
 	saving sync.Mutex
 	saved  []remotelog.Finding
-	// These belong to the goroutine that shares: the findings of its last round, and those
-	// that each broker has confirmed.
+	// last holds the findings of the previous round, and acknowledged those that each
+	// broker has confirmed. Only the goroutine of shareFindings uses them.
 	last []remotelog.Finding
 	told sync.Map
 	// tasks belongs to the goroutine that repairs.
@@ -82,7 +82,7 @@ type Repairer struct {
 type task struct {
 	failures int
 	due      time.Time
-	// blocks says that the last failure would meet the partition's other objects too.
+	// blocks says that the last failure would affect the partition's other objects too.
 	blocks  bool
 	intent  intent
 	stretch upload.Stretch

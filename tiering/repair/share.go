@@ -18,7 +18,7 @@ import (
 
 const (
 	methodExchange = "repair.exchange"
-	// exchangeMax bounds the wait for another broker.
+	// exchangeTimeout bounds the wait for another broker.
 	exchangeMax = 2 * time.Second
 	// fileName, in metadata.log.dir, keeps the findings over a restart.
 	fileName = "bad-objects.json"
@@ -45,7 +45,7 @@ func (r *Repairer) findings() (all []remotelog.Finding) {
 	return all
 }
 
-// Save brings the file up to date. After a failure, the next round tries again.
+// SaveFindings brings bad-objects.json up to date. After a failure, the next round tries again.
 func (r *Repairer) Save() {
 	r.saving.Lock()
 	defer r.saving.Unlock()
@@ -60,7 +60,7 @@ func (r *Repairer) share() {
 	r.Save()
 	now := r.findings()
 	if !slices.Equal(now, r.last) {
-		r.sweeper.Hasten() // a recovery takes the bad object while the manifest names it
+		r.sweeper.Hasten() // a recovery would use the bad object as long as the manifest lists it
 	}
 	r.last = now
 	r.exchange(false)
@@ -75,7 +75,7 @@ func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []
 	})
 }
 
-// exchange calls the brokers for which there is news. At a start it calls all that run.
+// exchangeFindings calls the brokers that lack some findings. At a start it calls all running brokers.
 func (r *Repairer) exchange(starting bool) {
 	var calls sync.WaitGroup
 	for _, b := range r.cfg.Image().Brokers() {
@@ -103,7 +103,7 @@ func (r *Repairer) answer(ctx context.Context, from peer.Identity, theirs []remo
 	return r.hostedBy(from.Node, r.findings()), r.learn(ctx, theirs)
 }
 
-// learn fails if the catalog may not know all of the segments yet.
+// addPeerFindings records another broker's findings. It fails if the catalog may not know their segments yet.
 func (r *Repairer) learn(ctx context.Context, findings []remotelog.Finding) error {
 	if r.cfg.Remote.Learn(findings); len(findings) == 0 {
 		return nil

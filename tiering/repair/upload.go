@@ -19,18 +19,18 @@ import (
 	"strandline/tiering/upload"
 )
 
-// submitMax bounds the wait for one command.
+// submitTimeout bounds the wait for the controller to commit one request.
 const submitMax = 30 * time.Second
 
-// errCannot marks an obstacle that does not pass with an outage.
+// errCannotRepair marks a failed repair whose cause is not a temporary outage.
 var errCannot = errors.New("this replica cannot repair the object")
 
-// intent is a new object as the catalog knows it. Later attempts use it until its deadline,
-// so that an outage does not fill the catalog with intents.
+// uploadIntent is the catalog's record of a repair's upload. Later attempts use it
+// until its deadline, so that an outage does not fill the catalog with intents.
 type intent struct {
 	span    request.SegmentSpan
 	created time.Time
-	// giveUp is zero unless the catalog has the intent.
+	// cancelAt is the upload's deadline. It is zero until the catalog has the intent.
 	giveUp time.Time
 }
 
@@ -46,7 +46,7 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 	old, in := o.Segment, &t.intent
 	epoch, _ := p.Leading()
 	if in.span.LeaderEpoch != epoch || !time.Now().Before(in.giveUp) {
-		if bad, err := r.verifier.Confirm(r.ctx, o.Finding()); !bad { // M1
+		if bad, err := r.verifier.Confirm(r.ctx, o.Finding()); !bad { // replace only an object that this broker has found bad (M1)
 			return err
 		}
 		id := cluster.NewSegmentID()
@@ -74,7 +74,7 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 	return r.replace(p, old, object, t)
 }
 
-// build makes the new object (M2). The caller releases the span, also after an error.
+// buildObject makes the new object (M2). The caller releases the span, also after an error.
 func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent, keys segmentobject.Scratch) (_ *segmentobject.Object, span *locallog.Span, err error) {
 	tp, stable := p.TopicPartition(), p.LastStableOffset()
 	if _, err = p.Copying(func(log *locallog.Log) (err error) {
@@ -109,8 +109,8 @@ func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent
 	return object, span, nil
 }
 
-// replace announces the object, uploads it and swaps it in. A follower does so under its
-// leader's epoch.
+// uploadAndSwap announces the object, uploads it and swaps it in. A follower does so
+// under its leader's epoch.
 func (r *Repairer) replace(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
 	tp, in, allowed := p.TopicPartition(), &t.intent, t.stretch.Of(r.cfg.UploadDeadline)
 	span, epoch := in.span, in.span.LeaderEpoch

@@ -14,8 +14,8 @@ import (
 )
 
 // Object is a segment object before it is stored: the batches and the key block in
-// their files, and the index in memory. It implements objstore.RangeSummer, so that
-// an upload reads the segment once. Safe for concurrent use.
+// their files, and the index in memory. It implements objstore.RangeChecksummer, so
+// that an upload reads the segment once. Safe for concurrent use.
 type Object struct {
 	src    Source
 	footer *Footer
@@ -151,7 +151,7 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 	n := 0
 	for _, file := range []struct {
 		r          io.ReaderAt
-		shift, end int64 // from positions in the object to those in r; in the object
+		shift, end int64 // shift maps a position in the object to one in r; end is a position in the object
 	}{
 		{o.src.Batches, o.src.Position, o.src.Bytes},
 		{o.src.KeyScratch, -o.src.Bytes, o.sum.IndexPosition},
@@ -183,7 +183,7 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// RangeCRC32C implements objstore.RangeSummer for ranges that begin and end at a
+// RangeCRC32C implements objstore.RangeChecksummer for ranges that begin and end at a
 // multiple of ChunkBytes or at the object's ends, and do not cut the key block.
 func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 	end := off + n

@@ -11,15 +11,15 @@ var ErrCorrupt = errors.New("corrupt segment object")
 // ErrVersion is an object of a format that this program is too old for.
 var ErrVersion = errors.New("segment object of a newer format")
 
-// ErrSource is a Source that contradicts itself.
+// ErrInvalidSource is a Source that contradicts itself.
 var ErrSource = errors.New("not a valid source of a segment object")
 
-// CorruptError says which bytes are wrong. It is never retried, and nothing that
-// it is about is served or deleted.
+// CorruptError says which bytes of an object are wrong. The read is never retried, and
+// the affected data is neither served nor deleted.
 type CorruptError struct {
-	// Key of the object; empty for a segment that was to become one.
+	// Key is the object's key. It is empty if the damage is in a local segment.
 	Key string
-	// Position in the object; in the segment it is the same.
+	// Position is the byte position of the damage, the same in the object and in its segment.
 	Position int64
 	Cause    error
 }

@@ -24,8 +24,8 @@ const magic = "SLSEGOBJ"
 
 // Sizes of the format; FORMAT.md draws them.
 const (
-	fixedBytes   = 132 // of the footer before the topic name
-	sectionBytes = 28  // of an entry of the section table
+	fixedBytes   = 132 // size of the footer up to the topic name
+	sectionBytes = 28  // size of an entry of the section table
 	trailerBytes = 16
 	// maxFooterBytes is more than any segment needs.
 	maxFooterBytes = 16 << 20
@@ -46,17 +46,17 @@ const (
 	SectionKeys             SectionType = 6
 )
 
-// mandatory is the flag of a section that a reader must understand.
+// flagMandatory is the flag of a section that a reader must understand.
 const mandatory = 1
 
 // Section is an entry of the section table.
 type Section struct {
 	Type     SectionType
 	Flags    uint16
-	Position int64 // in the object
+	Position int64 // byte position in the object
 	Bytes    int64
 	CRC32C   uint32
-	Count    uint32 // entries; 0 where it has none
+	Count    uint32 // number of entries; 0 for a section without entries
 }
 
 // Footer describes an object's contents.
@@ -68,9 +68,9 @@ type Footer struct {
 	Segment       cluster.SegmentID
 	Base, End     cluster.Offset
 	Sparse        bool
-	// Rewritten and Imported are as in Source.
+	// Rewritten marks the output of compaction in the tier, and Imported a locally compacted segment.
 	Rewritten, Imported bool
-	LeaderEpoch         cluster.LeaderEpoch // of the leader that uploaded
+	LeaderEpoch         cluster.LeaderEpoch // epoch of the leader that uploaded the object
 	// FirstEpoch and LastEpoch are those of the first and last batch. In a rewritten
 	// or imported object they include the batches that compaction has removed.
 	FirstEpoch, LastEpoch      cluster.LeaderEpoch
@@ -195,7 +195,7 @@ func footerBytes(key string, tail []byte, objectBytes int64) (int64, error) {
 	return n, nil
 }
 
-// fields reads numbers from the front of b, which has them.
+// fieldReader reads big-endian numbers from the front of b, which must be long enough.
 type fields struct{ b []byte }
 
 func (r *fields) take(n int) []byte {
@@ -209,7 +209,7 @@ func (r *fields) u32() uint32 { return binary.BigEndian.Uint32(r.take(4)) }
 func (r *fields) i64() int64  { return int64(binary.BigEndian.Uint64(r.take(8))) }
 
 // parseFooter decodes b, a footer as long as footerBytes says, of an object of
-// objectBytes. Its checksum is compared first; the rest is checked all the same,
+// objectBytes. Its checksum is compared first; the fields are checked all the same,
 // since a checksum does not prove that the writer was correct.
 func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	n := int64(len(b))

@@ -146,7 +146,7 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 	return x, nil
 }
 
-// take enters a section whose checksum is right.
+// addSection adds a section to the index. Its checksum is already verified.
 func (x *Index) take(s Section, data []byte) error {
 	entryBytes := map[SectionType]int64{
 		SectionOffsets: offsetEntryBytes, SectionTimes: timeEntryBytes,
@@ -191,12 +191,11 @@ func (x *Index) Footer() *Footer { return x.footer }
 // Range is a range of positions of the batches: [Start, End).
 type Range struct{ Start, End int64 }
 
-// Find says where to read for the batch that holds offset, or, where none does,
-// for the next one. A batch starts at Range.Start, at or before the one looked
-// for; every batch that starts in the range up to the one that holds offset is
-// whole within it. Where the range has no batch that reaches to offset, which
-// only a sparse object can have, the one at Range.End is the first that does. ok
-// is false where offset is outside [Base, End).
+// Find returns the byte range to read for the batch that holds offset, or for the next
+// batch if none does. Range.Start is a batch boundary at or before that batch, and the
+// batches up to that batch lie wholly in the range. In a sparse object the range may
+// have no batch that reaches offset; the batch at Range.End is then the first that
+// does. ok is false if offset is outside [Base, End).
 func (x *Index) Find(offset cluster.Offset) (r Range, ok bool) {
 	if offset < x.footer.Base || offset >= x.footer.End {
 		return Range{}, false

@@ -25,7 +25,7 @@ const (
 	maxKeyBytes = 1 << 20
 	// maxFrameBytes bounds a frame, with and without compression.
 	maxFrameBytes = 2 << 20
-	// keyBlockShare is how many times the batches must be larger than their key
+	// segmentToKeyBlockRatio is how many times the batches must be larger than their key
 	// block. A larger block saves too little beside reading the batches.
 	keyBlockShare = 5
 )
@@ -34,13 +34,13 @@ const (
 // is optional, so a failure is no error: the writer gives up.
 type keyWriter struct {
 	to      Scratch
-	limit   int64 // of the block's bytes
+	limit   int64 // largest allowed size of the key block
 	entries entryReader
 	// Each block has its own encoder and decoder. They hold channels, so pooled ones
 	// cannot pass between the tests that run on a fake clock.
 	encoder *zstd.Encoder
 
-	next    cluster.Offset // one past the last entry
+	next    cluster.Offset // the offset after the last entry
 	frame   []byte         // entries that are not written yet
 	packed  []byte
 	section Section
@@ -57,7 +57,7 @@ func newKeyWriter(src *Source) *keyWriter {
 	}
 }
 
-// add enters the records of a verified batch.
+// add appends a key entry for each record of a verified batch.
 func (w *keyWriter) add(b recordbatch.Batch) {
 	for e, err := range w.entries.of(b) {
 		if w.gaveUp || err != nil || len(e.Key) > maxKeyBytes || w.section.Count == math.MaxUint32 {
@@ -147,8 +147,8 @@ type frameReader struct {
 	key           string
 	from          io.Reader
 	decoder       *zstd.Decoder
-	position, end int64  // in the object
-	crc           uint32 // of the bytes before position
+	position, end int64  // byte positions in the object
+	crc           uint32 // checksum of the bytes before position
 	packed, frame []byte
 }
 

@@ -34,7 +34,7 @@ type KeyEntry struct {
 	// Offset is the record's offset, or the batch's last offset.
 	Offset cluster.Offset
 	Kind   KeyKind
-	// Key is set for KindValue and KindTombstone. It is valid until the next step.
+	// Key is set for KindValue and KindTombstone. It is valid until the next iteration.
 	Key []byte
 	// Bytes is the size of the record without compression, or of the batch as stored.
 	Bytes int
@@ -46,7 +46,7 @@ type entryReader struct {
 	decoder recordbatch.Decoder
 }
 
-// of yields the entries of a verified batch. An error is the last pair.
+// entriesOf yields the entries of a verified batch. It stops after an error.
 func (r *entryReader) of(b recordbatch.Batch) iter.Seq2[KeyEntry, error] {
 	return func(yield func(KeyEntry, error) bool) {
 		whole := func(kind KeyKind) { yield(KeyEntry{Offset: b.LastOffset(), Kind: kind, Bytes: len(b)}, nil) }
@@ -93,7 +93,7 @@ func newAbortedSet(txns []producerstate.AbortedTxn) abortedSet {
 	return slices.SortedFunc(slices.Values(txns), byProducerAndEnd)
 }
 
-// holds reports whether b is a data batch of one of the transactions.
+// containsBatch reports whether b is a data batch of one of the transactions.
 func (s abortedSet) holds(b recordbatch.Batch) bool {
 	if !b.IsTransactional() || b.IsControl() {
 		return false

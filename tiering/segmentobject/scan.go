@@ -20,24 +20,24 @@ type scanner struct {
 	key       string
 	base, end cluster.Offset
 	sparse    bool
-	bytes     int64 // of all batches
+	bytes     int64 // total size of the batches
 
-	pos    int64 // of the next byte
-	start  int64 // of the current batch
+	pos    int64 // position of the next byte
+	start  int64 // position of the current batch
 	header [recordbatch.HeaderBytes]byte
-	have   int    // bytes of header
+	have   int    // bytes of header that are filled
 	left   int64  // bytes of the current batch after the header
-	crc    uint32 // so far
+	crc    uint32 // running checksum of the current batch
 
 	// onBatch, if set, receives each verified batch, with the highest timestamp
 	// before it, instead of the indexes being built.
 	onBatch func(b recordbatch.Batch, position, maxBefore int64) error
 	// onWhole, if set, receives each verified batch with its records.
 	onWhole func(b recordbatch.Batch) error
-	whole   []byte // of the current batch, so far
+	whole   []byte // the bytes of the current batch read so far
 
-	next        cluster.Offset // the current batch may not start below it
-	nextIndexed int64          // position from which on a batch gets an entry
+	next        cluster.Offset // lowest valid base offset of the current batch
+	nextIndexed int64          // the first batch at or after this position gets an index entry
 	stats       scanStats
 	offsets     []byte // section of the offset index
 	times       []byte // section of the time index
@@ -66,7 +66,7 @@ func newScanner(key string, base, end cluster.Offset, sparse bool, bytes int64) 
 	}
 }
 
-// feed takes the next bytes.
+// feed scans the next piece of the stream.
 func (s *scanner) feed(b []byte) error {
 	for len(b) > 0 {
 		if s.have < len(s.header) {
@@ -100,7 +100,7 @@ func (s *scanner) feed(b []byte) error {
 	return nil
 }
 
-// begin checks a batch's header.
+// beginBatch checks a batch's header.
 func (s *scanner) begin() error {
 	size, err := recordbatch.PeekBytes(s.header[:])
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *scanner) begin() error {
 	return nil
 }
 
-// finishBatch checks a whole batch and enters it.
+// finishBatch checks a whole batch and records it.
 func (s *scanner) finishBatch() error {
 	b := recordbatch.Batch(s.header[:])
 	if s.crc != b.CRC() {
@@ -165,7 +165,7 @@ func (s *scanner) indexBatch(b recordbatch.Batch) {
 	s.nextIndexed = s.start + IndexIntervalBytes
 }
 
-// count adds a verified batch to the statistics.
+// addToStats adds a verified batch to the statistics.
 func (s *scanner) count(b recordbatch.Batch) {
 	st := &s.stats
 	first, last := b.FirstTimestamp(), b.MaxTimestamp()

@@ -34,7 +34,7 @@ func appendTimeEntry(b []byte, e timeEntry) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(e.position))
 }
 
-// pairs is a section of pairs of numbers, both rising, read where it lies.
+// indexEntries is an encoded offset or time index: increasing pairs of a key and a position, read in place.
 type pairs []byte
 
 func (p pairs) len() int             { return len(p) / 16 }
@@ -60,7 +60,7 @@ func (p pairs) lastBefore(end int64) int64 {
 	return p.position(i - 1)
 }
 
-// rising reports whether both columns rise strictly and positions stay below end.
+// strictlyIncreasing reports whether both columns rise strictly and positions stay below end.
 func (p pairs) rising(end int64) bool {
 	for i := range p.len() {
 		if p.first(i) < 0 || p.position(i) < 0 || p.position(i) >= end {

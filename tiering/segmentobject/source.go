@@ -22,7 +22,7 @@ type Source struct {
 	// within [Base, End) in order; else they cover it without a gap.
 	Base, End cluster.Offset
 	Sparse    bool
-	// LeaderEpoch is that of the leader that uploads.
+	// LeaderEpoch is the epoch of the leader that uploads.
 	LeaderEpoch cluster.LeaderEpoch
 	// Batches holds the record batches at [Position, Position+Bytes). It is
 	// read by Build, and again while the body is uploaded.
@@ -41,7 +41,7 @@ type Source struct {
 	// Created is written into the footer.
 	Created time.Time
 
-	// The rest is for compacted topics. It makes an object of version 2, which
+	// The fields below are for compacted topics. They make an object of version 2, which
 	// may be written only from format level 4 on.
 
 	// KeyScratch, if set, asks for a key block, and holds it until the upload has

@@ -34,7 +34,7 @@ func fromStore(s objstore.Store, key string) getRange {
 	}
 }
 
-// window reads a range of an object in order, windowBytes at a time.
+// rangeReader reads a range of an object in order, windowBytes at a time.
 type window struct {
 	ctx           context.Context
 	get           getRange
@@ -65,8 +65,8 @@ func (w *window) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Batches yields the object's batches in order, past any cache. Each is verified
-// (S2, S3), and valid until the next step. An error is the last pair.
+// Batches yields the object's batches in order, bypassing the cache. Each is verified
+// (S2, S3), and valid until the next iteration. It stops after an error.
 func (x *Index) Batches(ctx context.Context, s objstore.Store) iter.Seq2[recordbatch.Batch, error] {
 	return x.batches(ctx, fromStore(s, x.key))
 }
@@ -96,7 +96,7 @@ func (x *Index) scanner() *scanner {
 	return newScanner(x.key, f.Base, f.End, f.Sparse, f.SegmentBytes)
 }
 
-// scan feeds all batches from r to a scanner, each chunk after its checksum.
+// scan feeds all batches from r to a scanner, each chunk once its checksum is verified.
 func (x *Index) scan(r io.Reader, sc *scanner) error {
 	f := x.footer
 	buf := make([]byte, min(f.ChunkBytes, f.SegmentBytes))
@@ -129,9 +129,9 @@ func (x *Index) HasKeyBlock() bool {
 // transaction.
 func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().holds(b) }
 
-// Keys yields the object's key entries in offset order, past any cache. It reads
-// the key block, or the batches if there is none; the entries are the same. An
-// error is the last pair.
+// Keys yields the object's key entries in offset order, bypassing the cache. It reads
+// the key block, or the batches if there is none; the entries are the same. It stops
+// after an error.
 func (x *Index) Keys(ctx context.Context, s objstore.Store) iter.Seq2[KeyEntry, error] {
 	get := fromStore(s, x.key)
 	if x.HasKeyBlock() {

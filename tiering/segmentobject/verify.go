@@ -74,7 +74,7 @@ func (x *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
 // positions.
 type indexCheck struct {
 	x              *Index
-	offsets, times int // entries passed
+	offsets, times int // how many entries of each index are checked
 }
 
 func (c *indexCheck) batch(b recordbatch.Batch, position, maxBefore int64) error {

@@ -13,7 +13,7 @@ import (
 // ErrCatalogBehind means that a compacted partition's manifest knows more than the catalog (W11).
 var ErrCatalogBehind = errors.New("the metadata is older than the store")
 
-// checkAgainst refuses a catalog that is behind the latest manifest, which may be nil.
+// checkCatalogNotBehind refuses a catalog that is behind the latest manifest, which may be nil.
 func checkAgainst(latest *manifest.Manifest, sum catalog.Summary) error {
 	if latest == nil || !latest.AheadOf(sum) {
 		return nil
@@ -35,13 +35,13 @@ func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, e
 		return err
 	}
 	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Latest(ctx, tp)
-	if err != nil && !errors.Is(err, manifest.ErrCorrupt) { // a damaged one gets replaced
+	if err != nil && !errors.Is(err, manifest.ErrCorrupt) { // a damaged manifest gets replaced
 		return fmt.Errorf("read the partition's manifest: %w", err)
 	}
 	if sum, _ := s.cfg.Catalog.Summary(tp); checkAgainst(m, sum) == nil {
 		return nil
 	}
-	if err := s.confirmLeader(ctx, tp, epoch); err != nil { // it may be a successor's
+	if err := s.confirmLeader(ctx, tp, epoch); err != nil { // a later leader may have written the manifest
 		return err
 	}
 	sum, _ := s.cfg.Catalog.Summary(tp)

@@ -12,22 +12,22 @@ import (
 	"strandline/metadata/request"
 )
 
-// confirmMax bounds one wait for the controller.
+// confirmTimeout bounds one wait for the controller.
 const confirmMax = 10 * time.Second
 
 var (
-	// errDeposed ends the work on a partition that has a new leader epoch. It is no failure.
+	// errLeadershipLost ends the work on a partition that has a new leader epoch. It is no failure.
 	errDeposed = errors.New("the leader epoch is over")
-	// errUnconfirmed ends a round, because the other partitions would wait in vain too.
+	// errUnconfirmed ends a round of sweeping, because the other partitions would wait in vain too.
 	errUnconfirmed = errors.New("the cluster has not confirmed that this broker may change the store")
 )
 
-// deposed reports whether an error only says that the partition has left this broker.
+// isLeadershipLost reports whether an error only says that the partition has left this broker.
 func deposed(err error) bool {
 	return errors.Is(err, errDeposed) || errors.Is(err, request.ErrFencedLeaderEpoch)
 }
 
-// confirm brings image and catalog up to date with the controller (W9).
+// confirmWithCluster brings image and catalog up to date with the controller (W9).
 func (s *Sweeper) confirm(ctx context.Context) error {
 	if !s.cfg.Clustered() {
 		return nil
@@ -40,8 +40,8 @@ func (s *Sweeper) confirm(ctx context.Context) error {
 	return nil
 }
 
-// current reports whether the image has the partition at this leader epoch. A replica
-// learns of a change later than the image does.
+// isCurrentEpoch reports whether the image has the partition at this leader epoch. A
+// replica learns of a change later than the image does.
 func (s *Sweeper) current(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) bool {
 	if !s.cfg.Clustered() {
 		return true
@@ -61,7 +61,7 @@ func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, 
 	return nil
 }
 
-// condemn returns the segments that can never be live again. An upload that looks
+// confirmDead returns the segments that can never be live again. An upload that looks
 // overdue may be published already, or a moment later by a controller with another
 // clock. It is therefore abandoned in the catalog first.
 func (s *Sweeper) condemn(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
@@ -100,8 +100,8 @@ func (s *Sweeper) awaitsSweep(id cluster.TopicID) bool {
 	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(d catalog.DeletedTopic) bool { return d.Topic == id })
 }
 
-// retract deletes a manifest that may have arrived after another broker emptied the
-// prefix of its deleted topic. If that fails, the scrubber reports the object.
+// deleteLateManifest deletes a manifest that may have arrived after another broker emptied
+// the prefix of its deleted topic. If that fails, the scrubber reports the object.
 func (s *Sweeper) retract(ctx context.Context, key string) {
 	if err := s.cfg.Ownership.Delete(ctx, key); err != nil {
 		s.cfg.Logger.Debug("a late manifest of a deleted topic stays in the store", "key", key, "error", err)

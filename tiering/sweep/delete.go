@@ -17,8 +17,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// deleteBatch bounds the objects of one DELETE and the segments of one command,
-// deleteBatches how many follow each other in one round for one partition.
+// deleteBatchSize bounds the objects of one DELETE and the segments of one command,
+// deleteBatchesPerRound how many follow each other in one round for one partition.
 const (
 	deleteBatch   = 500
 	deleteBatches = 20
@@ -32,7 +32,7 @@ func (s *Sweeper) deletable(seg catalog.Segment, omitted func(catalog.Segment) b
 }
 
 func (s *Sweeper) graceEnds(seg catalog.Segment) time.Time {
-	if seg.State == catalog.Started { // no manifest has ever named it
+	if seg.State == catalog.Started { // no manifest has ever listed this segment
 		return time.UnixMilli(seg.DeadlineMs).Add(s.cfg.DeleteDelay)
 	}
 	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.grace())
@@ -53,11 +53,11 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 	latest, written := s.latest(tp, epoch)
 	if !written && compacted(r, sum) {
 		s.mark(tp)
-		return s.cfg.Now(), nil // W11: the store's manifest may name what is an intent here
+		return s.cfg.Now(), nil // the store's manifest may list objects that this catalog has only as intents (W11)
 	}
 	omitted := func(seg catalog.Segment) bool {
 		if !written || !latest.omits(seg) {
-			s.mark(tp) // a manifest that omits it is missing
+			s.mark(tp) // no manifest without this segment is written yet
 			return false
 		}
 		return edge.omits(seg)
@@ -135,8 +135,8 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 	return errors.Join(failure, elsewhere)
 }
 
-// deniedMax is the number of denied objects after which a round assumes that the
-// store denies all.
+// deniedDeletesMax is the number of denied objects after which a round assumes that
+// the store denies all.
 const deniedMax = 16
 
 // deleteKeys deletes objects and returns those that are known to be gone. If the
@@ -164,8 +164,8 @@ func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) (deleted []stri
 	return deleted, failure
 }
 
-// deleteTopic takes a deleted topic further: final manifests, then objects, then
-// whatever else lies under its prefixes, then its tombstone.
+// deleteTopic continues the removal of a deleted topic: final manifests, then objects,
+// then whatever else lies under its prefixes, then its tombstone.
 func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) error {
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
@@ -201,8 +201,8 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 		}
 	}
 	if intents {
-		// Uploads that were under way may still arrive: once more when the last
-		// of them can not.
+		// Uploads in flight may still arrive, so the prefixes are emptied once more after the
+		// last upload's deadline.
 		s.mu.Lock()
 		s.emptied[topic.Topic] = true
 		s.mu.Unlock()
@@ -225,8 +225,8 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	return nil
 }
 
-// mayEmpty tells whether the prefixes of a deleted topic may be emptied although
-// announced uploads may still arrive: once, a grace time after the final
+// mayEmptyPrefixes tells whether the prefixes of a deleted topic may be emptied
+// although announced uploads may still arrive: once, a grace time after the final
 // manifests.
 func (s *Sweeper) mayEmpty(topic catalog.DeletedTopic) bool {
 	s.mu.Lock()
@@ -240,8 +240,8 @@ func (s *Sweeper) mayEmpty(topic catalog.DeletedTopic) bool {
 	return !s.emptied[topic.Topic]
 }
 
-// deletePartition takes one partition of a deleted topic further; left tells
-// that segments remain, waiting that announced uploads may still arrive.
+// deletePartition deletes the due objects of a deleted topic's partition. left reports
+// that segments remain, and waiting that announced uploads may still arrive.
 func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (left, waiting bool, err error) {
 	if _, known := s.cfg.Catalog.Summary(tp); !known {
 		return false, false, nil
@@ -269,7 +269,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		}
 	}
 	if len(batch) > 0 && s.cfg.RecoveryWindow > 0 {
-		// The topic may have been recovered just before its window ended.
+		// The topic may have been recovered just before the recovery window ended.
 		if err := s.confirm(ctx); err != nil || !s.awaitsSweep(tp.Topic) {
 			return true, false, err
 		}
@@ -280,7 +280,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	return left, waiting, nil
 }
 
-// finalManifest makes sure that the last manifest of a partition says that the
+// ensureFinalManifest makes sure that the last manifest of a partition says that the
 // topic is deleted, and returns since when it does.
 func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
 	s.mu.Lock()

@@ -227,7 +227,7 @@ func (s watchedStore) Delete(ctx context.Context, keys ...string) error {
 	return s.Store.Delete(ctx, keys...)
 }
 
-// patience is how long, on the fake clock, one failure may delay anything.
+// failureTimeout is how long, on the fake clock, one failure may delay anything.
 const patience = 30 * time.Minute
 
 // eventually waits for a condition.

@@ -9,11 +9,11 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// history is what the store keeps of a partition's manifests. It decides what the
-// recovery window still protects (W10), and does no I/O.
+// manifestHistory is what the store keeps of a partition's manifests. It decides what
+// the recovery window still protects (W10), and does no I/O.
 //
-// The edge is the manifest that was the latest when the window began. The edge and
-// all later manifests stay, with every object that they name.
+// The oldest protected manifest is the one that was the latest when the window began.
+// It and all later manifests stay, with every object that they list.
 type history struct {
 	manifests []datedManifest // oldest version first
 	runs      []droppedRun
@@ -22,14 +22,14 @@ type history struct {
 type datedManifest struct {
 	key     string
 	version manifest.Version
-	since   time.Time // it was durable by then
+	since   time.Time // a time by which the manifest was durable
 	reach             // zero while the manifest is unread
 	unread  bool
 }
 
-// reach is how far a manifest has followed the catalog. The zero value omits nothing.
+// manifestCoverage is the start offset and generation that a manifest reflects. The zero value omits no segment.
 type reach struct {
-	start      cluster.Offset // every segment that it names ends above
+	start      cluster.Offset // every segment in the manifest ends above this offset
 	generation int64
 }
 
@@ -43,13 +43,13 @@ func (r reach) omits(seg catalog.Segment) bool {
 	return seg.End <= r.start
 }
 
-// droppedRun is a run that no manifest names from a version on.
+// droppedRun is a run object (a stored list of segments) that manifests no longer use, from a version on.
 type droppedRun struct {
 	key  string
 	from manifest.Version
 }
 
-// stampPrecision is the coarsest unit of a store's modification times.
+// modTimePrecision is the coarsest unit of a store's modification times.
 const stampPrecision = time.Second
 
 // listedHistory dates listed manifests. storeNow is a time that the store's clock
@@ -79,7 +79,7 @@ func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time)
 	}
 }
 
-// learn takes in the content of a listed manifest. Later manifests create no run
+// setContent records the content of a listed manifest. Later manifests create no run
 // with a key below runsFrom.
 func (h *history) learn(m *manifest.Manifest, runsFrom string) {
 	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
@@ -92,8 +92,8 @@ func (h *history) learn(m *manifest.Manifest, runsFrom string) {
 	}
 }
 
-// edge returns the edge of a window that began at start. It is the zero value if
-// every manifest is younger.
+// oldestProtected returns the manifest that was the latest at start, when the recovery
+// window began. It returns the zero value if every manifest is newer.
 func (h *history) edge(start time.Time) (edge datedManifest) {
 	for _, m := range h.manifests {
 		if m.since.After(start) {
@@ -104,7 +104,7 @@ func (h *history) edge(start time.Time) (edge datedManifest) {
 	return edge
 }
 
-// obsolete returns the keys of the manifests and runs that precede the edge.
+// obsoleteKeys returns the keys of the manifests and runs that precede the oldest protected manifest.
 func (h *history) obsolete(edge datedManifest) (keys []string) {
 	for _, m := range h.manifests {
 		if !m.version.Less(edge.version) {

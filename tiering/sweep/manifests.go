@@ -16,7 +16,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// published tracks a partition's manifests under one leader epoch.
+// manifestState tracks a partition's manifests under one leader epoch.
 type published struct {
 	epoch  cluster.LeaderEpoch
 	latest *manifest.Manifest
@@ -35,7 +35,7 @@ const manifestWriters = 8
 // that this broker leads.
 func (s *Sweeper) writeManifests(ctx context.Context) {
 	if s.cfg.Ownership.MayDelete() != nil {
-		return // the manifests of two brokers must not mix either (W7)
+		return // writing manifests needs the same claim as deleting (W7)
 	}
 	slots, failed := make(chan struct{}, manifestWriters), make(chan struct{}, 1)
 	var writers sync.WaitGroup
@@ -58,7 +58,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 		}
 		if slots <- struct{}{}; ctx.Err() != nil || len(failed) > 0 {
 			<-slots
-			return now // the store, most likely: the next round goes on
+			return now // the store has probably failed; the next round tries again
 		}
 		writers.Go(func() {
 			defer func() { <-slots }()
@@ -73,8 +73,8 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	})
 }
 
-// Manifested reports whether this leader epoch has written a manifest that reaches a log
-// start, an end and a generation. If not, the next one is written at once; the error is that of the last attempt.
+// ManifestCovers reports whether this leader epoch has written a manifest that reaches a log start, an
+// end and a generation. If not, the next one is written at once; the error is that of the last attempt.
 func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +87,7 @@ func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoc
 	return false, errors.Join(s.manifestErrs[tp], s.cfg.Ownership.MayDelete())
 }
 
-// Hasten has the manifests that are out of date written at once.
+// WriteManifestsNow starts writing the outdated manifests without waiting for the interval.
 func (s *Sweeper) Hasten() {
 	select {
 	case s.hasten <- struct{}{}:
@@ -100,7 +100,7 @@ func (s *Sweeper) Hasten() {
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
-	delete(s.dirty, tp) // before the catalog is read, so a later change marks it again
+	delete(s.dirty, tp) // cleared before the catalog is read, so a later change marks the partition again
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
 	s.toSweep.Add(tp)
@@ -125,8 +125,8 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	return errors.Is(err, ErrCatalogBehind) || errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
 
-// outdated reports whether a partition is marked. It drops the mark if the topic is gone,
-// because no one will write that manifest.
+// manifestOutdated reports whether a partition is marked for a new manifest. It drops
+// the mark if the topic is gone, because no one will write that manifest.
 func (s *Sweeper) outdated(tp cluster.TopicPartition) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,7 +207,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	return nil
 }
 
-// says reports whether the latest manifest already matches m.
+// matches reports whether the latest manifest already matches m.
 func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 	l := p.latest
 	return l != nil && l.LeaderEpoch == m.LeaderEpoch && l.LiveStart == m.LiveStart &&
@@ -216,9 +216,9 @@ func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 		p.summary.LiveCount == sum.LiveCount && p.summary.LiveBytes == sum.LiveBytes && p.summary.Location == sum.Location
 }
 
-// takeOver adopts the manifests for a leader epoch. A manifest of a later epoch is a
-// successor's, unless the controller confirms this epoch after the listing. In that
-// case it dates from before a restore of the metadata, and is continued.
+// loadManifestsAsLeader adopts the manifests for a leader epoch. A manifest of a later
+// epoch is a successor's, unless the controller confirms this epoch after the listing.
+// In that case it dates from before a restore of the metadata, and is continued.
 func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*published, error) {
 	p, err := s.adopt(ctx, w, tp)
 	if err == nil && p.latest != nil && p.latest.LeaderEpoch > epoch {
@@ -227,7 +227,7 @@ func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.To
 	return p, err
 }
 
-// adopt finds out what manifests a partition has, after a start or an election.
+// loadManifests finds out what manifests a partition has, after a start or an election.
 func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*published, error) {
 	list, err := w.List(ctx, tp)
 	if err != nil || len(list) == 0 {
@@ -245,7 +245,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 		if !errors.Is(err, manifest.ErrCorrupt) {
 			return nil, err
 		}
-		// It still counts as a version: the next one goes past it.
+		// The damaged manifest keeps its version, so the next manifest gets a higher one.
 		s.cfg.Logger.Error("the last manifest of a partition is damaged and is replaced", "key", last.Key, "error", err)
 		p.latest = &manifest.Manifest{Partition: tp, Version: last.Version}
 	}
@@ -261,7 +261,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	return p, err
 }
 
-// describe fills in a partition's manifest apart from its segments.
+// manifestHeader fills in a partition's manifest apart from its segments.
 func (s *Sweeper) describe(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
 	m := manifest.Manifest{
 		ClusterID: s.cfg.ClusterID, TopicName: topic, Partition: tp, CreatedMs: s.cfg.Now().UnixMilli(),
@@ -310,8 +310,8 @@ func entriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset)
 	}
 }
 
-// windowEdge returns the edge of a partition's recovery window, and reads that
-// manifest if an earlier tenure wrote it. The result is usable after an error too.
+// oldestProtectedManifest returns a partition's oldest manifest within the recovery window. It
+// reads the manifest if an earlier leadership wrote it. The result is usable after an error too.
 func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (edge datedManifest, _ error) {
 	s.mu.Lock()
 	p := s.manifests[tp]
@@ -330,7 +330,7 @@ func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epo
 	}
 	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Read(ctx, edge.key)
 	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
-		m = &manifest.Manifest{Version: edge.version} // deletions wait for the next edge
+		m = &manifest.Manifest{Version: edge.version} // deletions wait until the recovery window reaches the next manifest
 	} else if err != nil {
 		return edge, fmt.Errorf("read the oldest manifest of the recovery window: %w", err)
 	}
@@ -341,7 +341,7 @@ func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epo
 	return edge, nil
 }
 
-// edgeMoves returns when windowEdge or dropSuperseded next have work, after a pass with this edge.
+// nextManifestExpiry returns when a manifest of the partition next leaves the recovery window or needs deleting.
 func (s *Sweeper) edgeMoves(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -360,8 +360,8 @@ func (s *Sweeper) edgeMoves(tp cluster.TopicPartition, epoch cluster.LeaderEpoch
 	return due.Never
 }
 
-// dropSuperseded deletes the manifests and runs of a partition that precede the edge
-// of the recovery window.
+// dropSuperseded deletes the manifests and runs of a partition that the recovery
+// window no longer protects.
 func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) error {
 	var keys []string
 	s.mu.Lock()
@@ -389,7 +389,7 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 	return err
 }
 
-// latest returns the reach of this leader epoch's latest durable manifest, if it has one.
+// latestCoverage returns the coverage of this leader epoch's latest durable manifest, if it has one.
 func (s *Sweeper) latest(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (reach, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

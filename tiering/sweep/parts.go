@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// deadUploadsMax bounds the queue. Parts beyond it, like those queued at a
-	// crash, stay until their topic is deleted.
+	// deadUploadsMax bounds the queue of multipart uploads to abort. Parts beyond it, like
+	// those queued at a crash, stay until their topic is deleted.
 	deadUploadsMax = 10_000
 	// abortPauseMin is the shortest pause after a failure.
 	abortPauseMin = 5 * time.Second
@@ -28,7 +28,7 @@ type deadUploads struct {
 	dead   func(key string) bool
 }
 
-// partsQueue holds the cleaning that is left to do.
+// abortQueue holds the unfinished multipart uploads that are still to be aborted.
 type partsQueue struct {
 	todo chan deadUploads
 
@@ -65,7 +65,7 @@ func (q *partsQueue) record(err error) bool {
 	return first
 }
 
-// Warnings describes failures of optional cleaning.
+// Warnings describes failures of aborting unfinished multipart uploads.
 func (s *Sweeper) Warnings() []string {
 	s.parts.mu.Lock()
 	defer s.parts.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 	"strandline/metadata/config"
 )
 
-// holdings holds the inputs of a partition's retention decision.
 type holdings struct {
 	now      time.Time
 	settings config.Topic
@@ -22,8 +21,8 @@ type holdings struct {
 	bytes int64
 }
 
-// expire gives the log start offset that total retention asks for, as far as
-// remote segments are concerned: by time and by size in one pass. It reads no
+// logStartAfterRetention gives the log start offset that total retention asks for, as
+// far as remote segments are concerned: by time and by size in one pass. It reads no
 // further than the first segment that stays, and next is when to look at that again.
 //
 // The age of a segment is that of its highest timestamp. A timestamp in the
@@ -58,15 +57,15 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, next time.Time
 		left -= s.Object.SegmentBytes
 		start = max(start, s.End)
 	}
-	if futureStamped > 0 { // each check counts them
+	if futureStamped > 0 { // stay due, so that every check counts the future timestamps
 		next = h.now
 	}
 	return start, futureStamped, next, nil
 }
 
-// retain applies total retention to one partition. The broker's own retention
-// handles local-only data, which during an import is all of it. It returns when the next
-// segment expires.
+// applyRetention applies total retention to one partition. The broker's own retention
+// handles local-only data, which during an import is all of it. It returns when the
+// next segment expires.
 func (s *Sweeper) retain(ctx context.Context, r Replica) (time.Time, error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)

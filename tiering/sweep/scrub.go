@@ -98,8 +98,8 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 }
 
 // Compare is Scrub for some prefixes: the layout's root, or those of partitions. It passes
-// each object to listed, and says whether the catalog names it or, for a manifest, its partition.
-// Without listed, the bad objects go to Config.Suspect.
+// each object to listed, and says whether the catalog names it or, for a manifest, its
+// partition. Without listed, the bad objects go to Config.ReportBadObject.
 func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes []string, listed func(info objstore.Info, named bool)) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &comparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
@@ -161,7 +161,7 @@ func (s *Sweeper) listAll(ctx context.Context, prefixes []string) iter.Seq2[objs
 	}
 }
 
-// comparison goes through the bucket partition by partition.
+// scrubComparison compares the store's listing with the catalog, one partition at a time.
 type comparison struct {
 	s      *Sweeper
 	layout manifest.Layout
@@ -171,13 +171,13 @@ type comparison struct {
 
 	tp    cluster.TopicPartition
 	valid bool
-	known bool             // to the catalog
-	swaps bool             // objects of the partition get replaced
-	keys  map[string]bool  // that the catalog names
-	live  map[string]int64 // size of those that must be there, and were not seen yet
+	known bool             // the catalog has this partition
+	swaps bool             // compaction or a repair has replaced objects of this partition
+	keys  map[string]bool  // the keys that the catalog lists
+	live  map[string]int64 // sizes of the live objects that the listing has not shown yet
 }
 
-// turnTo ends the comparison of one partition and begins that of another.
+// switchPartition ends the comparison of one partition and begins that of another.
 func (c *comparison) turnTo(ctx context.Context, tp cluster.TopicPartition, valid bool) error {
 	if valid == c.valid && tp == c.tp && c.keys != nil {
 		return nil
@@ -206,8 +206,8 @@ func (c *comparison) turnTo(ctx context.Context, tp cluster.TopicPartition, vali
 	return nil
 }
 
-// missing reports live objects that the listing lacked. The catalog is asked once
-// more: it may have changed while the bucket was listed.
+// reportMissing reports live objects that the listing lacked. The catalog is asked
+// once more: it may have changed while the bucket was listed.
 func (c *comparison) missing(ctx context.Context) {
 	if len(c.live) == 0 {
 		return
@@ -227,7 +227,6 @@ func (c *comparison) missing(ctx context.Context) {
 	c.live = nil
 }
 
-// suspect passes a bad object on.
 func (c *comparison) suspect(key, problem string) {
 	base, _ := manifest.SegmentBase(key)
 	if seg, _, _ := c.s.cfg.Catalog.FindOffset(c.tp, base); seg.Key == key && c.tell != nil {
@@ -235,7 +234,7 @@ func (c *comparison) suspect(key, problem string) {
 	}
 }
 
-// swept reports whether a replaced object was deleted and forgotten after it was listed.
+// deletedSinceListing reports whether a replaced object was deleted and forgotten after it was listed.
 func (c *comparison) swept(ctx context.Context, key string) bool {
 	if !c.swaps || c.report.Orphans >= scrubSamples {
 		return false
@@ -244,8 +243,8 @@ func (c *comparison) swept(ctx context.Context, key string) bool {
 	return errors.Is(err, objstore.ErrNotFound)
 }
 
-// arrived reports whether an object was uploaded after the listing had passed its key.
-// Once many objects are known to be missing, it spends no more requests.
+// uploadedSinceListing reports whether an object was uploaded after the listing had passed
+// its key. Once many objects are known to be missing, it spends no more requests.
 func (c *comparison) arrived(ctx context.Context, key string) bool {
 	if c.report.Missing >= scrubSamples {
 		return false

@@ -25,7 +25,7 @@ type Status struct {
 	LastScrub                    ScrubReport
 }
 
-// Status returns the state.
+// Status returns the sweeper's errors, pending deletions and last scrub.
 func (s *Sweeper) Status() Status {
 	st := Status{LastErrors: make(map[cluster.TopicPartition]string), DeletedTopics: len(s.cfg.Catalog.DeletedTopics())}
 	for tp := range s.cfg.Catalog.Partitions() {

@@ -58,10 +58,10 @@ type Config struct {
 	// Due returns a new queue. It gets a partition after a change of its replica, its topic
 	// or its entry in the catalog.
 	Due func() *due.Queue
-	// Responsible tells whether this broker sees to deleted topics and scrubs:
-	// one of the cluster at a time. It is asked only when there is work.
+	// Responsible tells whether this broker sweeps deleted topics and scrubs, which one
+	// broker does at a time. It is asked only when there is work.
 	Responsible func() bool
-	// Suspect is told of each live object that a scrub finds missing or of another size. It may be nil.
+	// ReportBadObject is called for each live object that a scrub finds missing or of another size. It may be nil.
 	Suspect func(cluster.TopicPartition, catalog.Segment, error)
 	// Clustered reports whether there may be other brokers. Nil: never.
 	Clustered func() bool
@@ -104,35 +104,35 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// grace is how long an object stays after nothing names it any more.
+// gracePeriod is how long an object stays after nothing names it any more.
 func (c *Config) grace() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
 
-// progress tracks a partition while its sweeping fails. It belongs to the goroutine of the
-// loop that its field is for; lastErr is guarded by Sweeper.mu.
+// retryState is the backoff of a partition whose sweeping fails. Only the sweeping
+// goroutine changes it; lastErr is guarded by Sweeper.mu.
 type progress struct {
 	failures int
 	notUntil time.Time
 	lastErr  error
 }
 
-// Sweeper runs the loops.
+// Sweeper applies retention in the object store, writes manifests, deletes dead objects and scrubs.
 type Sweeper struct {
 	cfg    Config
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	stop   []func() // subscriptions
+	stop   []func() // functions that cancel the subscriptions
 	counts counts
 	parts  partsQueue
 	hasten chan struct{} // begins a round of manifests before its time
-	// The partitions that pass and writeManifests have to look at.
+	// The partitions that sweepOnce and writeManifests have to look at.
 	toSweep, toManifest *due.Queue
 
 	mu        sync.Mutex
 	progress  map[cluster.TopicPartition]*progress
 	dirty     map[cluster.TopicPartition]bool
 	manifests map[cluster.TopicPartition]*published
-	finals    map[cluster.TopicPartition]time.Time // final manifests, by when they were durable
+	finals    map[cluster.TopicPartition]time.Time // when each deleted partition's final manifest became durable
 	emptied   map[cluster.TopicID]bool             // deleted topics whose prefixes were emptied while uploads might still arrive
 	lastScrub ScrubReport
 	// manifestErrs holds the partitions whose last manifest could not be written.
@@ -154,7 +154,7 @@ func New(cfg Config) *Sweeper {
 	return s
 }
 
-// Start begins the loops. It returns at once.
+// Start begins the background goroutines. It returns at once.
 func (s *Sweeper) Start() {
 	s.stop = append(s.stop, s.cfg.Catalog.SubscribeCatalog(s.mark))
 	if s.cfg.Subscribe != nil {
@@ -196,7 +196,6 @@ func (s *Sweeper) every(interval time.Duration, early <-chan struct{}, f func(ct
 	}
 }
 
-// mark says that a partition's manifest is out of date.
 func (s *Sweeper) mark(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,7 +211,7 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 	for _, t := range d.Topics {
 		if t.New == nil {
 			for i := range t.Old.Partitions {
-				s.toManifest.Add(cluster.TopicPartition{Topic: t.Old.ID, Partition: int32(i)}) // to be forgotten
+				s.toManifest.Add(cluster.TopicPartition{Topic: t.Old.ID, Partition: int32(i)}) // the next round drops the deleted partition's state
 			}
 		}
 		if t.New == nil || !t.Configs {
@@ -227,9 +226,9 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 	}
 }
 
-// pass is one round of retention and deletion.
+// sweepOnce is one round of retention and deletion.
 func (s *Sweeper) pass(ctx context.Context) {
-	alone := s.cfg.Ownership.MayDelete() == nil // W7; why not is said where it is found
+	alone := s.cfg.Ownership.MayDelete() == nil // deleting needs the claim (W7); tiering/location logs why it is missing
 	if s.cfg.Ownership.RenewalFailure() != nil {
 		s.counts.failures.Add(1)
 	}
@@ -252,7 +251,7 @@ func (s *Sweeper) pass(ctx context.Context) {
 			if !alone {
 				return err
 			}
-			// One failing does not keep the others from being done.
+			// A failure of one of these steps does not stop the others.
 			edge, errEdge := s.windowEdge(ctx, tp, epoch)
 			errImports := s.deleteAbandonedImports(ctx, tp, epoch)
 			ripens, errDead := s.deleteDead(ctx, r, epoch, edge)
@@ -272,7 +271,7 @@ func (s *Sweeper) pass(ctx context.Context) {
 			s.attempt(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
 		}
 	}
-	// Another broker may have finished a deleted topic.
+	// Another broker may have finished sweeping a deleted topic.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.progress, func(tp cluster.TopicPartition, _ *progress) bool {
@@ -290,7 +289,7 @@ func (s *Sweeper) leader(tp cluster.TopicPartition) (r Replica, epoch cluster.Le
 	return r, epoch, leading
 }
 
-// forget drops the failures of a partition that is not swept here.
+// clearFailures drops the failures of a partition that is not swept here.
 func (s *Sweeper) forget(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -304,7 +303,7 @@ const (
 	pauseMax = 15 * time.Second
 )
 
-// attempt does a piece of work unless it failed a moment ago.
+// runWithBackoff runs f, unless the partition is backing off after a failure.
 func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() error) {
 	s.mu.Lock()
 	p := s.progress[tp]
@@ -336,7 +335,7 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	p.lastErr = err
 }
 
-// submitTimeout bounds the wait for one command.
+// submitTimeout bounds the wait for the controller to commit one request.
 const submitTimeout = 30 * time.Second
 
 func (s *Sweeper) submit(ctx context.Context, req request.Request) error {

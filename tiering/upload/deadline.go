@@ -5,34 +5,33 @@ import (
 	"time"
 )
 
-// stretchMax bounds the doublings of the deadline.
 const stretchMax = 4
 
-// Stretch is what a series of uploads has learnt about the link. The zero value leaves
+// AdaptiveTimeout lengthens the upload deadline on a slow link. The zero value leaves
 // the deadline as it is. It is not for concurrent use.
 type Stretch struct{ doublings int }
 
-// Of returns the time that the next upload gets, given remote.upload.deadline.ms.
+// Scale returns the time that the next upload gets, given remote.upload.deadline.ms.
 func (s *Stretch) Of(deadline time.Duration) time.Duration {
 	return max(deadline, deadline<<s.doublings)
 }
 
-// Failed doubles the time after ErrSlow.
+// Failed doubles the timeout after ErrSlow.
 func (s *Stretch) Failed(err error) {
 	if errors.Is(err, ErrSlow) {
 		s.doublings = min(s.doublings+1, stretchMax)
 	}
 }
 
-// Succeeded halves the time again once an upload has needed little of it.
+// Succeeded halves the timeout again once an upload has needed little of it.
 func (s *Stretch) Succeeded(took, allowed time.Duration) {
 	if s.doublings > 0 && took < allowed/4 {
 		s.doublings--
 	}
 }
 
-// IntentLasts is how long the catalog keeps the intent of an upload that gets so much
-// time. A request that was cancelled may still reach the store for a while.
+// IntentTTL is how long the catalog keeps the intent of an upload with the given
+// timeout. A request that was cancelled may still reach the store for a while.
 func IntentLasts(allowed time.Duration) time.Duration {
 	return allowed + max(time.Second, allowed/10)
 }

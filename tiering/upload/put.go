@@ -14,9 +14,9 @@ import (
 // ErrSlow marks an upload whose deadline passed while bytes were moving.
 var ErrSlow = errors.New("the link is too slow for the deadline")
 
-// Put uploads an object until the deadline of ctx, which was allowed long when it began.
-// An object under the key is this one, from an attempt whose answer was lost, or the
-// error is objstore.ErrExists.
+// Put uploads an object within the deadline of ctx; allowed is that deadline's full
+// duration. If the key already holds the same object, from an attempt whose response
+// was lost, Put succeeds. Any other object there gives objstore.ErrExists.
 func Put(ctx context.Context, store objstore.Store, key string, object *segmentobject.Object, options objstore.PutOptions, allowed time.Duration) error {
 	body, began := &timedBody{Object: object}, time.Now()
 	_, err := store.Put(ctx, key, body, options)
@@ -36,8 +36,8 @@ func Put(ctx context.Context, store objstore.Store, key string, object *segmento
 	return err
 }
 
-// timedBody notes when an upload last got further, which tells a slow link from a dead one.
-// A retry that reads the same bytes again does not count.
+// progressBody notes when an upload last got further, which tells a slow link from a
+// dead one. A retry that reads the same bytes again does not count.
 type timedBody struct {
 	*segmentobject.Object
 

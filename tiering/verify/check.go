@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// descriptionBytesMax is more than any manifest or backup object needs.
+// metadataObjectBytesMax is more than any manifest or backup object needs.
 const descriptionBytesMax = 256 << 20
 
 var (
@@ -41,7 +41,7 @@ func (r *run) checkSegment(ctx context.Context, store objstore.Store, tp cluster
 	if failure == nil {
 		return nil, nil
 	}
-	if err := r.CatchUp(ctx); err != nil { // Y1
+	if err := r.CatchUp(ctx); err != nil { // only a segment that is still live counts as bad (Y1)
 		return nil, fmt.Errorf("no controller confirms the catalog: %w", err)
 	}
 	now, found, err := r.Catalog.Find(tp, s.ID)
@@ -80,7 +80,7 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 	return nil
 }
 
-// checkDescription reads a manifest, a run or a backup object. A later one may have replaced it.
+// checkMetadataObject reads a manifest, a run or a backup object. A newer object may have replaced it.
 func (r *run) checkDescription(ctx context.Context, store objstore.Store, key string) ([]Finding, error) {
 	var m *manifest.Manifest
 	data, err := objstore.ReadAll(ctx, store, key, descriptionBytesMax)
@@ -109,7 +109,7 @@ func (r *run) checkDescription(ctx context.Context, store objstore.Store, key st
 	return nil, err
 }
 
-// checkRuns returns the runs that a partition's latest manifest names and the store lacks.
+// checkManifestRuns returns the run objects that a partition's latest manifest names and the store lacks.
 func (r *run) checkRuns(ctx context.Context, key string, m *manifest.Manifest) (bad []Finding, _ error) {
 	for _, ref := range m.Runs {
 		runKey := r.layout.Relocate(ref.Key)

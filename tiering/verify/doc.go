@@ -15,5 +15,5 @@
 //
 // Goroutines: one for each run, its readers, and one that checks findings again; Close cancels them and waits.
 //
-// Errors: Follow refuses a run beyond the limit. A run's own error is in its Report.
+// Errors: StartOrPoll refuses a run beyond the limit. A run's own error is in its Report.
 package verify

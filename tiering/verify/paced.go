@@ -8,11 +8,11 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// pacedStore reads one object within its run's rate, and counts the progress.
+// throttledStore reads one object within its run's rate, and counts the progress.
 type pacedStore struct {
 	objstore.Store
 	run *run
-	// uncounted is the rest of the object's size. Some bytes are read twice, and count once.
+	// uncounted is how much of the object's size the progress lacks. Bytes that are read twice count once.
 	uncounted int64
 }
 

@@ -2,7 +2,7 @@ package verify
 
 import "strandline/internal/cluster"
 
-// Path is the page that begins or follows a run.
+// Path is the route that starts or polls a verification.
 const Path = "/tier/verify"
 
 // Problem says what is wrong with an object.
@@ -27,12 +27,12 @@ type Finding struct {
 	Partition *int32  `json:"partition,omitempty"`
 	Detail    string  `json:"detail,omitempty"`
 
-	// These are zero for an object without a partition, or without records.
+	// of is zero for an object without a partition, and segment for an object without records.
 	of      cluster.TopicPartition
 	segment cluster.SegmentID
 }
 
-// Report is the result of a run.
+// Report is the result of a verification.
 type Report struct {
 	Store string `json:"store"`
 	// WholeStore is false if the run covers only some topics, and no snapshots or group offsets.
@@ -42,7 +42,7 @@ type Report struct {
 	Objects int64     `json:"objects"`
 	Bytes   int64     `json:"bytes"`
 	Bad     []Finding `json:"bad"`
-	// Unknown has the first of UnknownObjects.
+	// Unknown lists the first objects that the catalog does not name. UnknownObjects counts them all.
 	Unknown        []Finding `json:"unknown"`
 	UnknownObjects int64     `json:"unknownObjects"`
 	// CappedAt is CappedRate if the run is capped.
@@ -51,14 +51,14 @@ type Report struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Progress is the answer to one request. Its Bad holds one page of the findings.
+// Progress is the response to one poll of a verification. Its Bad holds the next batch of findings.
 type Progress struct {
 	Report
-	// Run changes if the run had to begin again, as after a restart of the broker.
+	// Run is an id that changes if the verification had to begin again, as after a restart of the broker.
 	Run        string `json:"run"`
 	TotalBytes int64  `json:"totalBytes"`
-	// Moves rises whenever the run gets further.
+	// Moves is a counter that rises whenever the verification makes progress.
 	Moves int64 `json:"moves"`
-	// Ended is set with the last page of a run that has ended.
+	// Ended is set once the verification has ended and this response has its last findings.
 	Ended bool `json:"ended"`
 }

@@ -20,23 +20,23 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// readersMax is how many objects a run reads at once.
+// readersMax is how many objects a verification reads at once.
 const readersMax = 8
 
-// run is one verification.
+// verification is one run of `tier verify`.
 type run struct {
 	Config
 	Request
 	idle  *time.Timer
 	ended chan struct{}
 	limit ratelimit.Limiter
-	// shared is the limiter of the broker's capped runs, if this is one.
+	// shared is the rate limiter that all capped verifications share. It is nil without Request.Capped.
 	shared *ratelimit.Limiter
 
 	// These are set before the first object is read.
 	layout manifest.Layout
 	names  map[cluster.TopicID]string
-	// described holds the sizes of the listed manifests, runs and backup objects, by key.
+	// metadataSizes holds the sizes of the listed manifests, runs and backup objects, by key.
 	described map[string]int64
 
 	mu       sync.Mutex
@@ -77,7 +77,7 @@ func (r *run) verify(ctx context.Context) (err error) {
 	return r.readAll(ctx, partitions)
 }
 
-// list notes the unknown objects, and those that the catalog has no entries for.
+// list lists the store, and records the unknown objects and the sizes of manifests and backup objects.
 func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) error {
 	prefixes := []string{r.layout.Root()}
 	if !r.WholeStore {
@@ -100,7 +100,8 @@ func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) err
 	return err
 }
 
-// noteUnknown passes over an object that was announced or deleted during the listing.
+// recordUnknownObject reports an object that the catalog lacks, unless it was announced or
+// deleted during the listing.
 func (r *run) noteUnknown(ctx context.Context, key string) {
 	tp, _, _ := r.layout.ParseKey(key)
 	if id, ok := segmentID(key); ok {
@@ -132,7 +133,7 @@ func (r *run) finding(key string, problem Problem, detail string) Finding {
 	return f
 }
 
-// eachLive holds no iterator of the catalog open while it calls visit.
+// forEachLiveSegment holds no iterator of the catalog open while it calls visit.
 func (r *run) eachLive(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
 	for _, tp := range partitions {
 		_, segments, err := r.Catalog.Snapshot(tp, 0)

@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	// pollMax is how long Follow waits for a run to end.
+	// pollTimeout is how long StartOrPoll waits for a verification to end.
 	pollMax = 500 * time.Millisecond
-	// idleMax is how long a run outlives the last request for it (Y3).
+	// idleTimeout is how long a verification outlives the last request for it (Y3).
 	idleMax = 30 * time.Second
 	// runsMax bounds the runs that read at once. Capped runs are counted apart, so that they
 	// cannot keep the others out.
 	runsMax = 4
-	// pageMax bounds the bad objects in one answer, and the unknown objects that a run names.
+	// findingsPerResponse bounds the bad objects in one answer, and the unknown objects that a run names.
 	pageMax = 1000
 	// CappedRate is the bytes per second that all capped runs of a broker share.
 	CappedRate = 50 << 20
 )
 
-// Config is what a Service is made of.
+// Config configures a Service.
 type Config struct {
 	Store   objstore.Store
 	Catalog watch.Catalog
@@ -44,7 +44,7 @@ type Config struct {
 	Sweeper *sweep.Sweeper
 	// Remote remembers the findings.
 	Remote *remotelog.Log
-	// Save makes them durable, before a run ends.
+	// Save makes the findings durable before a verification ends.
 	Save func()
 	// Self, Mesh and Endpoint bring verdicts to the other brokers.
 	Self     cluster.BrokerID
@@ -52,7 +52,7 @@ type Config struct {
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 }
 
-// Request says what a run checks.
+// Request says what a verification checks.
 type Request struct {
 	// ID is the same in all requests of one command.
 	ID     string
@@ -76,7 +76,7 @@ func (r Request) Rate() int64 {
 	return max(r.BytesPerSecond, 0)
 }
 
-// Service keeps the runs of one broker.
+// Service runs the verifications of one broker.
 type Service struct {
 	cfg    Config
 	ctx    context.Context
@@ -86,7 +86,7 @@ type Service struct {
 
 	mu      sync.Mutex
 	runs    map[string]*run
-	reading map[bool]int // by Request.Capped
+	reading map[bool]int // number of running verifications, by Request.Capped
 }
 
 // NewService returns a Service that waits for requests.
@@ -99,7 +99,7 @@ func NewService(cfg Config) *Service {
 	return s
 }
 
-// Close ends all runs.
+// Close ends all verifications.
 func (s *Service) Close() {
 	s.mu.Lock()
 	s.cancel()
@@ -110,7 +110,7 @@ func (s *Service) Close() {
 	s.done.Wait()
 }
 
-// Follow begins the run of a request unless it exists, and waits briefly for its end.
+// StartOrPoll starts the requested verification unless it exists, and waits briefly for its end.
 func (s *Service) Follow(ctx context.Context, req Request) (Progress, error) {
 	r, err := s.runOf(req)
 	if err != nil {

@@ -15,15 +15,14 @@ import (
 
 const (
 	methodVerdict = "verify.verdict"
-	// announceMax bounds the wait for the other brokers to take a verdict.
+	// broadcastTimeout bounds the wait for the other brokers to receive a verification's result.
 	announceMax = 2 * time.Second
-	// doubtsEvery is how often the broker looks for findings that are due for another check.
+	// recheckInterval is how often the broker looks for findings that are due for another check.
 	doubtsEvery = 500 * time.Millisecond
-	// recheckRate is the most bytes a second that such a check reads.
+	// recheckRate is the most bytes a second that the recheck of a finding reads.
 	recheckRate = 20 << 20
 )
 
-// kept is the finding as the brokers remember it.
 func (f Finding) kept() remotelog.Finding {
 	return remotelog.Finding{
 		Key: f.Key, Partition: f.of, Segment: f.segment, Withheld: f.Problem == Unreadable,
@@ -31,7 +30,7 @@ func (f Finding) kept() remotelog.Finding {
 	}
 }
 
-// verdict says what a run has found. An incomplete run calls nothing intact.
+// result returns what the verification has found. If it is incomplete, it declares no object intact.
 func (r *run) verdict(complete bool) (v remotelog.Verdict) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,7 +45,7 @@ func (r *run) verdict(complete bool) (v remotelog.Verdict) {
 	return v
 }
 
-// announce gives a verdict to all brokers (Y4).
+// broadcastResult sends a verification's result to all brokers (Y4).
 func (s *Service) announce(v remotelog.Verdict, began time.Time) {
 	v.Took = time.Since(began)
 	s.cfg.Remote.Accept(v)
@@ -55,20 +54,20 @@ func (s *Service) announce(v remotelog.Verdict, began time.Time) {
 	var telling sync.WaitGroup
 	for _, b := range s.cfg.Image().Brokers() {
 		if to, ok := s.cfg.Endpoint(b.ID); ok && b.ID != s.cfg.Self {
-			// A broker that is down or runs an older release goes without it.
+			// A broker that is down or runs an older release goes without the result.
 			telling.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, methodVerdict, v) })
 		}
 	}
 	telling.Wait()
 }
 
-// accept takes the verdict of another broker.
+// handleResult applies the result of another broker's verification.
 func (s *Service) accept(_ context.Context, _ peer.Identity, v remotelog.Verdict) (struct{}, error) {
 	s.cfg.Remote.Accept(v)
 	return struct{}{}, nil
 }
 
-// settleDoubts ends the findings whose objects have been mended, until the service closes.
+// recheckLoop clears the findings whose objects have been repaired, until the service closes.
 func (s *Service) settleDoubts() {
 	r := &run{Config: s.cfg}
 	r.limit.SetRate(recheckRate)
@@ -84,8 +83,8 @@ func (s *Service) settleDoubts() {
 	}
 }
 
-// Confirm reads the object of a finding, and reports whether it is still live and bad.
-// If it is not, the finding ends on all brokers.
+// ConfirmFinding reads the object of a finding, and reports whether it is still live
+// and bad. If it is not, the finding ends on all brokers.
 func (s *Service) Confirm(ctx context.Context, f remotelog.Finding) (bad bool, _ error) {
 	return s.settle(ctx, &run{Config: s.cfg}, f)
 }
@@ -99,7 +98,7 @@ func (s *Service) settle(ctx context.Context, r *run, f remotelog.Finding) (bad 
 	return bad, err
 }
 
-// recheck reads the object of a finding as a run does.
+// recheck reads the object of a finding again, with the checks of a verification.
 func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
 	if r.layout, err = r.Layout(ctx); err != nil {
 		return nil, err
@@ -116,7 +115,7 @@ func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, 
 	if _, kind, _ := r.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
 		return bad, err
 	}
-	// Only the latest manifest tells whether a run is missing.
+	// Only the latest manifest tells whether a run object is missing.
 	stored, err := manifest.Writer{Store: r.Store, Layout: r.layout}.List(ctx, f.Partition)
 	if err != nil || len(stored) == 0 {
 		return nil, err

@@ -20,8 +20,8 @@ import (
 // Catalog is a watch.Catalog and Submitter in memory. Every change goes through
 // catalog.Apply.
 type Catalog struct {
-	// Refuse, if set, may refuse a request before it is looked at, or after it
-	// was carried out (the outcome is then unknown to the asker).
+	// Refuse, if set, can fail a request before it is applied, or after that (done is
+	// true). In the second case the caller cannot know the outcome.
 	Refuse func(req request.Request, done bool) error
 
 	mu      sync.Mutex

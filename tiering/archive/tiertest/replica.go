@@ -22,7 +22,7 @@ import (
 // Batch is one generated batch.
 type Batch struct {
 	recordbatch.Batch
-	Position int64 // in its segment
+	Position int64 // byte position in the batch's segment
 }
 
 // Segment is one generated local segment.
@@ -152,7 +152,6 @@ func (r *Replica) SetStable(o cluster.Offset) { r.set(func() { r.stable = o }) }
 // SetStart moves the log start offset, without telling the catalog.
 func (r *Replica) SetStart(o cluster.Offset) { r.set(func() { r.start = o }) }
 
-// Change changes the settings.
 func (r *Replica) Change(f func(*config.Topic)) { r.set(func() { f(&r.settings) }) }
 
 // SetCompacted says how far local compaction has changed the log and removed tombstones.
@@ -196,7 +195,7 @@ func (r *Replica) Batches() []Batch {
 	return out
 }
 
-// TopicPartition is part of the replica ports, as are the methods below.
+// TopicPartition implements the tier's Replica interfaces, as do the methods below.
 func (r *Replica) TopicPartition() cluster.TopicPartition { return r.TP }
 
 func (r *Replica) Topic() string { return r.Name }

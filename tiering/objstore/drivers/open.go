@@ -81,7 +81,7 @@ func Open(ctx context.Context, cfg Config) (objstore.Store, error) {
 	return nil, &objstore.Error{Bucket: loc.Bucket, Class: objstore.ErrInvalid, Cause: fmt.Errorf("remote.store.driver=%q: want aws or minio", cfg.Driver)}
 }
 
-// opened keeps a nil driver from becoming a store that is not nil.
+// asStore converts a driver to a Store. After an error it returns a nil interface, not a typed nil.
 func opened[S objstore.Store](s S, err error) (objstore.Store, error) {
 	if err != nil {
 		return nil, err

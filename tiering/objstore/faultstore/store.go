@@ -27,24 +27,24 @@ type Rule struct {
 	// From and Count choose among the matching calls, counted from 0: those
 	// in [From, From+Count). Count 0: all from From on.
 	From, Count int
-	// Probability, where above 0, chooses among those at random.
+	// Probability, if above 0, is the chance that a matching call gets the fault.
 	Probability float64
 	// Class is the class of the error (objstore.ErrThrottled is S3's 503
 	// SlowDown). Nil: no error.
 	Class error
 	// AfterEffect lets the call happen before it fails: the answer is lost.
 	AfterEffect bool
-	// Delay passes before anything else, or until the context ends.
+	// Delay is waited before the call or its fault, unless the context ends first.
 	Delay time.Duration
 	// Hang waits for the context's end and fails then.
 	Hang bool
-	// CutBody breaks a body of Get off after so many bytes, where above 0.
+	// CutBody, if above 0, truncates the body of a Get after this many bytes.
 	CutBody int64
 	// Flip inverts the first byte of a body of Get.
 	Flip bool
 }
 
-// rule is a Rule with its count.
+// rule is a Rule with counts of the calls that it has matched and failed.
 type rule struct {
 	Rule
 	matched, injected int
@@ -66,7 +66,7 @@ func New(inner objstore.Store, seed uint64) *Store {
 	return &Store{inner: inner, rng: rand.New(rand.NewPCG(seed, 0)), calls: map[objstore.Verb]int{}}
 }
 
-// Add adds a rule and returns how often it has injected so far, asked later.
+// Add adds a rule. The returned function reports how many faults the rule has injected.
 func (s *Store) Add(r Rule) (injected func() int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +86,7 @@ func (s *Store) Clear() {
 	s.rules, s.down = nil, nil
 }
 
-// Outage makes every call fail until it is called with false.
+// SetOutage makes every call fail until it is called with false.
 func (s *Store) Outage(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +114,7 @@ func (s *Store) AllCalls() int {
 	return n
 }
 
-// decide counts a call and returns the first rule that applies.
+// matchRule counts a call and returns the first rule that applies.
 func (s *Store) decide(verb objstore.Verb, keys ...string) *Rule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +161,7 @@ func (s *Store) fail(op objstore.Verb, key string, class error, cause error) err
 	return &objstore.Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
-// before applies a rule before the call; an error replaces the call.
+// injectBefore applies a rule before the call; an error replaces the call.
 func (s *Store) before(ctx context.Context, r *Rule, op objstore.Verb, key string) error {
 	if r == nil {
 		return nil
@@ -185,7 +185,7 @@ func (s *Store) before(ctx context.Context, r *Rule, op objstore.Verb, key strin
 	return nil
 }
 
-// after replaces the answer of a call that took effect.
+// injectAfter replaces the answer of a call that took effect.
 func (s *Store) after(r *Rule, op objstore.Verb, key string, err error) error {
 	if r != nil && r.Class != nil && r.AfterEffect && err == nil {
 		return s.fail(op, key, r.Class, ErrInjected)
@@ -193,7 +193,7 @@ func (s *Store) after(r *Rule, op objstore.Verb, key string, err error) error {
 	return err
 }
 
-// call runs fn as the rules say.
+// callWithFaults runs fn as the rules say.
 func (s *Store) call(ctx context.Context, op objstore.Verb, key string, fn func() error, keys ...string) error {
 	r := s.decide(op, append(keys, key)...)
 	if err := s.before(ctx, r, op, key); err != nil {
@@ -249,7 +249,7 @@ func (f *flippedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// cutBody breaks off.
+// truncatedBody is a response body that fails after a set number of bytes.
 type cutBody struct {
 	io.ReadCloser
 	s    *Store

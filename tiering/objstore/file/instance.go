@@ -20,21 +20,21 @@ const (
 	lockSuffix = ".lock"
 )
 
-// instance is the temporary folder of one open store.
+// tempDir is the temporary folder of one open store.
 type instance struct {
 	fs   disk.FS
 	dir  string
 	lock io.Closer
 }
 
-// newInstance makes a temporary folder under an unused name.
+// newTempDir makes a temporary folder under an unused name.
 func newInstance(fs disk.FS, root string) (i *instance, err error) {
 	for range 3 {
 		i, err = tryInstance(fs, root)
 		if !errors.Is(err, disk.ErrLocked) {
 			break
 		}
-		// Another Open took our lock for a dead one's before we held it.
+		// Retry: a concurrent Open took the lock file for stale before this process had locked it.
 	}
 	return i, err
 }
@@ -51,7 +51,7 @@ func tryInstance(fs disk.FS, root string) (*instance, error) {
 		return nil, err
 	}
 	err = fs.MkdirAll(i.dir)
-	// Durable, so that the Open after a crash knows that there was one.
+	// Sync the temporary folder's parents, so that the next Open can detect a crash.
 	for _, dir := range []string{path.Dir(i.dir), root} {
 		if err == nil {
 			err = fs.SyncDir(dir)
@@ -75,8 +75,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// removeDeadInstances removes the temporary folders that are not locked, and
-// reports whether there were any.
+// removeStaleTempDirs removes the temporary folders that are not locked, and reports
+// whether there were any.
 func removeDeadInstances(fs disk.FS, root string) (bool, error) {
 	tmp := path.Join(root, tmpFolder)
 	names, err := fs.List(tmp)

@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// copyBytes is the unit in which a body is read and written.
+// copyBufferBytes is the unit in which a body is read and written.
 const copyBytes = 1 << 20
 
 // Put implements objstore.Store.
@@ -37,7 +37,7 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	}
 	info, err := s.stat(key)
 	if err != nil {
-		// Deleted since: it was there all the same.
+		// The object was deleted right after it was written. The Put has still succeeded.
 		info = objstore.Info{Key: key, Bytes: body.Size()}
 	}
 	info.CRC32C, info.HasCRC = crc, true
@@ -71,8 +71,8 @@ func (s *Store) write(ctx context.Context, tmp, key string, body objstore.Body, 
 	return crc, err
 }
 
-// notExists hides that a temporary name exists, or its folder does not: it is
-// not the key.
+// maskExistenceError keeps an "exists" or "does not exist" error about a temporary
+// file from being taken for an error about the object's key.
 func notExists(err error) error {
 	if errors.Is(err, os.ErrExist) || errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("temporary file: %v", err)
@@ -104,7 +104,7 @@ func (s *Store) copy(ctx context.Context, f disk.File, key string, body objstore
 	return crc, nil
 }
 
-// folderRaces bounds how often a concurrent Delete may remove a folder between
+// folderRaceRetries bounds how often a concurrent Delete may remove a folder between
 // our making and using it.
 const folderRaces = 100
 
@@ -144,8 +144,8 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	return nil
 }
 
-// exists answers that the key is taken, once that is durable (F2): the caller
-// may be retrying a Put of its own whose sync failed.
+// durableExistsError answers that the key is taken, once that is durable (F2): the
+// caller may be retrying a Put of its own whose sync failed.
 func (s *Store) exists(key string) error {
 	if info, err := s.fs.Stat(s.path(key)); err == nil && info.Dir {
 		return s.classed(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))
@@ -156,8 +156,8 @@ func (s *Store) exists(key string) error {
 	return s.classed(objstore.VerbPut, key, objstore.ErrExists, nil)
 }
 
-// syncUp syncs a folder and all above it up to the root. Which of them are new
-// is not tracked: another Put may have made one and not synced it yet.
+// syncToRoot syncs a folder and all above it up to the root. Which of them are new is
+// not tracked: another Put may have made one and not synced it yet.
 func (s *Store) syncUp(dir string) error {
 	for {
 		if err := s.fs.SyncDir(dir); err != nil {
@@ -201,13 +201,13 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// prune removes a folder and those above it while they are empty, and syncs the
-// first one that stays.
+// pruneEmptyParents removes a folder and those above it while they are empty, and
+// syncs the first one that stays.
 func (s *Store) prune(dir string) error {
 	for ; dir != s.root; dir = path.Dir(dir) {
 		if info, err := s.fs.Stat(dir); err == nil && info.Dir {
 			if s.fs.Remove(dir) != nil {
-				break // not empty
+				break // the folder is not empty
 			}
 		}
 	}
@@ -216,6 +216,6 @@ func (s *Store) prune(dir string) error {
 		if dir == s.root || !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		dir = path.Dir(dir) // another Delete removed it meanwhile
+		dir = path.Dir(dir) // another Delete has removed the folder meanwhile
 	}
 }

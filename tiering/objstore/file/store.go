@@ -39,7 +39,7 @@ type Store struct {
 	names  atomic.Int64
 	closed atomic.Bool
 	once   sync.Once
-	err    error // of closing
+	err    error // the result of Close
 }
 
 // Open opens the store, making its root where it is missing, and removes the
@@ -51,7 +51,7 @@ func Open(cfg Config) *Store {
 	return s
 }
 
-// start makes the folder ready once; it is cheap from then on.
+// ensureReady makes the folder ready once; it is cheap from then on.
 func (s *Store) start(op objstore.Verb) error {
 	if s.readOnly && (op == objstore.VerbPut || op == objstore.VerbDelete) {
 		return s.classed(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
@@ -85,7 +85,7 @@ func (s *Store) start(op objstore.Verb) error {
 	return nil
 }
 
-// unusable is an error of the root itself.
+// rootError wraps an error that makes the store's root folder unusable.
 func (s *Store) unusable(op objstore.Verb, cause error) error {
 	err := s.fail(op, "", cause)
 	var e *objstore.Error
@@ -96,7 +96,7 @@ func (s *Store) unusable(op objstore.Verb, cause error) error {
 	return err
 }
 
-// fail wraps an error of the file system.
+// wrapError wraps an error of the file system.
 func (s *Store) fail(op objstore.Verb, key string, cause error) error {
 	e := &objstore.Error{Op: op, Key: key, Bucket: s.root, Cause: cause, Class: objstore.ErrUnavailable}
 	switch {
@@ -130,7 +130,7 @@ func (s *Store) classed(op objstore.Verb, key string, class, cause error) error 
 	return &objstore.Error{Op: op, Key: key, Bucket: s.root, Class: class, Cause: cause}
 }
 
-// check runs the checks common to all calls.
+// checkCall runs the checks common to all calls.
 func (s *Store) check(ctx context.Context, op objstore.Verb, keys ...string) error {
 	if s.closed.Load() {
 		return s.classed(op, "", objstore.ErrClosed, nil)
@@ -151,7 +151,7 @@ func (s *Store) check(ctx context.Context, op objstore.Verb, keys ...string) err
 
 func (s *Store) path(key string) string { return path.Join(s.root, key) }
 
-// stat describes an object; folders are none.
+// stat describes the object under a key. A folder does not count as an object.
 func (s *Store) stat(key string) (objstore.Info, error) {
 	info, err := s.fs.Stat(s.path(key))
 	if errors.Is(err, syscall.ENOTDIR) {
@@ -249,7 +249,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 
 // entry is a child of a folder in a walk.
 type entry struct {
-	key  string // of a folder: with a slash at the end, which gives its place in the order
+	key  string // a folder's key ends in a slash, so that it sorts like the keys below it
 	info disk.Info
 }
 

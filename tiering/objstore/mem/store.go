@@ -14,7 +14,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Store is an objstore.Store in memory. It survives Close only as garbage.
+// Store is an objstore.Store in memory. It cannot be used after Close.
 type Store struct {
 	now func() time.Time
 
@@ -37,7 +37,7 @@ func fail(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Class: class, Cause: cause}
 }
 
-// check runs the checks common to all calls with a key.
+// checkCall runs the checks common to all calls with a key.
 func (s *Store) check(ctx context.Context, op objstore.Verb, key string) error {
 	if err := ctx.Err(); err != nil {
 		return fail(op, key, objstore.ErrUnavailable, err)

@@ -20,7 +20,7 @@ import (
 // bucket's region itself.
 const awsEndpoint = "https://s3.amazonaws.com"
 
-// newClient makes minio-go's client with everything off that we do ourselves.
+// newClient creates a minio-go client without the features that objstore provides, such as retries.
 func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 	c := session.Config
 	endpoint := c.Endpoint
@@ -51,7 +51,7 @@ func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 	return client, err
 }
 
-// caBundle adds AWS_CA_BUNDLE to the machine's roots. Nil means those alone.
+// caBundle returns the system's root CAs plus AWS_CA_BUNDLE. Nil means the system's roots alone.
 func caBundle() (*x509.CertPool, error) {
 	name := os.Getenv("AWS_CA_BUNDLE")
 	if name == "" {
@@ -80,7 +80,7 @@ func identity(c s3proto.Config) *credentials.Credentials {
 	})
 }
 
-// answer extracts the store's response from a minio-go error.
+// errorResponseOf extracts the store's response from a minio-go error.
 func answer(err error) s3proto.Answer {
 	var e miniogo.ErrorResponse
 	if !errors.As(err, &e) {
@@ -89,7 +89,7 @@ func answer(err error) s3proto.Answer {
 	return s3proto.Answer{Status: e.StatusCode, Code: e.Code, Message: e.Message, Region: e.Region}
 }
 
-// described gives an error of minio-go the code that its text leaves out.
+// withErrorCode gives an error of minio-go the code that its text leaves out.
 func described(err error) error {
 	if a := answer(err); a.Code != "" {
 		return fmt.Errorf("%d %s: %w", a.Status, a.Code, err)
@@ -97,7 +97,7 @@ func described(err error) error {
 	return err
 }
 
-// fail turns an error of minio-go into ours; nil stays nil.
+// wrapError turns an error of minio-go into an *objstore.Error; nil stays nil.
 func (s *Store) fail(ctx context.Context, op objstore.Verb, key string, err error) error {
 	if err == nil {
 		return nil

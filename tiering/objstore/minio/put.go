@@ -22,7 +22,7 @@ const (
 	composite       = "COMPOSITE"
 )
 
-// options returns the options common to all uploads.
+// putOptions returns the options common to all uploads.
 func options(contentType, class string, metadata map[string]string) miniogo.PutObjectOptions {
 	out := miniogo.PutObjectOptions{
 		ContentType: contentType, StorageClass: class,
@@ -32,7 +32,7 @@ func options(contentType, class string, metadata map[string]string) miniogo.PutO
 	return out
 }
 
-// sumHeaders are the checksum headers of a body; the MD5 has an option of its own.
+// checksumHeaders are the checksum headers of a body; the MD5 has an option of its own.
 func sumHeaders(sums s3proto.Sums) map[string]string {
 	h := map[string]string{}
 	if sums.CRC32C != "" {

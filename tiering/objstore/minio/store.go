@@ -118,7 +118,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 				return
 			}
 		}
-		// The client ends in silence where the context does.
+		// minio-go ends a listing without an error when the context ends.
 		if err := s.Check(ctx, objstore.VerbList); err != nil {
 			yield(objstore.Info{}, err)
 		}

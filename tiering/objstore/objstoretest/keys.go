@@ -60,7 +60,7 @@ func testList(t *testing.T, o Options, s objstore.Store) {
 	require.Equal(t, 3, n)
 }
 
-// testMany passes the page and batch limits.
+// testMany lists and deletes more objects than fit into one page or batch.
 func testMany(t *testing.T, o Options, s objstore.Store) {
 	count := o.Many
 	want := make([]string, count)

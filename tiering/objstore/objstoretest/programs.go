@@ -13,29 +13,29 @@ import (
 // and stops it when the test ends. A missing binary skips the test (see Tool).
 func StartMinIO(t testing.TB) *Server { return start(t, program{name: "minio", command: minioCommand}) }
 
-// StartVersity does the same with a versitygw over its posix backend.
+// StartVersity is like StartMinIO, for a versitygw over its posix backend.
 func StartVersity(t testing.TB) *Server {
 	return start(t, program{name: "versitygw", command: versityCommand})
 }
 
-// StartSeaweedFS does the same with all parts of SeaweedFS in one process. Its
+// StartSeaweedFS is like StartMinIO, for all parts of SeaweedFS in one process. Its
 // master holds further writes back for the first 15 seconds. A test that calls
 // t.Parallel after the start lets other tests use that time.
 func StartSeaweedFS(t testing.TB) *Server {
 	return start(t, program{name: "weed", morePorts: len(seaweedPorts), command: seaweedCommand, cleanUp: removeSeaweedSockets})
 }
 
-// StartGarage does the same with a Garage cluster of one node.
+// StartGarage is like StartMinIO, for a Garage cluster of one node.
 func StartGarage(t testing.TB) *Server {
 	return start(t, program{name: "garage", morePorts: 1, command: garageCommand, setUp: garageSetUp})
 }
 
-// program describes how a server is started.
+// serverProgram describes how a server is started.
 type program struct {
 	name string
-	// morePorts is the number of ports that it needs besides the S3 port.
+	// morePorts is the number of ports that the server needs besides the S3 port.
 	morePorts int
-	// command gets the S3 port first.
+	// command returns the server's arguments and environment. ports[0] is the S3 port.
 	command func(m *Server, ports []int) (args, env []string, err error)
 	// setUp runs once the S3 port answers; it may be nil.
 	setUp func(m *Server) error

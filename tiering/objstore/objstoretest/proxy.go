@@ -48,7 +48,7 @@ func NewProxy(t testing.TB, target string) *Proxy {
 	p.proxy = &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(u)
-			r.Out.Host = r.In.Host // it is signed
+			r.Out.Host = r.In.Host // the signature covers the Host header
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 		ErrorLog:     nil,
@@ -128,7 +128,7 @@ func hangUp(w http.ResponseWriter) {
 	_ = c.Close()
 }
 
-// cutWriter passes so many bytes of a body and aborts the connection at the next.
+// truncatingWriter passes so many bytes of a body and aborts the connection at the next.
 type cutWriter struct {
 	http.ResponseWriter
 	left int64

@@ -23,7 +23,7 @@ type Server struct {
 	// Endpoint is a URL, http://127.0.0.1:PORT.
 	Endpoint             string
 	AccessKey, SecretKey string
-	// Dir holds its data.
+	// Dir holds the server's data.
 	Dir string
 
 	client  *minio.Client
@@ -50,7 +50,7 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// startTimeout is long, for machines that do much else.
+// startTimeout is generous, because test machines may be busy.
 const startTimeout = 60 * time.Second
 
 func start(t testing.TB, p program) *Server {
@@ -134,13 +134,13 @@ func (m *Server) waitReady(p program, exited chan error) error {
 		return err
 	}
 	return until(ctx, exited, func() error {
-		_ = m.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // it may exist from the last turn
+		_ = m.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // an earlier attempt may have created the bucket
 		_, err := m.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	})
 }
 
-// until repeats try until it succeeds, the server exits or ctx ends.
+// retryUntilSuccess repeats try until it succeeds, the server exits or ctx ends.
 func until(ctx context.Context, exited chan error, try func() error) error {
 	for {
 		err := try()
@@ -180,7 +180,7 @@ func (m *Server) Keys(t testing.TB, bucket, prefix string) []string {
 	return keys
 }
 
-// Client is that client.
+// Client returns a minio-go client of the server.
 func (m *Server) Client() *minio.Client { return m.client }
 
 // Host is the endpoint without its scheme.

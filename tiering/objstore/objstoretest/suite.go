@@ -85,7 +85,7 @@ func Run(t *testing.T, o Options, open func(t *testing.T) objstore.Store) {
 	}
 }
 
-// brief are the tests that Options.Brief keeps.
+// briefTests are the tests that Options.Brief keeps.
 var brief = []string{
 	"PutThenGetAndHead", "EmptyObject", "LargeObject", "PutIfAbsent", "PutIfAbsentLarge", "ChecksumIsVerified",
 	"ShortBody", "DeleteIsIdempotent", "SameObject",
@@ -346,7 +346,7 @@ func testConcurrentUse(t *testing.T, o Options, s objstore.Store) {
 				k := key(s, "shared", fmt.Sprint(i%2), fmt.Sprintf("%d-%d", i, j))
 				data := pattern(2000, uint64(i*100+j))
 				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true})
-				for range 10 { // as Guard does
+				for range 10 { // retry, as objstore.Guard does
 					if !errors.Is(err, objstore.ErrConflict) && !(o.DeniesRaces && errors.Is(err, objstore.ErrAccess)) {
 						break
 					}

@@ -19,10 +19,10 @@ import (
 	"strandline/tiering/objstore/s3proto"
 )
 
-// newClient makes the SDK's client with everything off that we do ourselves.
+// newClient creates an SDK client without the features that objstore provides, such as retries.
 func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error) {
 	c := session.Config
-	// The SDK adds the CA bundle of its configuration to such a client only.
+	// The SDK adds the CA bundle of its configuration only to a BuildableClient.
 	buildable := awshttp.NewBuildableClient().WithTransportOptions(s3proto.Tune)
 	opts := []func(*awsconfig.LoadOptions) error{
 		awsconfig.WithHTTPClient(buildable),
@@ -72,7 +72,7 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 // noAcceptEncoding drops a header that the SDK signs and that proxies rewrite,
 // which breaks the signature. The transport asks for no compression anyway.
 func noAcceptEncoding(stack *middleware.Stack) error {
-	_, _ = stack.Finalize.Remove("DisableAcceptEncodingGzip") // fails only where it is absent
+	_, _ = stack.Finalize.Remove("DisableAcceptEncodingGzip") // fails only if the middleware is absent
 	return nil
 }
 
@@ -80,7 +80,7 @@ func noAcceptEncoding(stack *middleware.Stack) error {
 // a signed request cannot follow it.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// answer extracts the store's response from an SDK error.
+// errorResponseOf extracts the store's response from an SDK error.
 func answer(err error) (a s3proto.Answer) {
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) {
@@ -96,12 +96,11 @@ func answer(err error) (a s3proto.Answer) {
 	return a
 }
 
-// fail turns an error of the SDK into ours; nil stays nil.
+// wrapError turns an error of the SDK into an *objstore.Error; nil stays nil.
 func (s *Store) fail(ctx context.Context, op objstore.Verb, key string, err error) error {
 	return s.Fail(ctx, op, key, err, answer(err))
 }
 
-// maybe is nil for an empty header.
 func maybe(s string) *string {
 	if s == "" {
 		return nil

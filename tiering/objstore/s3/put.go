@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/objstore/s3proto"
 )
 
-// unsigned leaves the payload out of the signature: the checksum header, which
+// unsignedPayload leaves the payload out of the signature: the checksum header, which
 // is signed, covers it, and hashing it would read it once more.
 func unsigned(o *s3.Options) {
 	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
@@ -43,7 +43,6 @@ func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
 	return aws.ToString(out.ChecksumCRC32C), s.Confirm(objstore.VerbPut, w.Key, aws.ToString(out.ETag))
 }
 
-// condition is the value of If-None-Match.
 func condition(ifNoneMatch bool) *string {
 	if ifNoneMatch {
 		return aws.String("*")

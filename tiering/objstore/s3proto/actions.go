@@ -7,7 +7,7 @@ type Action struct {
 	Name string
 	// OnBucket: the resource is the bucket, not the objects in it.
 	OnBucket bool
-	// Optional: the tier stores, reads and deletes segments without it.
+	// Optional: the tier stores, reads and deletes segments without this permission.
 	Optional bool
 	Use      string
 }
@@ -24,7 +24,7 @@ var Actions = []Action{
 	{Name: "s3:GetBucketVersioning", OnBucket: true, Optional: true, Use: "warn if the bucket keeps versions"},
 }
 
-// checkPolicy is the remedy for a denied request.
+// policyRemedy is the remedy for a denied request.
 var checkPolicy = func() string {
 	names := map[bool][]string{}
 	for _, a := range Actions {

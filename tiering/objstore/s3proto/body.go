@@ -33,12 +33,12 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Response is the body of a Get: it turns a truncated body into an error.
+// ResponseBody is the body of a Get: it turns a truncated body into an error.
 type Response struct {
 	Body io.ReadCloser
-	// Left is how many bytes are to come; -1: not said.
+	// Left is the number of bytes still expected, or -1 if the length is unknown.
 	Left int64
-	// Fail makes the driver's error of one that reading met.
+	// Fail converts a read error into the driver's error.
 	Fail func(error) error
 }
 

@@ -39,7 +39,7 @@ const (
 // Config says where a bucket is and how to speak to it.
 type Config struct {
 	Bucket string
-	Prefix string // for Location only
+	Prefix string // only reported by Location; never added to keys
 	// Endpoint is a URL, or host:port (https); empty: AWS.
 	Endpoint string
 	// Region: empty is us-east-1 at an endpoint, else the AWS default chain's.
@@ -48,7 +48,7 @@ type Config struct {
 	// AccessKeyID and SecretAccessKey: both empty is the AWS default chain.
 	AccessKeyID, SecretAccessKey, SessionToken string
 	Checksum                                   Checksum // empty: auto
-	StorageClass                               string   // empty: the bucket's
+	StorageClass                               string   // empty: the bucket's default class
 	// PartBytes is rounded up to a whole MiB; 0: DefaultPartBytes.
 	PartBytes int64
 	// PageKeys is the size of a page of List and of a batch of Delete; 0: the
@@ -96,7 +96,7 @@ func (c Config) normalise() (Config, error) {
 		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's s3:// URL", c.Endpoint)
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
-	// A bucket cannot be a host name in front of these.
+	// An IP address or localhost cannot take the bucket as a subdomain.
 	c.PathStyle = c.PathStyle || net.ParseIP(u.Hostname()) != nil || u.Hostname() == "localhost"
 	if c.Region == "" {
 		c.Region = "us-east-1"

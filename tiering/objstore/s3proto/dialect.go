@@ -25,7 +25,7 @@ type dialect struct {
 	versionIDs bool
 }
 
-// conditions says what a store does with If-None-Match, as a warning words it.
+// conditionalWriteSupport says what a store does with If-None-Match, as the verb for a warning.
 type conditions string
 
 const (
@@ -43,7 +43,7 @@ const (
 	versioningUnreadable
 )
 
-// putForm is one way to send a PUT.
+// putForm is the choice of checksum and condition headers for a PUT.
 type putForm struct {
 	checksum    Checksum
 	conditional bool

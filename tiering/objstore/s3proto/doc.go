@@ -7,7 +7,7 @@
 // (a checksum header, a condition, DeleteObjects), the session sends the next form
 // and keeps the one that works. A refused request had no effect, so that is safe.
 //
-// Owns: Config, Session, Sums. May not touch: files, client libraries.
+// Owns: Config, Session, ChecksumHeaders. May not touch: files, client libraries.
 //
 // Goroutines: none that outlive a call. Errors: *objstore.Error.
 package s3proto

@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// verdict is the class and the remedy of an error.
+// errorDiagnosis is the class and the remedy of an error.
 type verdict struct {
 	class  error
 	remedy string
@@ -27,12 +27,12 @@ const (
 	checkClass  = "restore the object and copy it to a storage class with immediate reads; keep lifecycle rules and remote.store.storage.class from archiving this prefix"
 )
 
-// byCode has the error codes of S3, MinIO and others.
+// diagnosisByCode maps the error codes of S3, MinIO and others to a class and a remedy.
 var byCode = map[string]verdict{
 	"NoSuchKey":                          {objstore.ErrNotFound, ""},
 	"NotFound":                           {objstore.ErrNotFound, ""},
 	"NoSuchUpload":                       {objstore.ErrNotFound, ""},
-	"InvalidPart":                        {objstore.ErrNotFound, ""}, // versitygw, of an upload that is no more
+	"InvalidPart":                        {objstore.ErrNotFound, ""}, // versitygw's code for an upload that no longer exists
 	"NoSuchBucket":                       {objstore.ErrNoBucket, checkBucket},
 	"InvalidBucketName":                  {objstore.ErrNoBucket, checkBucket},
 	"PreconditionFailed":                 {objstore.ErrExists, ""},
@@ -82,8 +82,8 @@ var byCode = map[string]verdict{
 	"IllegalLocationConstraintException": {objstore.ErrInvalid, checkRegion},
 }
 
-// byStatus judges answers without a known code, as those to HEAD, which have no
-// body.
+// diagnoseStatus classifies a response without a known error code by its HTTP status.
+// A response to HEAD has no body, and so no code.
 func byStatus(status int) (verdict, bool) {
 	switch {
 	case status == http.StatusNotFound:
@@ -112,12 +112,12 @@ func byStatus(status int) (verdict, bool) {
 	return verdict{}, false
 }
 
-// Answer holds the error fields of a store's response. It is zero if none
+// ErrorResponse holds the error fields of a store's response. It is zero if none
 // arrived.
 type Answer struct {
 	Status        int
 	Code, Message string
-	// Region is where the bucket is, where the answer says so.
+	// Region is the bucket's region, if the response names it.
 	Region string
 }
 
@@ -135,8 +135,8 @@ func (a Answer) judge() (verdict, bool) {
 	return v, ok
 }
 
-// Gone is err, unless it only says that there is nothing to delete: S3 does not
-// say so, but others do.
+// IgnoreNotFound is err, unless it only says that there is nothing to delete: S3 does
+// not say so, but others do.
 func Gone(err error) error {
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil
@@ -149,7 +149,7 @@ func (a Answer) namesChecksum() bool {
 	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
 }
 
-// refusesForm reports whether the same request may pass with other headers. Stores
+// rejectsHeaders reports whether the same request may pass with other headers. Stores
 // word that in many ways, so every refusal counts that names no other cause.
 func (a Answer) refusesForm() bool {
 	v, _ := a.judge()
@@ -160,16 +160,16 @@ func (a Answer) refusesForm() bool {
 	return errors.Is(v.class, objstore.ErrInvalid) && (v.remedy == "" || v.remedy == checkSum)
 }
 
-// refusalError marks the error of an answer for which refusesForm holds.
+// headersRejectedError marks the error of an answer for which rejectsHeaders holds.
 type refusalError struct{ error }
 
 func (r refusalError) Unwrap() error { return r.error }
 
 func refused(err error) bool { return errors.As(err, new(refusalError)) }
 
-// judgeTransport judges errors that came without an answer. mayBeTLS says that the
-// endpoint is http:// and has never answered. Two cases go by the error's text:
-// net/http has no type for a malformed response, nor the AWS SDK for missing credentials.
+// diagnoseTransportError classifies errors without a response. mayBeTLS says that the
+// endpoint is http:// and has never answered. Two cases go by the error's text: net/http has
+// no type for a malformed response, nor the AWS SDK for missing credentials.
 func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 	if where == "" {
 		where = "AWS"

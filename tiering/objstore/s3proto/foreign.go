@@ -12,8 +12,8 @@ import (
 
 const checkGateway = "check remote.store.endpoint, and any proxy or gateway in front of the store"
 
-// foreignError is an answer that cannot be the store's result, such as a gateway's
-// maintenance page. The outcome of the request is unknown.
+// nonS3ResponseError is an answer that cannot be the store's result, such as a
+// gateway's maintenance page. The outcome of the request is unknown.
 type foreignError struct {
 	status int
 	what   string
@@ -23,9 +23,9 @@ func (e foreignError) Error() string {
 	return fmt.Sprintf("the answer has status %d, but is no result of S3: %s", e.status, e.what)
 }
 
-// Confirm fails where the answer to a write lacks its proof: the ETag, or the id of a
-// new upload. S3 sends status 200 before it completes an upload, and the client
-// libraries take a body that ends early as success.
+// CheckWriteResponse fails where the answer to a write lacks its proof: the ETag, or
+// the id of a new upload. S3 sends status 200 before it completes an upload, and the
+// client libraries take a body that ends early as success.
 func (s *Session) Confirm(op objstore.Verb, key, proof string) error {
 	if proof != "" {
 		return nil
@@ -36,17 +36,17 @@ func (s *Session) Confirm(op objstore.Verb, key, proof string) error {
 	}
 }
 
-// foreign returns a foreignError for a page that the client libraries would read as a
-// success, an empty listing or a missing object. The body stays readable.
+// checkS3Response returns a nonS3ResponseError for a response that the client libraries
+// would read as a success, an empty listing or a missing object. The body stays readable.
 func foreign(r *http.Request, resp *http.Response) error {
 	query, success := r.URL.Query(), resp.StatusCode/100 == 2
 	listing, reads := query.Has("list-type"), r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
 	case r.Header.Get("X-Amz-Content-Sha256") == "": // a request for credentials
 		return nil
-	case reads && (query.Has("versioning") || query.Has("location") || query.Has("uploads")): // a store may lack these
+	case reads && (query.Has("versioning") || query.Has("location") || query.Has("uploads")): // a store may not implement these calls
 		return nil
-	case success && r.Method == http.MethodPost && query.Has("uploadId"): // see Confirm
+	case success && r.Method == http.MethodPost && query.Has("uploadId"): // CheckWriteResponse checks a completed upload
 		return nil
 	case success && reads && !listing: // no object of the tier is HTML
 		if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {

@@ -15,23 +15,23 @@ const pageBytesMax = 128 << 20
 
 type listingKey struct{}
 
-// listing checks the pages of one listing of objects or uploads. The client libraries take
+// listingChecker checks the pages of one listing of objects or uploads. The client libraries take
 // some pages that are cut short for the last one, and follow a token that repeats for ever.
 type listing struct {
 	// followed holds the tokens and markers of the pages so far, and ends holds their last entries.
 	followed, ends map[position]bool
 }
 
-// position is a place in a listing. Only uploads have an UploadId.
+// listPosition is a place in a listing. Only uploads have an UploadId.
 type position struct{ Key, UploadId string }
 
-// Listing returns the context for the requests of one listing, which are sent one at a time.
-// A request fails with it unless its page is whole, and is the last or leads further.
+// WithListingCheck returns a context for the sequential requests of one listing. Under it, a
+// request fails if its page is incomplete, or is not the last and makes no progress.
 func Listing(ctx context.Context) context.Context {
 	return context.WithValue(ctx, listingKey{}, &listing{followed: map[position]bool{}, ends: map[position]bool{}})
 }
 
-// page has the fields of ListObjectsV2 and ListMultipartUploads that tell whether a listing is whole.
+// listPage has the fields of ListObjectsV2 and ListMultipartUploads that tell whether a listing is whole.
 type page struct {
 	XMLName                           xml.Name
 	IsTruncated                       *bool
@@ -42,7 +42,7 @@ type page struct {
 	CommonPrefixes                    []struct{ Prefix string }
 }
 
-// checkListing returns a foreignError for a page of a Listing that may hide entries. The body stays readable.
+// checkListing returns a nonS3ResponseError for a page of a listing that may hide entries. The body stays readable.
 func checkListing(r *http.Request, resp *http.Response) error {
 	l, _ := r.Context().Value(listingKey{}).(*listing)
 	query := r.URL.Query()
@@ -65,7 +65,7 @@ func checkListing(r *http.Request, resp *http.Response) error {
 	return nil
 }
 
-// take notes a page, and returns its fault or "".
+// checkPage records a page of a listing, and returns what is wrong with it, or "".
 func (l *listing) take(p *page, ofUploads bool) string {
 	next, entries := position{Key: p.NextContinuationToken}, p.Contents
 	if ofUploads {

@@ -13,8 +13,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Requests are the driver's calls whose form differs between stores. Each sends
-// one request and returns an error made by Session.Fail. The session chooses the
+// DriverCalls are the driver's calls whose form differs between stores. Each sends one
+// request and returns an error made by Session.WrapError. The session chooses the
 // form, and tries another after a refusal.
 type Requests struct {
 	// Put returns the CRC32C header of the answer.
@@ -26,7 +26,6 @@ type Requests struct {
 	Versioned  func(ctx context.Context) (status string, err error)
 }
 
-// Write is one PUT.
 type Write struct {
 	Key         string
 	Body        objstore.Body
@@ -37,7 +36,7 @@ type Write struct {
 	Class       string // storage class
 }
 
-// Class returns the storage class of an upload, "" for the bucket's.
+// StorageClass returns the storage class of an upload, "" for the bucket's.
 func (s *Session) Class(o objstore.PutOptions) string {
 	if o.DefaultClass {
 		return ""
@@ -60,7 +59,7 @@ func (s *Session) learn(change func(*dialect)) {
 	change(&s.dialect)
 }
 
-// PutWhole uploads a body with a single PUT, in the first form that the store takes.
+// PutWhole uploads a body with a single PUT, with the first headers that the store accepts.
 func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
 	o, err := s.withCRC(key, body, o)
 	if err != nil {
@@ -86,7 +85,7 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 	return objstore.Info{}, first
 }
 
-// put sends one PUT. A form that succeeds after a refusal is kept for later ones.
+// put sends one PUT. If its headers succeed after others were refused, later PUTs use them too.
 func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putForm, afterRefusal bool) error {
 	sums, err := s.Sums(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
 	if err != nil {
@@ -110,7 +109,7 @@ func (s *Session) put(ctx context.Context, key string, body objstore.Body, o obj
 	return s.CompareSum(objstore.VerbPut, key, form.checksum, crc, o.CRC32C)
 }
 
-// absent stands in for If-None-Match. It protects an object that is there
+// checkAbsent stands in for If-None-Match. It protects an object that is there
 // already, but does not decide a race.
 func (s *Session) absent(ctx context.Context, key string) error {
 	if _, err := s.Head(ctx, key); err != nil {
@@ -126,8 +125,8 @@ func (s *Session) PartsChecksum() Checksum {
 	return forms[d.partsForm%len(forms)]
 }
 
-// StepFailed takes the error of a step of an upload in parts. After a refusal the
-// next upload uses another checksum, and the error asks for that upload.
+// HandleMultipartError handles a failed request of a multipart upload. If the store refused
+// the headers, it selects the next checksum and returns objstore.ErrRestartUpload.
 func (s *Session) StepFailed(used Checksum, err error) error {
 	if !refused(err) {
 		return err
@@ -163,7 +162,7 @@ func (s *Session) Head(ctx context.Context, key string) (objstore.Info, error) {
 	known := s.known()
 	withChecksum := known.checksum == ChecksumCRC32C && !known.plainHead
 	info, err := s.send.Head(ctx, key, withChecksum)
-	// The checksum of an object under a KMS key takes rights of its own.
+	// Reading the checksum of a KMS-encrypted object needs extra permissions.
 	if withChecksum && (refused(err) || errors.Is(err, objstore.ErrAccess)) {
 		if info, err = s.send.Head(ctx, key, false); Gone(err) == nil {
 			s.learn(func(d *dialect) { d.plainHead = true })
@@ -205,8 +204,8 @@ func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
 	return err
 }
 
-// noRoute reports a 404 for DeleteObjects. A gateway may lack that call, and the client
-// libraries read its answer in different ways.
+// lacksDeleteObjects reports a 404 for DeleteObjects. A gateway may lack that call,
+// and the client libraries read its answer in different ways.
 func noRoute(err error) bool {
 	var page foreignError
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrNoBucket) ||

@@ -60,12 +60,12 @@ func (s *Session) Check(ctx context.Context, op objstore.Verb, keys ...string) e
 	return nil
 }
 
-// Classed is an error of a known class.
+// NewError returns an *objstore.Error of the given class.
 func (s *Session) Classed(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Class: class, Cause: cause}
 }
 
-// refuse returns an ErrInvalid error with a remedy.
+// invalidRequestError returns an ErrInvalid error with a remedy.
 func (s *Session) refuse(op objstore.Verb, key, remedy string, cause error) error {
 	return &objstore.Error{
 		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
@@ -73,14 +73,14 @@ func (s *Session) refuse(op objstore.Verb, key, remedy string, cause error) erro
 	}
 }
 
-// Fail turns an error of the client library into ours; nil stays nil.
+// WrapError turns an error of the client library into an *objstore.Error; nil stays nil.
 func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err error, a Answer) error {
 	if err == nil {
 		return nil
 	}
 	e := &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Cause: err}
 	if ctx.Err() != nil {
-		// The cause says more than the client: a stall, or the caller's end.
+		// The context's cause, a stall or a cancellation, says more than the library's error.
 		e.Class, e.Cause = objstore.ErrUnavailable, context.Cause(ctx)
 		return e
 	}
@@ -92,14 +92,14 @@ func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err er
 		e.Cause = refusalError{err}
 	}
 	if op == objstore.VerbListUploads && v.remedy == checkSum {
-		v.remedy = "" // the store lacks the call itself
+		v.remedy = "" // the store does not implement this call, so the checksum is not at fault
 	}
 	e.Class, e.Remedy = v.class, v.remedy
 	return e
 }
 
-// FailPut is Fail for an upload of body: it tells one that could not be read from
-// a store that failed.
+// WrapPutError is WrapError for an upload. It distinguishes a body that could not be
+// read from a failure of the store.
 func (s *Session) FailPut(ctx context.Context, op objstore.Verb, key string, body *Reader, err error, a Answer) error {
 	if err != nil && body.err != nil && ctx.Err() == nil {
 		return s.Classed(op, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", body.err))
@@ -116,7 +116,7 @@ func (s *Session) CheckParts(key string, size int64) error {
 		fmt.Errorf("%d bytes in parts of %d are over %d parts", size, s.Config.PartBytes, maxParts))
 }
 
-// Range is the header for n bytes from off; "" for all of an object.
+// RangeHeader is the header for n bytes from off; "" for all of an object.
 func (s *Session) Range(key string, off, n int64) (string, error) {
 	switch {
 	case off < 0 || n == 0:
@@ -152,7 +152,7 @@ func (s *Session) Close() error {
 	return nil
 }
 
-// DecodeKey undoes the encoding of a listing.
+// DecodeKey decodes a key that a listing returned URL-encoded.
 func DecodeKey(key string, encoded bool) (string, error) {
 	if !encoded {
 		return key, nil
@@ -169,8 +169,8 @@ func StartAfter(prefix, after string) string {
 	return after
 }
 
-// Listed reports whether a key in a store's answer belongs to the listing. Some
-// stores ignore start-after, SeaweedFS can stray from the prefix, and a key that
+// BelongsToListing reports whether a key in a store's answer belongs to the listing.
+// Some stores ignore start-after, SeaweedFS can stray from the prefix, and a key that
 // ends in a slash is a folder.
 func Listed(key, prefix, after string) bool {
 	return key > after && strings.HasPrefix(key, prefix) && !strings.HasSuffix(key, "/")

@@ -22,7 +22,7 @@ func EncodeCRC(crc uint32) string {
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))
 }
 
-// DecodeCRC is its inverse; false for anything else.
+// DecodeCRC parses a CRC32C header. It returns false if s is malformed.
 func DecodeCRC(s string) (uint32, bool) {
 	b, err := base64.StdEncoding.DecodeString(s)
 	if err != nil || len(b) != 4 {
@@ -31,8 +31,8 @@ func DecodeCRC(s string) (uint32, bool) {
 	return binary.BigEndian.Uint32(b), true
 }
 
-// Sums are the values, in base64, of the headers that make the store verify a
-// body; at most one is set.
+// ChecksumHeaders are the values, in base64, of the headers that make the store verify
+// a body; at most one is set.
 type Sums struct{ CRC32C, SHA256, MD5 string }
 
 // IsCRC reports whether each body carries its CRC32C.
@@ -49,8 +49,8 @@ func (c Checksum) Algorithm() string {
 	return ""
 }
 
-// Sums computes the header for a body whose CRC32C is known. Only sha256 and md5
-// read the body.
+// ChecksumHeaders computes the header for a body whose CRC32C is known. Only sha256
+// and md5 read the body.
 func (s *Session) Sums(op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32) (c Sums, err error) {
 	switch {
 	case sum.IsCRC():
@@ -63,7 +63,7 @@ func (s *Session) Sums(op objstore.Verb, key string, sum Checksum, body objstore
 	return c, err
 }
 
-// sumBody hashes a body. It checks the CRC32C in the same pass, because the store
+// hashBody hashes a body. It checks the CRC32C in the same pass, because the store
 // will not.
 func (s *Session) sumBody(op objstore.Verb, key string, body objstore.Body, want uint32, h hash.Hash) (string, error) {
 	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
@@ -90,12 +90,12 @@ func (s *Session) withCRC(key string, body objstore.Body, o objstore.PutOptions)
 	return o, nil
 }
 
-// CompareSum checks what the store says it has computed; got is "" where it says
-// nothing. Such a store has verified nothing: auto changes to MD5, and crc32c
-// gets a warning.
+// CompareChecksum checks what the store says it has computed; got is "" where it says
+// nothing. Such a store has verified nothing: auto changes to MD5, and crc32c gets a
+// warning.
 func (s *Session) CompareSum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
 	switch {
-	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // each part was compared
+	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // the checksum of each part was already compared
 		return nil
 	case got == "":
 		s.learn(func(d *dialect) {
@@ -112,7 +112,7 @@ func (s *Session) CompareSum(op objstore.Verb, key string, sent Checksum, got st
 	return nil
 }
 
-// Metadata keeps the CRC32C where the store will not.
+// Metadata returns user metadata with the object's CRC32C, if the store will not keep that checksum itself.
 func (c Checksum) Metadata(o objstore.PutOptions) map[string]string {
 	if !o.HasCRC || c == ChecksumCRC32C {
 		return nil

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// Tune sets the transport up. It sets no deadline beyond connecting, because the
-// guard's watchdog ends requests that make no progress.
+// ConfigureTransport sets the transport up. It sets no deadline beyond connecting,
+// because the guard's watchdog ends requests that make no progress.
 func Tune(t *http.Transport) {
 	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext
 	t.TLSHandshakeTimeout = 10 * time.Second
 	t.ExpectContinueTimeout = time.Second
 	t.IdleConnTimeout = 90 * time.Second
-	// More than the guard lets run at once, so a burst finds its connections again.
+	// Keep more idle connections than objstore.Guard uses at once, so that bursts reuse them.
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = 256, 256
 	t.ReadBufferSize, t.WriteBufferSize = 64<<10, 64<<10
 	t.DisableCompression = true
@@ -36,7 +36,7 @@ func Tune(t *http.Transport) {
 	t.TLSClientConfig.NextProtos = []string{"http/1.1"}
 }
 
-// Observe wraps the driver's transport, so that the session sees the parts of an
+// WrapTransport wraps the driver's transport, so that the session sees the parts of an
 // answer that client libraries drop. Close ends the transport's idle connections.
 func (s *Session) Observe(transport http.RoundTripper) http.RoundTripper {
 	if t, ok := transport.(interface{ CloseIdleConnections() }); ok {
@@ -83,8 +83,8 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// plainToTLS matches what Go, nginx, Apache httpd and Tomcat answer to plain HTTP
-// on a TLS port.
+// tlsRequiredPattern matches what Go, nginx, Apache httpd and Tomcat answer to plain
+// HTTP on a TLS port.
 var plainToTLS = regexp.MustCompile(`(?i)to (an )?HTTPS (server|port)|SSL-enabled server|requires TLS`)
 
 // wantsTLS reports whether the answer to a plain request asks for HTTPS. The body
