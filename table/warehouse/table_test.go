@@ -1,0 +1,155 @@
+package warehouse
+
+import (
+	"fmt"
+	"path"
+	"testing"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"strandline/table/rules"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+	"strandline/tiering/objstore/mem"
+)
+
+// T3 to T5.
+func TestOfTwoWritersOnlyOneCommits(t *testing.T) {
+	first := newTable(t)
+	second := first.reopen()
+	require.ErrorIs(t, second.Create(t.Context(), origin), ErrConflict)
+	first.must(first.addRow())
+	require.ErrorIs(t, second.addRow(), ErrConflict)
+	second.must(nil)
+	second.must(second.addRow())
+	require.EqualValues(t, 2, second.offset())
+	require.EqualValues(t, 2, second.summary().Rows)
+}
+
+// T1. Each call to the store fails in turn, before or after its effect.
+func TestRowsAndPositionAreOneCommit(t *testing.T) {
+	hiddenCommits := 0
+	for _, after := range []bool{false, true} {
+		store := faultstore.New(mem.New(), 1)
+		w := openTable(t, Warehouse{Store: store})
+		w.must(w.addRow())
+		for call := 0; ; call++ {
+			before, injected := w.offset(), store.Add(faultstore.Rule{From: call, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: after})
+			err := w.addRow()
+			hit := injected() > 0
+			store.Clear()
+			w.must(nil)
+			require.Equal(t, hit, err != nil, "call %d", call)
+			require.Equal(t, w.offset(), w.summary().Rows, "call %d", call)
+			if !hit {
+				require.Equal(t, before+1, w.offset())
+				break
+			}
+			hiddenCommits += int(w.offset() - before)
+		}
+	}
+	require.Equal(t, 1, hiddenCommits, "only the last write commits")
+}
+
+// T2. The writer has committed the offsets 1 and 2, with one row each.
+func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
+	for name, c := range map[string]struct {
+		parent            int    // the writer's commit on which the engine builds
+		rows              string // in the engine's snapshot; "" for a plain rollback
+		expire, noHistory bool
+		want              int64
+		gap               bool
+	}{
+		"rollback":                             {parent: 1, want: 1},
+		"rewrite":                              {parent: 2, rows: "2", want: 2},
+		"rollback and rewrite":                 {parent: 1, rows: "1", want: 1},
+		"rollback in an earlier metadata file": {parent: 1, rows: "1", expire: true, want: 1},
+		"no history, the same rows":            {parent: 2, rows: "2", expire: true, noHistory: true, want: 2},
+		"no history, other rows":               {parent: 1, rows: "1", expire: true, noHistory: true, want: 2, gap: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTable(t)
+			var own []int64
+			for _, rows := range []string{"1", "2"} {
+				w.must(w.addRow())
+				own = append(own, w.meta.CurrentSnapshot().SnapshotID)
+				require.Equal(t, rows, summaryOf(w.meta.CurrentSnapshot())["total-records"])
+			}
+			head := *w.meta.SnapshotByID(own[c.parent-1])
+			if c.rows != "" {
+				head.SnapshotID, head.ParentSnapshotID, head.SequenceNumber, head.TimestampMs = 7, &own[c.parent-1], 3, w.meta.LastUpdatedMillis()
+				head.Summary = &table.Summary{Operation: table.OpReplace, Properties: iceberg.Properties{"total-records": c.rows}}
+				w.edit(table.NewAddSnapshotUpdate(&head))
+			}
+			w.edit(table.NewSetSnapshotRefUpdate(table.MainBranch, head.SnapshotID, table.BranchRef, 0, 0, 0))
+			if c.expire {
+				w.edit(table.NewRemoveSnapshotsUpdate(own, false))
+			}
+			if versions := w.keys(".metadata.json"); c.noHistory {
+				require.NoError(t, w.files.Delete(t.Context(), versions[:len(versions)-1]...))
+			}
+			var gaps rules.Gaps
+			for _, tbl := range []*Table{w.Table, w.warehouse.Table("events")} { // a running writer and a new one
+				if err := tbl.Load(t.Context()); c.gap {
+					require.ErrorAs(t, err, &gaps)
+					require.Equal(t, rules.Gaps{{Cause: rules.RolledBack, Snapshot: 7, Offsets: []int64{2}}}, gaps)
+				} else {
+					require.NoError(t, err)
+				}
+				require.Equal(t, []int64{c.want}, tbl.Position().Offsets)
+			}
+			if c.gap { // T7
+				w.must(w.Append(t.Context(), nil, w.Position(), gaps))
+				require.EqualValues(t, gaps, w.reopen().Gaps())
+			}
+		})
+	}
+}
+
+func TestATableThatIsNotTheWritersStopsIt(t *testing.T) {
+	for name, update := range map[string]table.Update{
+		"another topic": setProperty(topicKey, "other"),
+		"no position":   table.NewRemovePropertiesUpdate([]string{positionKey}),
+		"bad position":  setProperty(positionKey, "{}"),
+		"moved":         table.NewSetLocationUpdate("mem:///elsewhere"),
+		"later format":  table.NewUpgradeFormatVersionUpdate(3),
+	} {
+		w := newTable(t)
+		w.edit(update)
+		assert.True(t, stops(w.Load(t.Context())), name)
+	}
+}
+
+func TestAWriterNoticesThatItsTableWasReplaced(t *testing.T) {
+	w := newTable(t)
+	require.NoError(t, w.files.Delete(t.Context(), w.keys("")...))
+	require.ErrorIs(t, w.Load(t.Context()), ErrReplaced)
+	require.NoError(t, w.reopen().SetPlainSchema(t.Context(), "{}"))
+	require.ErrorIs(t, w.Load(t.Context()), ErrReplaced)
+}
+
+// T5.
+func TestTheHighestVersionCountsAndTheHintFollows(t *testing.T) {
+	const hintName, versions = "metadata/version-hint.text", 2 * rules.Versions
+	w := newTable(t)
+	read := func(name string) string {
+		text, err := objstore.ReadAll(t.Context(), w.files, tableRoot+name, 1<<20)
+		require.NoError(t, err)
+		return string(text)
+	}
+	for n := 2; n <= versions; n++ {
+		w.put(fmt.Sprintf("metadata/v%d.metadata.json", n), read("metadata/v1.metadata.json"))
+	}
+	for _, c := range []struct {
+		Warehouse
+		hint, kept int
+	}{{Warehouse{ReadOnly: true}, 1, versions}, {Warehouse{NoMaintenance: true}, versions, versions}, {Warehouse{}, versions, rules.Versions}} {
+		c.Store = w.files.Store
+		require.Equal(t, fmt.Sprintf("v%d.metadata.json", versions), path.Base(openTable(t, c.Warehouse).summary().MetadataURL))
+		require.Equal(t, fmt.Sprint(c.hint), read(hintName))
+		require.Len(t, w.keys(".metadata.json"), c.kept)
+	}
+}
