@@ -69,10 +69,8 @@ type Config struct {
 	// RemoteLimit bounds the bytes that are read from the remote tier.
 	RemoteLimit *ratelimit.Limiter
 	Mesh        *peer.Mesh
-	// Endpoint returns the inter-broker listener of a broker.
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
-	LimitHit func(limit string)
-	Logger   *slog.Logger
+	LimitHit    func(limit string)
+	Logger      *slog.Logger
 }
 
 // Queues is one broker's part in all queues. Its methods may be called from several
@@ -108,7 +106,7 @@ func New(cfg Config) *Queues {
 	q.local = &caller{ctx: q.ctx}
 	q.changed.Store(new(make(chan struct{})))
 	q.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: bytesMax, CallsMax: callsMax, Accept: q.accept, Logger: cfg.Logger,
+		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: bytesMax, CallsMax: callsMax, Accept: q.accept, Logger: cfg.Logger,
 	})
 	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.follow))
 	q.streams.Listen()

@@ -36,7 +36,6 @@ type Config struct {
 	Metadata   Metadata
 	Controller watch.Submitter
 	Mesh       *peer.Mesh
-	Endpoint   func(cluster.BrokerID) (peer.Endpoint, bool)
 	// AwaitLeadership waits until this broker leads a partition, if the image says that
 	// it should. It returns false if ctx ends first.
 	AwaitLeadership func(ctx context.Context, tp cluster.TopicPartition) bool

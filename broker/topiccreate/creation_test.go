@@ -82,11 +82,11 @@ func (w *world) broker(t *testing.T, net *memnet.Net, id cluster.BrokerID, openi
 	clients := mesh.Split(l, peer.InterBroker, peer.Guard{})
 	go func() { _, _ = clients.Accept() }()
 	t.Cleanup(func() { _, _ = clients.Close(), mesh.Close() })
+	mesh.ResolveBrokers(func(id cluster.BrokerID) (peer.Endpoint, bool) {
+		return peer.Endpoint{Node: id, Address: names[id] + ":1"}, true
+	})
 	return New(Config{
 		Self: id, Metadata: w, Controller: w, Mesh: mesh, Timeout: 10 * time.Second, DiskFull: func() bool { return false },
-		Endpoint: func(id cluster.BrokerID) (peer.Endpoint, bool) {
-			return peer.Endpoint{Node: id, Address: names[id] + ":1"}, true
-		},
 		AwaitLeadership: func(ctx context.Context, _ cluster.TopicPartition) bool {
 			select {
 			case <-time.After(opening):

@@ -50,9 +50,9 @@ func (s *Submitter) settle(ctx context.Context, topics []string) {
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, b := range s.cfg.Metadata.Image().Brokers() {
-		if to, ok := s.cfg.Endpoint(b.ID); ok && b.Active() && b.ID != s.cfg.Self {
+		if b.Active() && b.ID != s.cfg.Self {
 			// The creation is committed, so a failed call only costs a client a retry.
-			asking.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, settleMethod, settleRequest{topics}) })
+			asking.Go(func() { _, _ = peer.CallBroker[struct{}](ctx, s.cfg.Mesh, b.ID, settleMethod, settleRequest{topics}) })
 		}
 	}
 	s.awaitLeadership(ctx, topics)

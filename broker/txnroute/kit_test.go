@@ -59,9 +59,10 @@ func bubble(t *testing.T, run func(t *testing.T, w *world)) {
 			mesh := peer.New(b, peer.Identity{Node: id})
 			defer mesh.Close()
 			mesh.Split(l, peer.InterBroker, peer.Guard{})
-			b.Router = New(Config{Self: id, Watch: b, Logs: b, Mesh: mesh, Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
+			mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
 				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
-			}})
+			})
+			b.Router = New(Config{Self: id, Watch: b, Logs: b, Mesh: mesh})
 			defer b.Close()
 			w.brokers[id] = b
 		}

@@ -35,12 +35,10 @@ const LimitCalls = "transaction.calls"
 
 // Config configures a Router.
 type Config struct {
-	Self  cluster.BrokerID
-	Watch Watch
-	Logs  Logs
-	Mesh  *peer.Mesh
-	// Endpoint returns the inter-broker listener of a broker.
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Self     cluster.BrokerID
+	Watch    Watch
+	Logs     Logs
+	Mesh     *peer.Mesh
 	LimitHit func(limit string) // optional
 	Logger   *slog.Logger       // nil: none
 }
@@ -80,7 +78,7 @@ func New(cfg Config) *Router {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.changed.Store(new(make(chan struct{})))
 	r.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: bytesMax, CallsMax: callsMax, Accept: r.accept, Logger: cfg.Logger,
+		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: bytesMax, CallsMax: callsMax, Accept: r.accept, Logger: cfg.Logger,
 	})
 	r.unsubscribe = cfg.Watch.Subscribe(r.follow)
 	r.streams.Listen()

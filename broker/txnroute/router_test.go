@@ -232,7 +232,7 @@ func TestMalformedCallEndsTheStream(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		topic, _ := w.img.Load().Topic("t")
 		whole := markerCall{to: []tenure{{tp: cluster.TopicPartition{Topic: topic.ID, Partition: 1}}}}.appendTo(nil)
-		to, _ := w.brokers[1].cfg.Endpoint(2)
+		to, _ := w.brokers[1].cfg.Mesh.Broker(2)
 		for size := range whole {
 			c, _, err := w.brokers[1].cfg.Mesh.Open(t.Context(), to, streamKind)
 			require.NoError(t, err)

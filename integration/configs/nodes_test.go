@@ -20,6 +20,7 @@ import (
 	"strandline/broker/replicas"
 	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
+	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/server/serve"
@@ -248,7 +249,10 @@ var nodeRows = map[string]func(t *testing.T){
 			with(t, "node.security.transition="+step, "controller.listener.names=CONTROLLER",
 				"listeners=PLAINTEXT://127.0.0.1:0,OTHER://"+other, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
 			mesh := peer.New(peer.TCP{}, peer.Identity{})
-			require.Equal(t, served, mesh.Ping(t.Context(), peer.Endpoint{Node: 1, Address: other}), step)
+			mesh.ResolveBrokers(func(cluster.BrokerID) (peer.Endpoint, bool) {
+				return peer.Endpoint{Node: 1, Address: other}, true
+			})
+			require.Equal(t, served, mesh.Ping(t.Context(), 1), step)
 			require.NoError(t, mesh.Close())
 		}
 	},

@@ -91,6 +91,7 @@ type Mesh struct {
 	wg      sync.WaitGroup
 
 	security           Security
+	resolve            func(cluster.BrokerID) (Endpoint, bool)
 	strangersMax       func() int
 	dialLog, acceptLog *rate.Limiter
 	offering           sync.Map // the Endpoints that this node offers connections to

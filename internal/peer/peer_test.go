@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -44,6 +45,24 @@ func TestEachCallGetsItsOwnReply(t *testing.T) {
 		})
 	}
 	calls.Wait()
+}
+
+func TestCallsByBrokerID(t *testing.T) {
+	a, _, _ := listening(t, 1, "c")
+	_, to, _ := listening(t, 2, "c")
+	a.ResolveBrokers(func(id cluster.BrokerID) (Endpoint, bool) { return to, id == 2 })
+	sums, errs := make([]int, 2), make([]error, 2)
+	var started sync.WaitGroup
+	started.Add(2)
+	AskAll(slices.All([]cluster.BrokerID{2, 3}), func(i int, id cluster.BrokerID) {
+		started.Done()
+		started.Wait() // returns only if the calls run concurrently
+		sums[i], errs[i] = CallBroker[int](t.Context(), a, id, "add", 4)
+	})
+	require.Equal(t, []int{5, 0}, sums)
+	require.Equal(t, []error{nil, ErrNoAddress}, errs)
+	_, err := a.OpenBroker(t.Context(), 3, "any")
+	require.ErrorIs(t, err, ErrNoAddress)
 }
 
 func TestErrorsSayWhetherAHandlerRan(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"strandline/internal/cluster"
 )
 
 const pingMethod = "broker.ping"
@@ -16,8 +18,8 @@ func (m *Mesh) AnswerPings() {
 
 // Ping reports whether a broker answers. Any answer counts, since an earlier release
 // answers that it lacks the method.
-func (m *Mesh) Ping(ctx context.Context, to Endpoint) bool {
-	_, err := Call[struct{}](ctx, m, to, pingMethod, struct{}{})
+func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
+	_, err := CallBroker[struct{}](ctx, m, to, pingMethod, struct{}{})
 	return err == nil || errors.As(err, new(*RemoteError))
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // slowBarriersMax is how many Raft barriers in a row may take a quarter of the session
@@ -101,20 +102,14 @@ func (s succession) reaching(id cluster.BrokerID) (count int) {
 func (n *Node) dialAll(ctx context.Context, limit time.Duration) (reached []cluster.BrokerID) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var (
-		mu    sync.Mutex
-		dials sync.WaitGroup
-	)
-	for _, to := range n.others() {
-		dials.Go(func() {
-			if c, _, err := n.cfg.Mesh.Open(ctx, to, streamPresence); err == nil {
-				_ = c.Close()
-				mu.Lock()
-				defer mu.Unlock()
-				reached = append(reached, to.Node)
-			}
-		})
-	}
-	dials.Wait()
+	var mu sync.Mutex
+	peer.AskAll(slices.All(n.others()), func(_ int, to peer.Endpoint) {
+		if c, _, err := n.cfg.Mesh.Open(ctx, to, streamPresence); err == nil {
+			_ = c.Close()
+			mu.Lock()
+			defer mu.Unlock()
+			reached = append(reached, to.Node)
+		}
+	})
 	return reached
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,23 +64,17 @@ func (n *Node) canvass(ctx context.Context, q outlookQuery, wanted func(cluster.
 	if n.cfg.Mesh == nil {
 		return nil
 	}
-	var (
-		mu    sync.Mutex
-		calls sync.WaitGroup
-	)
-	for _, to := range n.others() {
+	var mu sync.Mutex
+	peer.AskAll(slices.All(n.others()), func(_ int, to peer.Endpoint) {
 		if !wanted(to.Node) {
-			continue
+			return
 		}
-		calls.Go(func() {
-			if o, err := peer.Call[outlook](ctx, n.cfg.Mesh, to, methodOutlook, q); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers = append(answers, o)
-			}
-		})
-	}
-	calls.Wait()
+		if o, err := peer.Call[outlook](ctx, n.cfg.Mesh, to, methodOutlook, q); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			answers = append(answers, o)
+		}
+	})
 	return answers
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/internal/cluster"
@@ -141,14 +140,10 @@ func (n *Node) places() (all []peer.Endpoint) {
 func (n *Node) survey(ctx context.Context) *view {
 	places := n.places()
 	v := &view{sightings: make([]sighting, len(places))}
-	var wg sync.WaitGroup
-	for i, at := range places {
-		wg.Go(func() {
-			c, err := n.hello(ctx, at.Address)
-			v.sightings[i] = sighting{at: at, card: c, err: err}
-		})
-	}
-	wg.Wait()
+	peer.AskAll(slices.All(places), func(i int, at peer.Endpoint) {
+		c, err := n.hello(ctx, at.Address)
+		v.sightings[i] = sighting{at: at, card: c, err: err}
+	})
 	v.self = n.card()
 	for _, s := range slices.Backward(v.sightings) { // the likeliest address wins
 		if s.card.Running && s.card.ClusterID == v.self.ClusterID && s.card.Node.ID == s.at.Node && s.at.Node != n.id {

@@ -69,10 +69,11 @@ func (k *kit) start(id cluster.BrokerID) *Registry {
 	l, err := host.Listen(":9092")
 	require.NoError(k, err)
 	mesh := peer.New(host, peer.Identity{Node: id})
+	mesh.ResolveBrokers(endpoint)
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	k.Cleanup(func() { _ = mesh.Close() })
 	return New(Config{
-		Self: id, Mesh: mesh, Endpoint: endpoint, Image: k.meta.Image, Submit: k.submit, Now: time.Now,
+		Self: id, Mesh: mesh, Image: k.meta.Image, Submit: k.submit, Now: time.Now,
 		CatchUp: func(context.Context) error { return failIf(&k.noController) },
 		NewTopic: func(_ *image.Image, tiered bool) request.NewTopic {
 			return request.NewTopic{Configs: map[string]string{image.TierKey: fmt.Sprint(tiered)}}

@@ -37,7 +37,8 @@ func (r *Registry) askToChange(ctx context.Context, q changeRequest) verdict {
 	}
 	v, err := callLeader[verdict](ctx, r, q.Tenure, changeMethod, q)
 	if err != nil {
-		return verdict{Failure: err.Error(), Unknown: !errors.As(err, new(*peer.DialError)) && !errors.As(err, new(*peer.RemoteError))}
+		unsent := errors.Is(err, peer.ErrNoAddress) || errors.As(err, new(*peer.DialError))
+		return verdict{Failure: err.Error(), Unknown: !unsent && !errors.As(err, new(*peer.RemoteError))}
 	}
 	return v
 }

@@ -33,7 +33,6 @@ type Config struct {
 	Submit   func(context.Context, request.Request) (request.Result, error)
 	NewTopic func(img *image.Image, tiered bool) request.NewTopic
 	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 	Replica  func(cluster.TopicPartition) (*partition.Partition, error)
 	// HasStore reports whether the cluster uses a store. It fails unless the store is known to be this cluster's.
 	HasStore func(context.Context) (bool, error)
@@ -264,8 +263,7 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method s
 			}
 		}
 	}()
-	to, _ := r.cfg.Endpoint(at.Leader)
-	reply, err = peer.Call[Reply](ctx, r.cfg.Mesh, to, method, q)
+	reply, err = peer.CallBroker[Reply](ctx, r.cfg.Mesh, at.Leader, method, q)
 	if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Unserved {
 		return reply, fmt.Errorf("broker %d leads %s, and is starting or needs an upgrade: %w", at.Leader, cluster.SchemasTopic, err)
 	} else if err != nil {

@@ -18,7 +18,7 @@ func (n *Node) startBackup(context.Context) error {
 		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, Queues: n.groups.AllQueues, NewQueues: n.groups.NewQueues(), OffsetsTopic: groupcoord.Topic,
 		Damage: n.remote.Damage, Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
-	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint, OnFullDisks: n.replicas.Space.OnFullDisks}
+	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, OnFullDisks: n.replicas.Space.OnFullDisks}
 	n.flushes.Answer()
 	n.registry.MustRegister(n.backup.Collectors()...)
 	n.backup.Start(n.flushes.MakeRoom)

@@ -32,7 +32,7 @@ func (n *Node) announceConsole() {
 
 // openConsole serves the users of other nodes' consoles too, even if this node's is off.
 func (n *Node) openConsole(context.Context) error {
-	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Endpoint: n.brokerEndpoint, Adopt: n.server.Adopt})
+	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Adopt: n.server.Adopt})
 	if n.door == nil {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (n *Node) newForwarder() *forward.Forwarder {
 	n.metrics.DeclareLimit(forward.LimitBuffer)
 	return forward.New(forward.Config{
 		Self: cluster.BrokerID(b.NodeID), Settings: b.Bucket, RequestBytesMax: int(b.SocketRequestMaxBytes), Image: n.meta.Image, Bundles: n.bundles,
-		Mesh: n.mesh, Endpoint: n.brokerEndpoint, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Mesh: n.mesh, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 }
 

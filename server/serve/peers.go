@@ -27,6 +27,7 @@ func (n *Node) openMesh(context.Context) (err error) {
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
 	n.mesh.Secure(n.nodeAuth.Security())
 	n.mesh.LimitStrangers(n.descriptors.Arrivals)
+	n.mesh.ResolveBrokers(n.brokerEndpoint)
 	n.mesh.AnswerPings()
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
 	return nil
@@ -45,11 +46,6 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 	}
 	l, ok := b.Listener(n.cfg.Broker.InterBrokerListener)
 	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))), InterBroker: true}, ok
-}
-
-func (n *Node) pingBroker(ctx context.Context, id cluster.BrokerID) bool {
-	to, _ := n.brokerEndpoint(id)
-	return n.mesh.Ping(ctx, to)
 }
 
 // findOwnHost fills in the hosts that an observer's configuration leaves empty, with

@@ -32,7 +32,7 @@ func (n *Node) newQueues() *queuecoord.Queues {
 			return config.EffectiveTopic(api.Layers(&b, img, t))
 		},
 		SessionsMax: int(b.Groups.Share.MaxSessions), RemoteLimit: &n.tierLimits.fetch,
-		Mesh: n.mesh, Endpoint: n.brokerEndpoint, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Mesh: n.mesh, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.metrics.DeclareLimit(queuecoord.LimitSessions)
 	n.registry.MustRegister(queues)

@@ -11,7 +11,7 @@ import (
 // offerRecovery prepares `tier recover` and `tier resume`.
 func (n *Node) offerRecovery(context.Context) error {
 	coordinators := recovery.Coordinators{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh,
 		CreateTopic: n.handler.CreateGroupsTopic, OffsetsTopic: groupcoord.Topic, Restore: n.groups.Restore, RestoreShare: n.groups.RestoreQueues,
 	}
 	coordinators.Answer()

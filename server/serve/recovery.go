@@ -49,7 +49,7 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 func (n *Node) startGuard(ctx context.Context) (err error) {
 	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
 		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		Mesh: n.mesh, Endpoint: n.brokerEndpoint, Released: n.offer, Logger: n.cfg.Logger,
+		Mesh: n.mesh, Released: n.offer, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("recording the pending comparison with the object store: %w", err)}

@@ -32,7 +32,7 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Ping: n.pingBroker, Failed: n.failed, ReplicaLimit: n.descriptors.ReplicaLimit,
+		Cluster: peers, Ping: n.mesh.Ping, Failed: n.failed, ReplicaLimit: n.descriptors.ReplicaLimit,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
 		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,

@@ -47,12 +47,9 @@ func (n *Node) startReplication(context.Context) error {
 }
 
 func (n *Node) replicationSource(id cluster.BrokerID) (s replication.Source) {
-	s.Node = id
+	s.Endpoint, _ = n.mesh.Broker(id)
 	if b, ok := n.meta.Image().Broker(id); ok {
 		s.Epoch = b.Epoch
-	}
-	if e, ok := n.brokerEndpoint(id); ok {
-		s.Endpoint = e
 	}
 	return s
 }

@@ -25,7 +25,7 @@ import (
 func (n *Node) serve(context.Context) error {
 	var leads api.Leadership
 	submits := topiccreate.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh,
 		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
 	}
 	if n.cfg.Broker.MayCluster() {
@@ -37,7 +37,7 @@ func (n *Node) serve(context.Context) error {
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageOrSchemas(), Act: n.act,
-		AskLeader: n.askLeader(), Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		AskLeader: n.askLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
@@ -65,15 +65,9 @@ func (n *Node) serve(context.Context) error {
 	return nil
 }
 
-// askLeader returns api.Config.AskLeader.
-func (n *Node) askLeader() func(context.Context, cluster.BrokerID, api.Forwarded) ([]byte, error) {
-	return func(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
-		to, ok := n.brokerEndpoint(id)
-		if !ok {
-			return nil, fmt.Errorf("broker %d has no inter-broker listener", id)
-		}
-		return peer.Call[[]byte](ctx, n.mesh, to, api.ForwardMethod, f)
-	}
+// askLeader forwards a client's request to the broker that leads its partitions.
+func (n *Node) askLeader(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
+	return peer.CallBroker[[]byte](ctx, n.mesh, id, api.ForwardMethod, f)
 }
 
 // followQuotas applies the stored quotas, now and whenever they change.

@@ -64,7 +64,7 @@ func (n *Node) startSchemas() error {
 	n.schemas.log = registrycoord.New(registrycoord.Config{
 		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
 		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
-		Mesh:     n.mesh, Endpoint: n.brokerEndpoint, Replica: n.replicas.Get, Now: n.cfg.Now,
+		Mesh:     n.mesh, Replica: n.replicas.Get, Now: n.cfg.Now,
 		HasStore: func(ctx context.Context) (has bool, err error) {
 			if has = n.backup.Wanted(); has && n.ownership.MayWrite() != nil {
 				_, err = n.ownership.Check(ctx)

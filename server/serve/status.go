@@ -14,7 +14,7 @@ import (
 func (n *Node) newReporter() *status.Reporter {
 	return &status.Reporter{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Broker: &n.cfg.Broker, Version: n.cfg.Version, Now: n.cfg.Now,
-		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Endpoint: n.brokerEndpoint, Serving: n.ready.Load, Authorizer: n.authorizer, Audit: n.audit,
+		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Serving: n.ready.Load, Authorizer: n.authorizer, Audit: n.audit,
 		Logger: n.cfg.Logger, LogLevel: n.cfg.LogLevel, ReplicaLimit: n.descriptors.ReplicaLimit(),
 	}
 }

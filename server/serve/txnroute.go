@@ -14,7 +14,7 @@ import (
 // the coordinators that use it.
 func (n *Node) startRouter(context.Context) error {
 	n.router = txnroute.New(txnroute.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Watch: n.meta, Logs: markerLogs{n}, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Watch: n.meta, Logs: markerLogs{n}, Mesh: n.mesh,
 		LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.onClose("calls of transactions", func(context.Context) error { return n.router.Close() })

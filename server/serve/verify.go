@@ -12,7 +12,7 @@ import (
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
 		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
-		Remote: n.remote, Save: n.repairs.Save, Self: n.status.Self, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		Remote: n.remote, Save: n.repairs.Save, Self: n.status.Self, Mesh: n.mesh,
 	})
 	n.onClose("verify", func(context.Context) error {
 		v.Close()
@@ -27,7 +27,7 @@ func (n *Node) newVerifier() *verify.Service {
 func (n *Node) openRepairs(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),
-		Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint, Files: n.storeFiles(),
+		Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Files: n.storeFiles(),
 		Replica: replicaAs(n, func(p *partition.Partition) *partition.Partition { return p }),
 		Permit:  n.location.MayUpload, Limit: &n.tierLimits.copy, Scratch: n.scratch.Create, UploadDeadline: n.cfg.Broker.TierUploadDeadline,
 		Logger: n.cfg.Logger, Now: n.cfg.Now,

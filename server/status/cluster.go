@@ -14,6 +14,7 @@ import (
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -42,11 +43,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 			r.listCopies(q.img, p, offline)
 		}
 	}
-	var asking sync.WaitGroup
-	for i := range c.Nodes {
-		asking.Go(func() { r.probeNode(ctx, q, &c.Nodes[i], offline[c.Nodes[i].ID]) })
-	}
-	asking.Wait()
+	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) { r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]) })
 	return c, nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"syscall"
 	"time"
 
@@ -82,17 +82,13 @@ func (s share[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster
 	}
 	brokers := q.img.Brokers()
 	replies, errs := make([]T, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i, b := range brokers {
-		asking.Go(func() {
-			if b.ID == r.Self {
-				replies[i], errs[i] = s.of(r, req)
-			} else {
-				replies[i], errs[i] = askNode[T](ctx, r, q.img, b.ID, s.method, req)
-			}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(slices.All(brokers), func(i int, b *image.Broker) {
+		if b.ID == r.Self {
+			replies[i], errs[i] = s.of(r, req)
+		} else {
+			replies[i], errs[i] = askNode[T](ctx, r, q.img, b.ID, s.method, req)
+		}
+	})
 	answers := map[cluster.BrokerID]T{}
 	var unanswered []report.Unanswered
 	for i, b := range brokers {
@@ -108,13 +104,13 @@ func (s share[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster
 // askNode calls another node on its inter-broker listener, or on its controller
 // listener if it has no other. Its errors are short enough for a table.
 func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id cluster.BrokerID, method string, req any) (reply T, err error) {
-	to, ok := r.Endpoint(id)
-	if !ok {
+	to, err := r.Mesh.Broker(id)
+	if err != nil {
 		node, _ := img.Node(id)
-		to = peer.Endpoint{Node: id, Address: node.Address}
+		to.Address = node.Address
 	}
 	if to.Address == "" {
-		return reply, errors.New("it has registered no address")
+		return reply, peer.ErrNoAddress
 	}
 	limit := answerMax + time.Duration(img.Holding(id).Replicas/replicasPerSecond)*time.Second
 	if b, ok := img.Broker(id); ok && b.Fenced {

@@ -97,6 +97,7 @@ func (k *kit) listen(id cluster.BrokerID) *peer.Mesh {
 	l, err := host.Listen(":9092")
 	require.NoError(k, err)
 	mesh := peer.New(host, peer.Identity{Node: id})
+	mesh.ResolveBrokers(endpoint)
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	k.Cleanup(func() { _ = mesh.Close() })
 	return mesh
@@ -104,7 +105,7 @@ func (k *kit) listen(id cluster.BrokerID) *peer.Mesh {
 
 func (k *kit) reporter(id cluster.BrokerID, mesh *peer.Mesh) *Reporter {
 	return &Reporter{
-		Self: id, Mesh: mesh, Endpoint: endpoint, Meta: k.meta, Broker: &config.Broker{}, Disks: &disk.Watchdog{}, Now: time.Now,
+		Self: id, Mesh: mesh, Meta: k.meta, Broker: &config.Broker{}, Disks: &disk.Watchdog{}, Now: time.Now,
 		Logger: slog.New(slog.DiscardHandler), LogLevel: new(slog.LevelVar), Serving: func() bool { return true },
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"sync"
 
 	"strandline/admin/report"
 	"strandline/broker/loglevel"
@@ -48,20 +47,16 @@ func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error)
 		return nil, fmt.Errorf("the cluster has no node %s; see `strandline cluster status`", only)
 	}
 	req, levels := logLevelRequest{Level: query.Get("level")}, make([]report.LogLevel, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() {
-			var err error
-			if levels[i].Node = id; id == r.Self {
-				levels[i].Level, err = r.ownLogLevel(ctx, peer.Identity{}, req)
-			} else {
-				levels[i].Level, err = askNode[string](ctx, r, img, id, logLevelMethod, req)
-			}
-			if err != nil {
-				levels[i].Error = err.Error()
-			}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(slices.All(ids), func(i int, id cluster.BrokerID) {
+		var err error
+		if levels[i].Node = id; id == r.Self {
+			levels[i].Level, err = r.ownLogLevel(ctx, peer.Identity{}, req)
+		} else {
+			levels[i].Level, err = askNode[string](ctx, r, img, id, logLevelMethod, req)
+		}
+		if err != nil {
+			levels[i].Error = err.Error()
+		}
+	})
 	return levels, nil
 }

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -32,17 +32,13 @@ func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []req
 	}
 	receivers := slices.Sorted(maps.Keys(probes))
 	answers := make([]report.Probed, len(receivers))
-	var asking sync.WaitGroup
-	for i, id := range receivers {
-		asking.Go(func() {
-			if probe := (report.Probe{Partitions: probes[id]}); id == r.Self {
-				answers[i] = r.probed(probe)
-			} else { // the controller reports a broker that is down
-				answers[i], _ = askNode[report.Probed](ctx, r, img, id, report.ProbeMethod, probe)
-			}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(slices.All(receivers), func(i int, id cluster.BrokerID) {
+		if probe := (report.Probe{Partitions: probes[id]}); id == r.Self {
+			answers[i] = r.probed(probe)
+		} else { // the controller reports a broker that is down
+			answers[i], _ = askNode[report.Probed](ctx, r, img, id, report.ProbeMethod, probe)
+		}
+	})
 	var cutOff []string
 	for i, id := range receivers {
 		for n, c := range answers[i].Copies {

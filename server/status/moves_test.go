@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
@@ -21,7 +20,7 @@ func (m withImage) Image() *image.Image { return m.img }
 
 func TestMovesHaveNoSizesWhileALeaderIsSilent(t *testing.T) {
 	img := pausedImage(t, "shop")
-	r := &Reporter{Self: 2, Meta: withImage{img: img}, Endpoint: func(cluster.BrokerID) (peer.Endpoint, bool) { return peer.Endpoint{}, false }}
+	r := &Reporter{Self: 2, Meta: withImage{img: img}, Mesh: peer.New(nil, peer.Identity{Node: 2})}
 	require.NotNil(t, r.MoveSizes(t.Context()), "a fenced broker leads nothing")
 
 	b, _ := img.Broker(1)

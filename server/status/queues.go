@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -52,25 +53,21 @@ func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []g
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
 		}
 	}
-	var asking sync.WaitGroup
-	for leader, indexes := range byLeader {
-		asking.Go(func() {
-			var asked []queueQuestion
-			for _, i := range indexes {
-				asked = append(asked, queueQuestion{stored[i].QueueKey, stored[i].Start})
-			}
-			var answers []ledQueue // a leader that gives none leaves the lag unknown
-			if leader == r.Self {
-				answers, _ = r.ledQueues(ctx, peer.Identity{}, asked)
-			} else {
-				answers, _ = askNode[[]ledQueue](ctx, r, img, leader, queuesMethod, asked)
-			}
-			for n, i := range indexes[:min(len(indexes), len(answers))] {
-				led[i] = answers[n]
-			}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(maps.All(byLeader), func(leader cluster.BrokerID, indexes []int) {
+		var asked []queueQuestion
+		for _, i := range indexes {
+			asked = append(asked, queueQuestion{stored[i].QueueKey, stored[i].Start})
+		}
+		var answers []ledQueue // a leader that gives none leaves the lag unknown
+		if leader == r.Self {
+			answers, _ = r.ledQueues(ctx, peer.Identity{}, asked)
+		} else {
+			answers, _ = askNode[[]ledQueue](ctx, r, img, leader, queuesMethod, asked)
+		}
+		for n, i := range indexes[:min(len(indexes), len(answers))] {
+			led[i] = answers[n]
+		}
+	})
 	states := make([]report.Queue, len(stored))
 	for i, s := range stored {
 		t, _ := img.TopicByID(s.Topic)

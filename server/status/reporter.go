@@ -66,9 +66,7 @@ type Reporter struct {
 	// Authorizer is nil without authorizer.class.name.
 	Authorizer *authorizer.Authorizer
 	Audit      *audit.Log
-	// Endpoint returns the inter-broker listener that a broker registered.
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
-	Serving  func() bool // false while the node starts or stops
+	Serving    func() bool // false while the node starts or stops
 
 	// These two are set later, and stay nil without the broker role.
 	Replicas *replicas.Manager

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -38,24 +39,20 @@ func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartit
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), watermarksPatience)
 	defer cancel()
-	var asking sync.WaitGroup
 	var mu sync.Mutex
-	for leader, asked := range elsewhere {
-		asking.Go(func() {
-			marks, err := askNode[[]cluster.Offset](ctx, r, img, leader, watermarksMethod, asked)
-			if err != nil || len(marks) != len(asked) {
-				return
+	peer.AskAll(maps.All(elsewhere), func(leader cluster.BrokerID, asked []cluster.TopicPartition) {
+		marks, err := askNode[[]cluster.Offset](ctx, r, img, leader, watermarksMethod, asked)
+		if err != nil || len(marks) != len(asked) {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for i, mark := range marks {
+			if mark >= 0 {
+				ends[asked[i]] = mark
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			for i, mark := range marks {
-				if mark >= 0 {
-					ends[asked[i]] = mark
-				}
-			}
-		})
-	}
-	asking.Wait()
+		}
+	})
 	return ends
 }
 

@@ -55,9 +55,8 @@ type Flushed struct {
 type Flushes struct {
 	Keeper *Keeper
 	// CatchUp returns once the metadata has all that the controller has committed.
-	CatchUp  func(context.Context) error
-	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	CatchUp func(context.Context) error
+	Mesh    *peer.Mesh
 	// OnFullDisks describes the replicas for which FlushFullDisks flushes.
 	OnFullDisks func() []partition.Status
 
@@ -195,28 +194,24 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 	}
 	ctx, cancel := context.WithTimeout(ctx, advanceMax+time.Second)
 	defer cancel()
-	var asking sync.WaitGroup
-	for broker, items := range shares {
-		asking.Go(func() {
-			if broker == f.Keeper.self() {
-				f.Keeper.Advance(ctx, items)
+	peer.AskAll(maps.All(shares), func(broker cluster.BrokerID, items []Item) {
+		if broker == f.Keeper.self() {
+			f.Keeper.Advance(ctx, items)
+			return
+		}
+		why := "it has no leader; see `strandline cluster status`"
+		if broker != cluster.NoBroker {
+			answer, err := peer.CallBroker[[]Item](ctx, f.Mesh, broker, methodFlush, items)
+			if err == nil {
+				copy(items, answer)
 				return
 			}
-			why := "it has no leader; see `strandline cluster status`"
-			if broker != cluster.NoBroker {
-				answer, err := f.ask(ctx, broker, items)
-				if err == nil {
-					copy(items, answer)
-					return
-				}
-				why = fmt.Sprintf("broker %d is down or needs an upgrade: %v", broker, err)
-			}
-			for i := range items {
-				items[i].Held, items[i].Why = broker == cluster.NoBroker, why
-			}
-		})
-	}
-	asking.Wait()
+			why = fmt.Sprintf("broker %d is down or needs an upgrade: %v", broker, err)
+		}
+		for i := range items {
+			items[i].Held, items[i].Why = broker == cluster.NoBroker, why
+		}
+	})
 	for _, broker := range slices.Sorted(maps.Keys(shares)) {
 		after = append(after, shares[broker]...)
 	}

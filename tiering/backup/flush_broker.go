@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -47,15 +46,6 @@ func (f *Flushes) Answer() {
 		}
 		return f.Keeper.Advance(ctx, items), nil
 	})
-}
-
-// advanceOnBroker calls Writer.AdvanceFlush on another broker.
-func (f *Flushes) ask(ctx context.Context, broker cluster.BrokerID, items []Item) ([]Item, error) {
-	to, ok := f.Endpoint(broker)
-	if !ok {
-		return nil, errors.New("it has registered no address")
-	}
-	return peer.Call[[]Item](ctx, f.Mesh, to, methodFlush, items)
 }
 
 const advanceMax = 20 * time.Second

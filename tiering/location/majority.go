@@ -3,8 +3,10 @@ package location
 import (
 	"context"
 	"fmt"
-	"sync"
+	"slices"
 	"time"
+
+	"strandline/internal/peer"
 )
 
 // claimsValidFor is how long the brokers' answers about their claims are used.
@@ -26,21 +28,17 @@ func (c *Checker) askClaims(ctx context.Context) claims {
 	}
 	sum = claims{}
 	self := c.cfg.Mesh.Self().Node
-	var asking sync.WaitGroup
-	for _, b := range c.cfg.Others() {
-		asking.Go(func() {
-			d, err := c.describe(ctx, b.Endpoint)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if d.Holds {
-				sum.held++
-				sum.lowerHolds = sum.lowerHolds || b.Unfenced && b.Node < self
-			} else if err == nil {
-				sum.not++
-			}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(slices.All(c.cfg.Others()), func(_ int, b Broker) {
+		d, err := c.describe(ctx, b.Endpoint)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if d.Holds {
+			sum.held++
+			sum.lowerHolds = sum.lowerHolds || b.Unfenced && b.Node < self
+		} else if err == nil {
+			sum.not++
+		}
+	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sum.at = time.Now(); ctx.Err() == nil {

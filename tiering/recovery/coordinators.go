@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 
 	"strandline/broker/group"
 	"strandline/internal/cluster"
@@ -24,9 +25,8 @@ type Coordinators struct {
 	Self  cluster.BrokerID
 	Image func() *image.Image
 	// CatchUp returns once the metadata has all that the controller has committed.
-	CatchUp  func(context.Context) error
-	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	CatchUp func(context.Context) error
+	Mesh    *peer.Mesh
 	// CreateTopic creates OffsetsTopic unless it exists.
 	CreateTopic  func(context.Context)
 	OffsetsTopic string
@@ -73,10 +73,9 @@ func (c Coordinators) send(ctx context.Context, r restoredOffsets) error {
 	if leader == c.Self {
 		return c.restore(ctx, r)
 	}
-	to, ok := c.Endpoint(leader)
-	if !ok {
+	_, err := peer.CallBroker[bool](ctx, c.Mesh, leader, methodRestoreOffsets, r)
+	if errors.Is(err, peer.ErrNoAddress) {
 		return group.ErrCoordinatorNotAvailable
 	}
-	_, err := peer.Call[bool](ctx, c.Mesh, to, methodRestoreOffsets, r)
 	return err
 }

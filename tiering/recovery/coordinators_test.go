@@ -27,15 +27,15 @@ func TestOffsetsReachTheirGroupsCoordinator(t *testing.T) {
 			c := Coordinators{
 				Self: id, Image: func() *image.Image { return w.img }, Mesh: peer.New(host, peer.Identity{Node: id}),
 				OffsetsTopic: "offsets", CreateTopic: func(context.Context) {},
-				Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
-					return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, to != 3
-				},
 				CatchUp: func(context.Context) error { events <- fmt.Sprint(id, " catches up"); return nil },
 				Restore: func(_ context.Context, _ string, got []group.CommitPartition) error {
 					events <- fmt.Sprint(id, " restores ", got[0].Offset)
 					return nil
 				},
 			}
+			c.Mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
+				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, to != 3
+			})
 			c.Mesh.Split(l, peer.InterBroker, peer.Guard{})
 			t.Cleanup(func() { require.NoError(t, c.Mesh.Close()) })
 			c.Answer()

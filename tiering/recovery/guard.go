@@ -47,9 +47,8 @@ type GuardConfig struct {
 	Ownership *location.Ownership
 	Metadata  watch.Watch
 	// CatchUp returns once the metadata has all that the controller has committed.
-	CatchUp  func(context.Context) error
-	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	CatchUp func(context.Context) error
+	Mesh    *peer.Mesh
 	// Released is called when a partition may change again. It must not block.
 	Released func(cluster.TopicPartition)
 	Logger   *slog.Logger
@@ -332,12 +331,11 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 // broker on a new disk sees no reason to, but may come to lead a partition that is ahead.
 func (g *Guard) tellOthers(ctx context.Context) {
 	for _, b := range g.cfg.Metadata.Image().Brokers() {
-		to, ok := g.cfg.Endpoint(b.ID)
-		if epoch, told := g.told[b.ID]; !ok || b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
+		if epoch, told := g.told[b.ID]; b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, probeWaitMax)
-		if _, err := peer.Call[bool](call, g.cfg.Mesh, to, methodCompare, struct{}{}); err == nil {
+		if _, err := peer.CallBroker[bool](call, g.cfg.Mesh, b.ID, methodCompare, struct{}{}); err == nil {
 			g.told[b.ID] = b.Epoch
 		}
 		cancel()

@@ -45,11 +45,10 @@ type Config struct {
 	Catalog   watch.Catalog
 	Submitter watch.Submitter
 	// CatchUp returns once the metadata has all that the controller has committed.
-	CatchUp  func(context.Context) error
-	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
-	Files    location.Files
-	Replica  func(cluster.TopicPartition) (*partition.Partition, bool)
+	CatchUp func(context.Context) error
+	Mesh    *peer.Mesh
+	Files   location.Files
+	Replica func(cluster.TopicPartition) (*partition.Partition, bool)
 	// Permit, Limit, Scratch and UploadDeadline are those of any upload; see archive.Config.
 	Permit         func() error
 	Limit          *ratelimit.Limiter

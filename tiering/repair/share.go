@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"
+	"strandline/metadata/image"
 	"strandline/tiering/remotelog"
 )
 
@@ -77,26 +77,21 @@ func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []
 
 // exchangeFindings calls the brokers that lack some findings. At a start it calls all running brokers.
 func (r *Repairer) exchange(starting bool) {
-	var calls sync.WaitGroup
-	for _, b := range r.cfg.Image().Brokers() {
+	peer.AskAll(slices.All(r.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		news := r.hostedBy(b.ID, r.last)
 		told, _ := r.told.LoadOrStore(b.ID, []remotelog.Finding(nil))
 		if b.ID == r.cfg.Self || slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced) {
-			continue
+			return
 		}
-		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(r.ctx, exchangeMax)
-			defer cancel()
-			to, _ := r.cfg.Endpoint(b.ID)
-			if theirs, err := peer.Call[[]remotelog.Finding](ctx, r.cfg.Mesh, to, methodExchange, news); err == nil {
-				r.told.Store(b.ID, news)
-				if starting {
-					_ = r.learn(ctx, theirs) // the start has just brought the metadata up to date
-				}
+		ctx, cancel := context.WithTimeout(r.ctx, exchangeMax)
+		defer cancel()
+		if theirs, err := peer.CallBroker[[]remotelog.Finding](ctx, r.cfg.Mesh, b.ID, methodExchange, news); err == nil {
+			r.told.Store(b.ID, news)
+			if starting {
+				_ = r.learn(ctx, theirs) // the start has just brought the metadata up to date
 			}
-		})
-	}
-	calls.Wait()
+		}
+	})
 }
 
 func (r *Repairer) answer(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {

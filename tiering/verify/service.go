@@ -47,9 +47,8 @@ type Config struct {
 	// Save makes the findings durable before a verification ends.
 	Save func()
 	// Self, Mesh and Endpoint bring verdicts to the other brokers.
-	Self     cluster.BrokerID
-	Mesh     *peer.Mesh
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Self cluster.BrokerID
+	Mesh *peer.Mesh
 }
 
 // Request says what a verification checks.

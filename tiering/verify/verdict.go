@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/metadata/image"
 	"strandline/tiering/manifest"
 	"strandline/tiering/remotelog"
 )
@@ -51,14 +51,12 @@ func (s *Service) announce(v remotelog.Verdict, began time.Time) {
 	s.cfg.Remote.Accept(v)
 	ctx, cancel := context.WithTimeout(s.ctx, announceMax)
 	defer cancel()
-	var telling sync.WaitGroup
-	for _, b := range s.cfg.Image().Brokers() {
-		if to, ok := s.cfg.Endpoint(b.ID); ok && b.ID != s.cfg.Self {
+	peer.AskAll(slices.All(s.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
+		if b.ID != s.cfg.Self {
 			// A broker that is down or runs an older release goes without the result.
-			telling.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, methodVerdict, v) })
+			_, _ = peer.CallBroker[struct{}](ctx, s.cfg.Mesh, b.ID, methodVerdict, v)
 		}
-	}
-	telling.Wait()
+	})
 }
 
 // handleResult applies the result of another broker's verification.

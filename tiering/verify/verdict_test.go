@@ -46,9 +46,9 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 		})
 		s := NewService(Config{
 			Self: 1, Mesh: mesh(1), Image: func() *image.Image { return img }, Remote: remotelog.New(remotelog.Config{}),
-			Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
-				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
-			},
+		})
+		s.cfg.Mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
+			return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
 		})
 		defer s.Close()
 		s.announce(remotelog.Verdict{Keys: []string{"mended"}}, time.Now())

@@ -40,12 +40,10 @@ type Config struct {
 	Image           func() *image.Image
 	Bundles         bundle.Store
 	Mesh            *peer.Mesh
-	// Endpoint returns the inter-broker listener of a broker.
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
-	Traffic  *traffic.Meter
-	Registry prometheus.Registerer
-	LimitHit func(limit string)
-	Logger   *slog.Logger
+	Traffic         *traffic.Meter
+	Registry        prometheus.Registerer
+	LimitHit        func(limit string)
+	Logger          *slog.Logger
 }
 
 // Forwarder is one broker's end of forwarded writes, as a receiver and as a leader. Its
@@ -80,7 +78,7 @@ func New(cfg Config) *Forwarder {
 	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // only unlike the numbers of the last run
 	f.own = f.newInbox(f.ctx, cfg.Self)
 	f.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
+		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
 		Accept: func(ctx context.Context, from cluster.BrokerID) ordered.Serve { return f.newInbox(ctx, from).serve }, Logger: cfg.Logger,
 	})
 	return f

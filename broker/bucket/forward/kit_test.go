@@ -80,11 +80,11 @@ func bubble(t *testing.T, o options, run func(w *world)) {
 			mesh := peer.New(counted{host, w}, peer.Identity{Node: id})
 			defer mesh.Close()
 			mesh.Split(l, peer.InterBroker, peer.Guard{})
+			mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
+				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
+			})
 			f := New(Config{
 				Self: id, Settings: settings, RequestBytesMax: 1 << 20, Image: w.img.Load, Bundles: &w.store, Mesh: mesh,
-				Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
-					return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
-				},
 				Registry: prometheus.NewRegistry(), LimitHit: func(string) { w.paused.Add(1) }, Logger: slog.New(slog.DiscardHandler),
 			})
 			f.Serve(func() Session { return leader{w, id} })

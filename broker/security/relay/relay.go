@@ -36,10 +36,9 @@ type verdict struct {
 
 // Config configures a Relay.
 type Config struct {
-	Broker   *config.Broker
-	Mesh     *peer.Mesh
-	Image    func() *image.Image
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Broker *config.Broker
+	Mesh   *peer.Mesh
+	Image  func() *image.Image
 	// Adopt is server.Server's.
 	Adopt func(nc net.Conn, listener, principal string, remote netip.AddrPort) error
 }
@@ -111,8 +110,7 @@ func (r *Relay) Dial(ctx context.Context, c Client, address string) (net.Conn, e
 	if found == nil {
 		return nil, errors.New("no broker of this cluster has that address")
 	}
-	to, _ := r.cfg.Endpoint(found.ID)
-	nc, _, err := r.cfg.Mesh.Open(ctx, to, stream)
+	nc, err := r.cfg.Mesh.OpenBroker(ctx, found.ID, stream)
 	if errors.Is(err, peer.ErrNotServed) {
 		return nil, fmt.Errorf("broker %d is starting, or needs an upgrade to a release with the console", found.ID)
 	} else if err != nil {

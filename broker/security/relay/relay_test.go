@@ -36,11 +36,11 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 			return mesh, nil
 		}
 		b.NodeID, b.AdvertisedListeners = int32(id), []config.Endpoint{{Name: "CLIENT"}}
+		mesh.ResolveBrokers(func(id cluster.BrokerID) (peer.Endpoint, bool) {
+			return peer.Endpoint{Node: id, Address: socket.Addr().String()}, true
+		})
 		return mesh, New(Config{
 			Broker: b, Mesh: mesh, Image: func() *image.Image { return img },
-			Endpoint: func(id cluster.BrokerID) (peer.Endpoint, bool) {
-				return peer.Endpoint{Node: id, Address: socket.Addr().String()}, true
-			},
 			Adopt: func(nc net.Conn, listener, principal string, remote netip.AddrPort) error {
 				go func() {
 					defer nc.Close()

@@ -55,9 +55,10 @@ func (k *kit) start(id cluster.BrokerID) *Streams {
 	l, err := host.Listen(":9092")
 	require.NoError(k, err)
 	mesh := peer.New(host, peer.Identity{Node: id})
+	mesh.ResolveBrokers(endpoint)
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	s := New(Config{
-		Mesh: mesh, Endpoint: endpoint, Kind: testKind, BytesMax: testBytesMax, CallsMax: testCallsMax, Logger: slog.New(slog.DiscardHandler),
+		Mesh: mesh, Kind: testKind, BytesMax: testBytesMax, CallsMax: testCallsMax, Logger: slog.New(slog.DiscardHandler),
 		Accept: func(ctx context.Context, from cluster.BrokerID) Serve {
 			return func(in *varint.Reader, reply func(Body)) {
 				if text := in.String(); !in.Failed() {

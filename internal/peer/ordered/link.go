@@ -60,11 +60,7 @@ func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Calle
 // connect opens a link and reads its replies until it ends.
 func (s *Streams) connect(l *link, to cluster.BrokerID) {
 	defer s.disconnect(l)
-	endpoint, ok := s.cfg.Endpoint(to)
-	if !ok {
-		return
-	}
-	conn, _, err := s.cfg.Mesh.Open(l.ctx, endpoint, s.cfg.Kind)
+	conn, err := s.cfg.Mesh.OpenBroker(l.ctx, to, s.cfg.Kind)
 	if err != nil {
 		s.cfg.Logger.Debug("cannot open a stream", "stream", s.cfg.Kind, "broker", to, "err", err)
 		return

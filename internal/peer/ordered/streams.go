@@ -26,8 +26,6 @@ type Config struct {
 	Mesh *peer.Mesh
 	// Kind is the kind of peer stream.
 	Kind string
-	// Endpoint returns the inter-broker listener of a broker.
-	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 	// BytesMax bounds a frame, and the frames that wait to be written. A stream that
 	// exceeds it is closed.
 	BytesMax int
