@@ -212,7 +212,7 @@ func TestAnEntryThatNobodyWroteIsDamage(t *testing.T) {
 			} else {
 				b.Set(store.ViewPendingKey(log.tp, 1, 2), []byte("short"))
 			}
-			require.NoError(t, k.views.commit(b))
+			require.NoError(t, k.views.commit(b.WriteBatch))
 			if key == "entry" {
 				_, err := k.tryRead(0)
 				require.ErrorContains(t, err, "malformed")

@@ -82,7 +82,7 @@ func (v *view) loadPending() error {
 }
 
 // commit writes the changes of a step.
-func (v *view) commit(b changes) error {
+func (v *view) commit(b *store.WriteBatch) error {
 	p := &v.pending
 	if !p.changed {
 		return v.trouble(v.views.commit(b))
@@ -105,7 +105,7 @@ func (v *view) snapshot() (snapshotReader, error) {
 }
 
 // hold keeps a transactional record until its marker.
-func (v *view) hold(b changes, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
+func (v *view) hold(b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
 	if planted.On(planted.PendingOffsetVisible) {
 		v.set(b, viewKey, r)
 		return nil
@@ -117,7 +117,7 @@ func (v *view) hold(b changes, producer cluster.ProducerID, viewKey []byte, r re
 }
 
 // release removes a producer's pending records for which drop is true.
-func (v *view) release(b changes, producer cluster.ProducerID, drop func(Pending) bool) {
+func (v *view) release(b *store.WriteBatch, producer cluster.ProducerID, drop func(Pending) bool) {
 	p := &v.pending
 	if !slices.ContainsFunc(p.open[producer], drop) {
 		return
@@ -140,7 +140,7 @@ func (v *view) release(b changes, producer cluster.ProducerID, drop func(Pending
 
 // supersede drops the pending records that are older than a tombstone of their key.
 // The view keeps no tombstones, so decide could not tell that they are outdated.
-func (v *view) supersede(b changes, viewKey []byte, tombstone cluster.Offset) {
+func (v *view) supersede(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return
 	}
@@ -157,7 +157,7 @@ func (v *view) decide(b *store.Batch, batch recordbatch.Batch) error {
 		return err
 	}
 	records := v.pending.open[batch.ProducerID()]
-	v.release(b, batch.ProducerID(), func(Pending) bool { return true })
+	v.release(b.WriteBatch, batch.ProducerID(), func(Pending) bool { return true })
 	if marker.Type != recordbatch.ControlCommit {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (v *view) decide(b *store.Batch, batch recordbatch.Batch) error {
 			return v.trouble(err)
 		}
 		if !ok || current.Offset < p.Offset {
-			v.set(b, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
+			v.set(b.WriteBatch, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
 		}
 	}
 	return nil

@@ -181,7 +181,7 @@ func TestAViewOfAnotherFormatIsBuiltAgain(t *testing.T) {
 		value[0]++
 		b.Set(key, value)
 		b.Set(entryKey(log.tp, "stale"), []byte("of another form"))
-		require.NoError(t, k.views.commit(b))
+		require.NoError(t, k.views.commit(b.WriteBatch))
 		log = log.reopened(6)
 		k.again(log)
 		log.lead(2)

@@ -19,7 +19,7 @@ const (
 const doubtsMax = 4096
 
 // noteSet marks a set as filled or in doubt.
-func (v *view) noteSet(b changes, set []byte, filled bool) {
+func (v *view) noteSet(b *store.WriteBatch, set []byte, filled bool) {
 	note := setDoubted
 	if filled {
 		note = setFilled

@@ -140,7 +140,7 @@ func (v *view) restart(st partition.LogState) error {
 	begin := position{next: st.LogStartOffset, epoch: cluster.NoLeaderEpoch, begun: st.CompactedTombstonesBelow}
 	b.Set(v.positionKey, begin.append(nil))
 	v.pending.reset()
-	if err := v.commit(b); err != nil {
+	if err := v.commit(b.WriteBatch); err != nil {
 		return err
 	}
 	v.position, v.known = begin, true
@@ -173,19 +173,11 @@ func (v *view) apply(batches []byte) error {
 	if v.reads(batches) {
 		b := v.db.NewBatch()
 		defer func() { _ = b.Close() }()
-		return v.applyTo(b, b, batches)
+		return v.applyTo(b.WriteBatch, b, batches)
 	}
 	b := v.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
 	return v.applyTo(b, nil, batches)
-}
-
-// changes collects the writes of one step: a store.Batch or a store.WriteBatch.
-type changes interface {
-	Set(key, value []byte)
-	Delete(key []byte)
-	Commit(store.Durability) error
-	Close() error
 }
 
 // reads reports whether applying the batches must read its own uncommitted
@@ -203,7 +195,7 @@ func (v *view) reads(batches []byte) bool {
 
 // applyTo applies batches by writing to b. seen, if not nil, reads those
 // uncommitted writes.
-func (v *view) applyTo(b changes, seen *store.Batch, batches []byte) error {
+func (v *view) applyTo(b *store.WriteBatch, seen *store.Batch, batches []byte) error {
 	at, changed := v.position, false
 	for rest := batches; len(rest) > 0; {
 		batch, more, err := recordbatch.First(rest)
@@ -233,7 +225,7 @@ func (v *view) applyTo(b changes, seen *store.Batch, batches []byte) error {
 }
 
 // writeAt commits a batch together with the position that it leads to.
-func (v *view) writeAt(b changes, at position) error {
+func (v *view) writeAt(b *store.WriteBatch, at position) error {
 	v.value = at.append(v.value[:0])
 	b.Set(v.positionKey, v.value)
 	if err := v.commit(b); err != nil {
@@ -246,7 +238,7 @@ func (v *view) writeAt(b changes, at position) error {
 
 // put enters the records of a batch from an offset on: those of a transaction as
 // pending ones.
-func (v *view) put(b changes, batch recordbatch.Batch, from cluster.Offset) error {
+func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Offset) error {
 	open := batch.IsTransactional()
 	for r, err := range v.decoder.Records(batch) {
 		if err != nil {
@@ -268,7 +260,7 @@ func (v *view) put(b changes, batch recordbatch.Batch, from cluster.Offset) erro
 }
 
 // set makes a record the latest under its view key.
-func (v *view) set(b changes, viewKey []byte, r recordbatch.Record) {
+func (v *view) set(b *store.WriteBatch, viewKey []byte, r recordbatch.Record) {
 	if n := v.schema.SetBytes(viewKey); n > 0 {
 		v.noteSet(b, viewKey[:n], r.Value != nil)
 	}

@@ -205,11 +205,11 @@ func (v *Views) drop(tp cluster.TopicPartition) error {
 	for _, r := range store.View(tp) {
 		b.DeleteRange(r)
 	}
-	return v.commit(b)
+	return v.commit(b.WriteBatch)
 }
 
 // commit commits and closes a batch.
-func (v *Views) commit(b changes) error {
+func (v *Views) commit(b *store.WriteBatch) error {
 	err := b.Commit(store.NoSync)
 	v.dirty.Store(true)
 	return errors.Join(err, b.Close())

@@ -19,38 +19,58 @@ const (
 	NoSync Durability = false
 )
 
-// Batch is a list of changes that happen at once. As a Reader it shows the DB
-// with the changes made. It is for one goroutine, and must be Closed.
-type Batch struct {
+// WriteBatch is a list of changes that are committed atomically. It is for one
+// goroutine, and must be Closed.
+type WriteBatch struct {
 	db    *DB
 	batch *pebble.Batch
 	err   error
 }
 
-// NewBatch returns an empty batch.
-func (d *DB) NewBatch() *Batch {
+// Batch is a WriteBatch that is also a Reader, which shows the DB with the changes
+// made. That costs more memory and time.
+type Batch struct{ *WriteBatch }
+
+// NewBatch returns an empty batch that can be read.
+func (d *DB) NewBatch() *Batch { return &Batch{d.newBatch(true)} }
+
+// NewWriteBatch returns an empty batch that cannot be read.
+func (d *DB) NewWriteBatch() *WriteBatch { return d.newBatch(false) }
+
+func (d *DB) newBatch(indexed bool) *WriteBatch {
 	if !d.gate.enter() {
-		return &Batch{db: d, err: ErrClosed}
+		return &WriteBatch{db: d, err: ErrClosed}
 	}
-	return &Batch{db: d, batch: d.db.NewIndexedBatch()}
+	if indexed {
+		return &WriteBatch{db: d, batch: d.db.NewIndexedBatch()}
+	}
+	return &WriteBatch{db: d, batch: d.db.NewBatch()}
+}
+
+// Bytes is the size of the changes so far.
+func (b *WriteBatch) Bytes() int {
+	if b.batch == nil {
+		return 0
+	}
+	return b.batch.Len()
 }
 
 // Set stores a value; it keeps neither slice.
-func (b *Batch) Set(key, value []byte) {
+func (b *WriteBatch) Set(key, value []byte) {
 	if b.err == nil {
 		b.err = b.batch.Set(key, value, nil)
 	}
 }
 
 // Delete removes a key; it need not exist.
-func (b *Batch) Delete(key []byte) {
+func (b *WriteBatch) Delete(key []byte) {
 	if b.err == nil {
 		b.err = b.batch.Delete(key, nil)
 	}
 }
 
 // DeleteRange removes every key of a range.
-func (b *Batch) DeleteRange(r Range) {
+func (b *WriteBatch) DeleteRange(r Range) {
 	if b.err == nil {
 		b.err = b.batch.DeleteRange(r.Lower, r.Upper, nil)
 	}
@@ -80,7 +100,7 @@ func (b *Batch) Last(r Range) (Entry, bool, error) {
 
 // Commit applies the changes atomically. It returns any error of an earlier Set or Delete,
 // and then changes nothing. A failure of the engine itself does not return (Config.Fatal).
-func (b *Batch) Commit(durability Durability) error {
+func (b *WriteBatch) Commit(durability Durability) error {
 	if b.err != nil {
 		return b.err
 	}
@@ -95,7 +115,7 @@ func (b *Batch) Commit(durability Durability) error {
 }
 
 // Close frees the batch and discards uncommitted writes. It is idempotent.
-func (b *Batch) Close() error {
+func (b *WriteBatch) Close() error {
 	if b.batch == nil {
 		return nil
 	}

@@ -3,8 +3,6 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
-	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -145,76 +143,5 @@ func (s *Seeker) Close() error {
 	err := s.it.Close()
 	s.it = nil
 	s.db.gate.leave()
-	return err
-}
-
-// WriteBatch is a Batch that is not read before it is committed: many changes
-// cost less memory and time. It is for one goroutine, and must be Closed.
-type WriteBatch struct {
-	db    *DB
-	batch *pebble.Batch
-	err   error
-}
-
-// NewWriteBatch returns an empty batch.
-func (d *DB) NewWriteBatch() *WriteBatch {
-	if !d.gate.enter() {
-		return &WriteBatch{db: d, err: ErrClosed}
-	}
-	return &WriteBatch{db: d, batch: d.db.NewBatch()}
-}
-
-// Set stores a value; it keeps neither slice.
-func (b *WriteBatch) Set(key, value []byte) {
-	if b.err == nil {
-		b.err = b.batch.Set(key, value, nil)
-	}
-}
-
-// Delete removes a key; it need not exist.
-func (b *WriteBatch) Delete(key []byte) {
-	if b.err == nil {
-		b.err = b.batch.Delete(key, nil)
-	}
-}
-
-// DeleteRange removes every key of a range.
-func (b *WriteBatch) DeleteRange(r Range) {
-	if b.err == nil {
-		b.err = b.batch.DeleteRange(r.Lower, r.Upper, nil)
-	}
-}
-
-// Bytes is the size of the changes so far.
-func (b *WriteBatch) Bytes() int {
-	if b.batch == nil {
-		return 0
-	}
-	return b.batch.Len()
-}
-
-// Commit makes the changes happen; see Batch.Commit.
-func (b *WriteBatch) Commit(durability Durability) error {
-	if b.err != nil {
-		return b.err
-	}
-	opts := pebble.NoSync
-	if durability == Sync {
-		opts = pebble.Sync
-	}
-	if err := b.batch.Commit(opts); err != nil {
-		return fmt.Errorf("committing to metadata store %s: %w", b.db.dir, err)
-	}
-	return nil
-}
-
-// Close frees the batch and discards uncommitted writes. It is idempotent.
-func (b *WriteBatch) Close() error {
-	if b.batch == nil {
-		return nil
-	}
-	err := b.batch.Close()
-	b.batch, b.err = nil, errors.Join(b.err, ErrClosed)
-	b.db.gate.leave()
 	return err
 }
