@@ -31,7 +31,7 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 			Node: serverNode(srv.ID), Directory: serverDirectory(srv.ID), Voter: srv.Voter,
 			LogEnd: -1, FetchedMs: wall(p.Contact), CaughtUpMs: wall(p.CaughtUp),
 		}
-		if r.Directory == n.dir.directoryID {
+		if r.Directory == n.dir.DirectoryID {
 			r.LogEnd, r.FetchedMs, r.CaughtUpMs = int64(s.LastIndex)+1, now.UnixMilli(), now.UnixMilli()
 		} else if p.Match > 0 {
 			r.LogEnd = int64(min(p.Match, s.LastIndex)) + 1

@@ -1,29 +1,22 @@
 package node
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/metaprops"
 )
 
 const (
-	metaName  = "meta.properties"
-	lockName  = ".lock"
-	formatKey = "strandline.format"
-	// A directory has singleNodeFormat until a second node joins.
-	loneFormat    = 1
-	clusterFormat = 2
-	formatVersion = clusterFormat // the newest
+	metaName = "meta.properties"
+	lockName = ".lock"
 )
 
 var (
@@ -59,66 +52,13 @@ func (e *DirError) Error() string {
 
 func (e *DirError) Unwrap() error { return e.Cause }
 
-// properties is the content of meta.properties.
-type properties struct {
-	version     string
-	nodeID      cluster.BrokerID
-	clusterID   string
-	directoryID cluster.DirectoryID
-	format      int // 0: not ours
-}
-
-func (p properties) encode() []byte {
-	return fmt.Appendf(nil, "#\nversion=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n%s=%d\n",
-		p.nodeID, p.clusterID, p.directoryID, formatKey, p.format)
-}
-
-func parseProperties(data []byte) (properties, error) {
-	p := properties{nodeID: cluster.NoBroker}
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for lines.Scan() {
-		line := strings.TrimSpace(lines.Text())
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		key, value, found := strings.Cut(line, "=")
-		if !found {
-			return p, fmt.Errorf("not a property: %q", line)
-		}
-		if err := p.set(strings.TrimSpace(key), strings.TrimSpace(value)); err != nil {
-			return p, fmt.Errorf("%s: %w", strings.TrimSpace(key), err)
-		}
-	}
-	return p, lines.Err()
-}
-
-func (p *properties) set(key, value string) (err error) {
-	switch key {
-	case "version":
-		p.version = value
-	case "node.id", "broker.id":
-		var id int64
-		id, err = strconv.ParseInt(value, 10, 32)
-		p.nodeID = cluster.BrokerID(id)
-	case "cluster.id":
-		p.clusterID = value
-	case "directory.id":
-		var id cluster.UUID
-		id, err = cluster.ParseUUID(value)
-		p.directoryID = cluster.DirectoryID(id)
-	case formatKey:
-		p.format, err = strconv.Atoi(value)
-	}
-	return err
-}
-
 // directory is a locked metadata.log.dir.
 type directory struct {
 	fs    disk.FS
 	path  string
 	lock  io.Closer
 	fresh bool // the directory has no meta.properties yet
-	properties
+	metaprops.Properties
 }
 
 // openDirectory checks and locks the directory. It makes a missing one; in an
@@ -162,26 +102,26 @@ func (d *directory) check(node cluster.BrokerID) error {
 	if err != nil {
 		return &DirError{Dir: d.path, Reason: fmt.Sprintf("%s cannot be read: %v", metaName, err), Cause: err}
 	}
-	p, err := parseProperties(data)
+	p, err := metaprops.Parse(data)
 	switch {
 	case err != nil:
 		return d.refuse(err, "%s cannot be understood: %v", metaName, err)
-	case p.format > formatVersion || p.format > 0 && p.version != "1":
-		return d.refuse(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows", p.format, formatVersion)
-	case p.format == 0 && p.nodeID == cluster.NoBroker && p.clusterID == "":
+	case p.Format > metaprops.NewestFormat || p.Format > 0 && p.Version != metaprops.Version:
+		return d.refuse(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows", p.Format, metaprops.NewestFormat)
+	case p.Format == 0 && p.NodeID == cluster.NoBroker && p.ClusterID == "":
 		e := d.refuse(ErrForeign, "its %s is empty or damaged: it names no node and no cluster", metaName)
 		e.Remedy = "restore " + metaName + " from a backup, or start with empty directories"
 		return e
-	case p.format == 0:
+	case p.Format == 0:
 		return d.refuse(ErrForeign, "its %s is not of this program: it may be a data directory of Apache Kafka", metaName)
-	case p.nodeID != node:
-		e := d.refuse(ErrForeign, "it belongs to node.id %d, this node is %d", p.nodeID, node)
-		e.Remedy = fmt.Sprintf("set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.nodeID)
+	case p.NodeID != node:
+		e := d.refuse(ErrForeign, "it belongs to node.id %d, this node is %d", p.NodeID, node)
+		e.Remedy = fmt.Sprintf("set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.NodeID)
 		return e
-	case p.clusterID == "" || p.directoryID.IsZero():
+	case p.ClusterID == "" || p.DirectoryID.IsZero():
 		return d.refuse(ErrForeign, "%s lacks cluster.id or directory.id", metaName)
 	}
-	d.properties, d.fresh = p, false
+	d.Properties, d.fresh = p, false
 	return nil
 }
 

@@ -22,7 +22,7 @@ func (n *Node) CloseWhole() {
 }
 
 // DirectoryID is the id of metadata.log.dir.
-func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.directoryID }
+func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.DirectoryID }
 
 // Raft and Counts show the figures of the node's parts.
 func (n *Node) Raft() quorum.Status  { return n.quorum.Status() }

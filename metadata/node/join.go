@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/metaprops"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 )
@@ -75,7 +76,7 @@ func (n *Node) apply(ctx context.Context, controller peer.Endpoint) (err error) 
 	if err := n.dir.discard(); err != nil {
 		return err
 	}
-	return n.dir.name(n.id, reply.Card.ClusterID, clusterFormat)
+	return n.dir.name(n.id, reply.Card.ClusterID, metaprops.ClusterFormat)
 }
 
 // hookError makes an error of Config.CheckJoin permanent, unless a retry may help.

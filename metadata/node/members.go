@@ -60,7 +60,7 @@ func (n *Node) initMembers() {
 	m.applicants, m.heirs = map[string]bool{}, map[cluster.BrokerID]bool{}
 	m.heard, m.said = map[cluster.BrokerID]card{}, map[string]time.Time{}
 	m.reached, m.checked = map[cluster.BrokerID]string{}, map[cluster.BrokerID]string{}
-	n.present(n.dir.clusterID, n.dir.directoryID)
+	n.present(n.dir.ClusterID, n.dir.DirectoryID)
 }
 
 // reachable reports whether other nodes can connect to this one.

@@ -5,6 +5,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/metaprops"
 )
 
 // rejoinName is a file that an operator creates to have the metadata fetched from the
@@ -14,25 +15,25 @@ const rejoinName = "rejoin"
 // storeNames are the folders that hold the metadata.
 var storeNames = []string{"raft", "state", "snapshots"}
 
-func (d *directory) clustered() bool { return d.format >= clusterFormat }
+func (d *directory) clustered() bool { return d.Format >= metaprops.ClusterFormat }
 
 // found writes meta.properties with a new cluster id.
 func (d *directory) found(node cluster.BrokerID) error {
-	return d.name(node, cluster.NewUUID().String(), loneFormat)
+	return d.name(node, cluster.NewUUID().String(), metaprops.SingleNodeFormat)
 }
 
 // name writes meta.properties with a new directory id.
 func (d *directory) name(node cluster.BrokerID, clusterID string, format int) error {
-	p := properties{version: "1", nodeID: node, clusterID: clusterID, directoryID: cluster.NewDirectoryID(), format: format}
+	p := metaprops.Properties{Version: metaprops.Version, NodeID: node, ClusterID: clusterID, DirectoryID: cluster.NewDirectoryID(), Format: format}
 	if err := d.write(p); err != nil {
 		return err
 	}
-	d.properties, d.fresh = p, false
+	d.Properties, d.fresh = p, false
 	return nil
 }
 
-func (d *directory) write(p properties) error {
-	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, metaName), p.encode()); err != nil {
+func (d *directory) write(p metaprops.Properties) error {
+	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, metaName), p.Encode()); err != nil {
 		return d.refuse(err, "%s cannot be written: %v", metaName, err)
 	}
 	return nil
@@ -42,12 +43,12 @@ func (d *directory) markClustered() error {
 	if d.clustered() {
 		return nil
 	}
-	p := d.properties
-	p.format = clusterFormat
+	p := d.Properties
+	p.Format = metaprops.ClusterFormat
 	if err := d.write(p); err != nil {
 		return err
 	}
-	d.format = clusterFormat
+	d.Format = metaprops.ClusterFormat
 	return nil
 }
 

@@ -146,7 +146,7 @@ func (n *Node) fatal() func(error) {
 }
 
 // ClusterID is the cluster's id, once Start returned.
-func (n *Node) ClusterID() string { return n.dir.clusterID }
+func (n *Node) ClusterID() string { return n.dir.ClusterID }
 
 // FoundIndex is the index of a lone broker's last command before this start, once Start returned.
 func (n *Node) FoundIndex() uint64 { return n.loop.foundIndex }

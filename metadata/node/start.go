@@ -45,13 +45,13 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 	if err := await(ctx); err != nil {
 		return err
 	}
-	if id := n.Image().ClusterID(); id != n.dir.clusterID {
-		return n.dir.refuse(ErrForeign, "%s names cluster.id %s, its contents are of %s", metaName, n.dir.clusterID, id)
+	if id := n.Image().ClusterID(); id != n.dir.ClusterID {
+		return n.dir.refuse(ErrForeign, "%s names cluster.id %s, its contents are of %s", metaName, n.dir.ClusterID, id)
 	}
 	if n.reachable() {
 		n.members.wg.Go(n.stay)
 	}
-	n.log.Info("metadata ready", "cluster.id", n.dir.clusterID, "index", n.Image().Index(),
+	n.log.Info("metadata ready", "cluster.id", n.dir.ClusterID, "index", n.Image().Index(),
 		"topics", n.Image().TopicCount(), "took", time.Since(began))
 	return nil
 }
@@ -59,7 +59,7 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 // run starts Raft and the controller's loop.
 func (n *Node) run() error {
 	ctrl := controller.New(controller.Config{
-		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.clusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
+		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.ClusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
 	})
 	if err := n.quorum.Start(); err != nil {
 		return err
@@ -92,12 +92,12 @@ func (n *Node) prepare(ctx context.Context, logsID string) error {
 	switch {
 	case d.fresh && logsID != "" && !rejoins:
 		return n.wiped()
-	case !d.fresh && logsID != "" && logsID != d.clusterID:
-		return d.orElsewhere(d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.clusterID, logsID))
+	case !d.fresh && logsID != "" && logsID != d.ClusterID:
+		return d.orElsewhere(d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.ClusterID, logsID))
 	case n.cfg.Mesh == nil && (d.clustered() || len(n.cfg.Broker.Peers()) > 0):
 		return errors.New("a node of a cluster needs a mesh")
 	case d.fresh:
-		n.present(logsID, d.directoryID)
+		n.present(logsID, d.DirectoryID)
 	}
 	if n.cfg.Mesh != nil {
 		n.serveMembers()
@@ -132,7 +132,7 @@ func (n *Node) begin(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.present(n.dir.clusterID, n.dir.directoryID)
+	n.present(n.dir.ClusterID, n.dir.DirectoryID)
 	if err := n.open(); err != nil || n.dir.clustered() {
 		return err
 	}
@@ -140,8 +140,8 @@ func (n *Node) begin(ctx context.Context) (err error) {
 }
 
 func (n *Node) bootstrap() error {
-	n.log.Info("beginning a new cluster", "cluster.id", n.dir.clusterID, "node.id", n.id)
-	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID(n.id, n.dir.directoryID), Voter: true}})
+	n.log.Info("beginning a new cluster", "cluster.id", n.dir.ClusterID, "node.id", n.id)
+	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID(n.id, n.dir.DirectoryID), Voter: true}})
 }
 
 // resume opens a directory that has meta.properties. It returns false if the node stopped
@@ -235,7 +235,7 @@ func (n *Node) open() (err error) {
 	}
 	n.dispatch = startDispatcher(n.state.Image())
 	n.quorum, err = quorum.Open(quorum.Config{
-		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID(n.id, n.dir.directoryID), Machine: watchedMachine{n.state, &n.moved},
+		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID(n.id, n.dir.DirectoryID), Machine: watchedMachine{n.state, &n.moved},
 		Streams: n.members.streams, Logger: n.log, Fatal: n.fatal(), Limits: n.cfg.Limits,
 	})
 	if err != nil {

@@ -22,7 +22,7 @@ func (n *Node) roster() (r roster) {
 	img := n.Image()
 	for _, srv := range servers {
 		s := seat{server: srv.ID, node: serverNode(srv.ID), voter: srv.Voter}
-		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.directoryID)
+		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.DirectoryID)
 		s.live = own || !p.Failing && time.Since(p.Contact) < contactMax
 		s.current = own || s.live && time.Since(p.CaughtUp) < contactMax
 		record, _ := img.Node(s.node)

@@ -11,6 +11,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/metaprops"
 )
 
 // Config names the log directories of a node.
@@ -70,7 +71,7 @@ type Dir struct {
 // made; nothing else changes on disk. It fails with an *Error, every lock
 // released.
 func Open(cfg Config) (*Dirs, error) {
-	d := &Dirs{cfg: cfg, format: loneFormat}
+	d := &Dirs{cfg: cfg, format: metaprops.SingleNodeFormat}
 	known, err := readKnownDirs(cfg.FS, cfg.MetadataDir)
 	if err != nil {
 		refusal := &Error{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
@@ -175,35 +176,35 @@ func (d *Dirs) check(one *Dir, id string, known bool) error {
 		return &Error{Dir: one.Path, Reason: MetaName + " cannot be read", Cause: err}
 	}
 	one.Fresh = false
-	m, err := parseMeta(data)
+	m, err := metaprops.Parse(data)
 	if err != nil {
-		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: err, Remedy: d.writeMeta(id)}
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaName, err), Remedy: d.writeMeta(id)}
 	}
 	refuse := func(format string, args ...any) error {
 		return &Error{Dir: one.Path, Reason: fmt.Sprintf(format, args...)}
 	}
 	switch {
-	case m.format == 0 && m.nodeID == cluster.NoBroker && m.clusterID == "":
+	case m.Format == 0 && m.NodeID == cluster.NoBroker && m.ClusterID == "":
 		return &Error{
 			Dir: one.Path, Reason: MetaName + " is empty or damaged: it names no node and no cluster",
 			Remedy: d.writeMeta(id),
 		}
-	case m.format == 0:
+	case m.Format == 0:
 		return &Error{Dir: one.Path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
-	case m.format > formatVersion:
-		return refuse("its format %d is newer than the %d of this program", m.format, formatVersion)
-	case m.nodeID != d.cfg.NodeID:
+	case m.Format > metaprops.NewestFormat:
+		return refuse("its format %d is newer than the %d of this program", m.Format, metaprops.NewestFormat)
+	case m.NodeID != d.cfg.NodeID:
 		return &Error{
-			Dir: one.Path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.nodeID, d.cfg.NodeID),
-			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node", m.nodeID),
+			Dir: one.Path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.NodeID, d.cfg.NodeID),
+			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node", m.NodeID),
 		}
-	case d.clusterID != "" && m.clusterID != d.clusterID:
-		return refuse("it belongs to cluster.id %s, another log directory to %s", m.clusterID, d.clusterID)
-	case known && id != m.directoryID.String():
-		return refuse("its directory.id is %s, but %s was known there: the disks may be mixed up", m.directoryID, id)
+	case d.clusterID != "" && m.ClusterID != d.clusterID:
+		return refuse("it belongs to cluster.id %s, another log directory to %s", m.ClusterID, d.clusterID)
+	case known && id != m.DirectoryID.String():
+		return refuse("its directory.id is %s, but %s was known there: the disks may be mixed up", m.DirectoryID, id)
 	}
-	d.clusterID, one.ID = m.clusterID, m.directoryID
-	d.format, one.format = max(d.format, m.format), m.format
+	d.clusterID, one.ID = m.ClusterID, m.DirectoryID
+	d.format, one.format = max(d.format, m.Format), m.Format
 	if one.Epoch, one.Clean, err = readCleanStop(d.cfg.FS, one.Path); err != nil {
 		return &Error{Dir: one.Path, Reason: CleanName + " cannot be read", Cause: err}
 	}
@@ -234,7 +235,7 @@ func (d *Dirs) writeMeta(id string) string {
 		clusterID = "<cluster.id in " + path.Join(d.cfg.MetadataDir, MetaName) + ">"
 	}
 	return fmt.Sprintf("restore %s from a copy, or write it again with the lines version=%s, node.id=%d, cluster.id=%s, directory.id=%s, %s=%d",
-		MetaName, kafkaMetaVersion, d.cfg.NodeID, clusterID, id, formatKey, d.format)
+		MetaName, metaprops.Version, d.cfg.NodeID, clusterID, id, metaprops.FormatKey, d.format)
 }
 
 // checkFresh refuses to begin in a directory that holds anything.

@@ -4,13 +4,14 @@ import (
 	"path"
 
 	"strandline/internal/disk"
+	"strandline/internal/metaprops"
 )
 
 // Clustered reports whether the directories are marked as those of a cluster.
 func (d *Dirs) Clustered() bool {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
-	return d.format >= clusterFormat
+	return d.format >= metaprops.ClusterFormat
 }
 
 // MarkClustered durably gives every directory the format that builds without
@@ -18,9 +19,9 @@ func (d *Dirs) Clustered() bool {
 func (d *Dirs) MarkClustered() error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
-	d.format = clusterFormat
+	d.format = metaprops.ClusterFormat
 	for _, one := range d.Listed {
-		if one.format != loneFormat {
+		if one.format != metaprops.SingleNodeFormat {
 			continue
 		}
 		if err := d.name(one, d.clusterID); err != nil {
@@ -32,8 +33,8 @@ func (d *Dirs) MarkClustered() error {
 
 // name writes a directory's meta.properties. The caller holds formatMu.
 func (d *Dirs) name(one *Dir, clusterID string) error {
-	m := meta{nodeID: d.cfg.NodeID, clusterID: clusterID, directoryID: one.ID, format: d.format}
-	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.Path, MetaName), m.encode()); err != nil {
+	m := metaprops.Properties{NodeID: d.cfg.NodeID, ClusterID: clusterID, DirectoryID: one.ID, Format: d.format}
+	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.Path, MetaName), m.Encode()); err != nil {
 		return &Error{Dir: one.Path, Reason: MetaName + " cannot be written", Cause: err}
 	}
 	one.format = d.format

@@ -14,6 +14,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/metaprops"
 )
 
 func dirsConfig(fs disk.FS, dirs ...string) Config {
@@ -160,9 +161,9 @@ func TestLostDirectoryName(t *testing.T) {
 					lines = strings.Replace(lines, unknown, clusterID, 1)
 				}
 				text := strings.ReplaceAll(strings.TrimSuffix(lines, ")"), ", ", "\n") + "\n"
-				want, err := parseMeta(before)
+				want, err := metaprops.Parse(before)
 				require.NoError(t, err)
-				got, err := parseMeta([]byte(text))
+				got, err := metaprops.Parse([]byte(text))
 				require.NoError(t, err)
 				require.Equal(t, want, got)
 				require.NoError(t, disk.WriteFileAtomic(fs, name, []byte(text)))

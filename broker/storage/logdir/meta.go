@@ -1,16 +1,12 @@
 package logdir
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path"
 	"slices"
-	"strconv"
-	"strings"
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -18,75 +14,15 @@ import (
 
 // Names of the files that a log directory has beside its partitions' folders.
 const (
-	MetaName         = "meta.properties"
-	LockName         = ".lock"
-	CleanName        = ".kafka_cleanshutdown"
-	RecoveryName     = "recovery-point-offset-checkpoint"
-	LogStartName     = "log-start-offset-checkpoint"
-	ReplicationName  = "replication-offset-checkpoint"
-	PartitionName    = "partition.metadata"
-	knownDirsName    = "log-dirs.json"
-	formatKey        = "strandline.format"
-	loneFormat       = 1 // until a second node joins
-	clusterFormat    = 2
-	formatVersion    = clusterFormat // the newest
-	kafkaMetaVersion = "1"
+	MetaName        = "meta.properties"
+	LockName        = ".lock"
+	CleanName       = ".kafka_cleanshutdown"
+	RecoveryName    = "recovery-point-offset-checkpoint"
+	LogStartName    = "log-start-offset-checkpoint"
+	ReplicationName = "replication-offset-checkpoint"
+	PartitionName   = "partition.metadata"
+	knownDirsName   = "log-dirs.json"
 )
-
-// meta is the content of meta.properties: Kafka's keys and one of ours, which
-// tells our directories from Apache Kafka's.
-type meta struct {
-	nodeID      cluster.BrokerID
-	clusterID   string
-	directoryID cluster.DirectoryID
-	format      int // 0: not ours
-}
-
-func (m meta) encode() []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "#\nversion=%s\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n%s=%d\n",
-		kafkaMetaVersion, m.nodeID, m.clusterID, m.directoryID, formatKey, m.format)
-	return b.Bytes()
-}
-
-func parseMeta(data []byte) (meta, error) {
-	m := meta{nodeID: cluster.NoBroker}
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for lines.Scan() {
-		line := strings.TrimSpace(lines.Text())
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		key, value, found := strings.Cut(line, "=")
-		if !found {
-			return m, fmt.Errorf("%s: not a property: %q", MetaName, line)
-		}
-		if err := m.set(strings.TrimSpace(key), strings.TrimSpace(value)); err != nil {
-			return m, fmt.Errorf("%s: %s: %w", MetaName, key, err)
-		}
-	}
-	return m, lines.Err()
-}
-
-func (m *meta) set(key, value string) error {
-	switch key {
-	case "node.id", "broker.id":
-		id, err := strconv.ParseInt(value, 10, 32)
-		m.nodeID = cluster.BrokerID(id)
-		return err
-	case "cluster.id":
-		m.clusterID = value
-	case "directory.id":
-		id, err := cluster.ParseUUID(value)
-		m.directoryID = cluster.DirectoryID(id)
-		return err
-	case formatKey:
-		format, err := strconv.Atoi(value)
-		m.format = format
-		return err
-	}
-	return nil
-}
 
 // cleanStop is the content of the clean-shutdown file, as Apache Kafka writes it.
 type cleanStop struct {

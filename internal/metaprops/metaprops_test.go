@@ -1,4 +1,4 @@
-package node
+package metaprops
 
 import (
 	"testing"
@@ -9,15 +9,15 @@ import (
 )
 
 func FuzzProperties(f *testing.F) {
-	f.Add(properties{format: formatVersion, nodeID: 1, clusterID: "c", directoryID: cluster.NewDirectoryID()}.encode())
+	f.Add(Properties{Format: NewestFormat, NodeID: 1, ClusterID: "c", DirectoryID: cluster.NewDirectoryID()}.Encode())
 	f.Add([]byte("# comment\nversion = 1\nbroker.id=7\nother=x"))
 	f.Add([]byte("strandline.format=x"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := parseProperties(b)
-		if err != nil || p.format != formatVersion || p.version != "1" {
+		p, err := Parse(b)
+		if err != nil || p.Format != NewestFormat || p.Version != "1" {
 			return
 		}
-		again, err := parseProperties(p.encode())
+		again, err := Parse(p.Encode())
 		require.NoError(t, err)
 		require.Equal(t, p, again)
 	})
