@@ -1,13 +1,11 @@
 package keystore
 
 import (
-	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -39,7 +37,7 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	busy := fail(Busy, "more than %d TLS handshakes are unfinished on this listener", handshakesMax)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	leave, ok := s.unfinished.enter(func() { cancel(busy) })
+	leave, ok := s.unfinished.Add(handshakesMax, handshakeGrace, func() { cancel(busy) })
 	if !ok {
 		return nil, busy
 	}
@@ -88,36 +86,4 @@ func (c *Conn) shake(ctx context.Context, ifClosed string) error {
 		return fail(Closed, "%s", ifClosed)
 	}
 	return fail(Other, "the TLS handshake failed: %v", err)
-}
-
-// handshakes lists the unfinished handshakes, oldest first.
-type handshakes struct {
-	mu   sync.Mutex
-	list list.List
-}
-
-type handshake struct {
-	began time.Time
-	abort func()
-}
-
-// enter admits a handshake. At the limit it aborts the oldest one, so that silent
-// connections cannot lock clients out.
-func (h *handshakes) enter(abort func()) (leave func(), ok bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.list.Len() >= handshakesMax {
-		oldest := h.list.Front().Value.(handshake)
-		if time.Since(oldest.began) < handshakeGrace {
-			return nil, false
-		}
-		h.list.Remove(h.list.Front())
-		oldest.abort()
-	}
-	entry := h.list.PushBack(handshake{time.Now(), abort})
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.list.Remove(entry)
-	}, true
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"strandline/internal/connlimit"
 )
 
 // Store holds the key store and the trust store of one listener or client. It is safe
@@ -14,8 +16,8 @@ type Store struct {
 	current    atomic.Pointer[material]
 	replacing  sync.Mutex
 	dials      atomic.Bool
-	unfinished handshakes
-	failed     func(Cause) // counts a failed Accept; may be nil
+	unfinished connlimit.List // TLS handshakes
+	failed     func(Cause)    // counts a failed Accept; may be nil
 }
 
 // Open loads the stores that the settings name. A client may lack either. Without a

@@ -196,7 +196,7 @@ func (e encrypted) NetConn() net.Conn { return e.socket }
 func (s *split) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
 	for range limit / crowdedSilence {
 		c, first, err = peekWithin(raw, crowdedSilence)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.strangers.count() > min(s.mesh.strangersMax(), unsortedMax)/2 {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.strangers.Len() > min(s.mesh.strangersMax(), unsortedMax)/2 {
 			break
 		}
 	}

@@ -1,10 +1,10 @@
 package peer
 
 import (
-	"container/list"
 	"context"
 	"io"
-	"sync"
+
+	"strandline/internal/connlimit"
 )
 
 // strangersMax bounds a listener's connections that are not served yet.
@@ -18,36 +18,18 @@ func (m *Mesh) LimitStrangers(limit func() int) {
 
 // strangers holds the connections that are silent, in a handshake, or waiting for the server.
 // At the limit the oldest ends, so connections that stall cannot lock the nodes out.
-type strangers struct {
-	mu   sync.Mutex
-	ends list.List // of func(), oldest first
-}
+type strangers struct{ connlimit.List }
 
 // enter returns a context that ends when the connection has lost its place. The
 // connections that give way are closed when it returns, so their descriptors are free.
 func (s *strangers) enter(parent context.Context, c io.Closer, limit int) (ctx context.Context, leave func()) {
 	ctx, end := context.WithCancel(parent)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for s.ends.Len() >= limit {
-		if oldest, ok := s.ends.Remove(s.ends.Front()).(func()); ok {
-			oldest()
-		}
-	}
-	place := s.ends.PushBack(func() {
+	remove, _ := s.Add(limit, 0, func() {
 		end()
 		_ = c.Close()
 	})
 	return ctx, func() {
 		end()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.ends.Remove(place)
+		remove()
 	}
-}
-
-func (s *strangers) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.ends.Len()
 }

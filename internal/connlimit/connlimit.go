@@ -1,0 +1,46 @@
+// Package connlimit bounds the connections that a listener has accepted but does not serve yet.
+// At the limit the oldest one is closed, so connections that stall cannot lock others out.
+package connlimit
+
+import (
+	"container/list"
+	"sync"
+	"time"
+)
+
+// List holds such connections. The zero value is ready, and safe for concurrent use.
+type List struct {
+	mu      sync.Mutex
+	entries list.List // oldest first
+}
+
+type entry struct {
+	added time.Time
+	abort func()
+}
+
+// Add aborts the oldest connections until fewer than limit are left, and adds one. It returns
+// false if it would have to abort one that is younger than grace. limit must be at least 1.
+func (l *List) Add(limit int, grace time.Duration, abort func()) (remove func(), ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.entries.Len() >= limit {
+		if time.Since(l.entries.Front().Value.(entry).added) < grace {
+			return nil, false
+		}
+		l.entries.Remove(l.entries.Front()).(entry).abort()
+	}
+	added := l.entries.PushBack(entry{time.Now(), abort})
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.entries.Remove(added)
+	}, true
+}
+
+// Len returns the number of connections.
+func (l *List) Len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries.Len()
+}
