@@ -64,26 +64,33 @@ func (s *shard) reply(tx *coordruntime.Tx, r group.Reply) {
 
 // DescribeConsumer implements broker/api's GroupAdmin.
 func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer.Description, error) {
-	if err := checkGroupID(groupID); err != nil {
-		return consumer.Description{}, err
+	return describeAs(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description { return c.Describe(c.env()) })
+}
+
+// describeAs describes a group, which must be a G of type typ. Errors: ErrGroupIDNotFound.
+func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D) (none D, _ error) {
+	if err := checkGroupID(id); err != nil {
+		return none, err
 	}
-	var d consumer.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
-		e, err := s.find(now, groupID)
-		switch c, ok := as[*consumerGroup](e); {
+	var d D
+	_, err := g.ask(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+		e, err := s.find(now, id)
+		switch live, ok := as[G](e); {
 		case err != nil:
+		case e == nil && typ == group.Share: // an id with only offsets counts as a group of another kind
+			_, _, err = s.findShare(now, id, false)
 		case e == nil:
-			err = notFound(groupID)
+			err = notFound(id)
 		case !ok:
-			err = notOfKind(groupID, group.Consumer)
+			err = notOfKind(id, typ)
 		default:
-			d = c.Describe(c.env())
+			d = describe(live)
 		}
 		s.keepOrEvict(e)
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
 	if err != nil {
-		return consumer.Description{}, err
+		return none, err
 	}
 	return d, nil
 }
@@ -255,7 +262,8 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 // members, each once and without those that were seen.
 func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
-		for _, k := range kinds {
+		onlyOffsets := kind{typ: group.Classic, view: group.OffsetKind, set: true}
+		for _, k := range append(slices.Clip(kinds), onlyOffsets) {
 			for l, err := range k.list(r) {
 				if err == nil && seen[l.GroupID] {
 					continue
@@ -264,25 +272,6 @@ func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.L
 				if !yield(l, err) || err != nil {
 					return
 				}
-			}
-		}
-		for l, err := range listSets(r, group.OffsetKind, group.Classic, "") {
-			if err == nil && seen[l.GroupID] {
-				continue
-			}
-			if !yield(l, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-// listSets lists the groups that have a set in a part of the view, as empty groups.
-func listSets(r coordruntime.Reader, view group.ViewKind, typ group.Type, protocolType string) iter.Seq2[group.Listed, error] {
-	return func(yield func(group.Listed, error) bool) {
-		for id, err := range storedIDs(r, view) {
-			if !yield(group.Listed{GroupID: id, ProtocolType: protocolType, State: group.Empty, Type: typ}, err) {
-				return
 			}
 		}
 	}

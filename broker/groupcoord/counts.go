@@ -55,7 +55,7 @@ func (g *Groups) Stats() Stats {
 		st.Offsets += t.offsets
 	}
 	for _, k := range kinds {
-		typ := k.layout().typ
+		typ := k.typ
 		st.Rebalances[typ] = c.rebalances[typ]
 		for _, t := range c.tallies {
 			all[counted{typ, group.Empty}] += t.empty[typ]
@@ -99,8 +99,8 @@ func (c *counts) appended(records []group.Record) {
 			continue
 		}
 		for _, k := range kinds {
-			if k.rebalances(group.RecordType(binary.BigEndian.Uint16(r.Key))) {
-				c.rebalanced(k.layout().typ)
+			if k.set && k.target == group.RecordType(binary.BigEndian.Uint16(r.Key)) {
+				c.rebalanced(k.typ)
 			}
 		}
 	}

@@ -20,7 +20,7 @@
 // # Kinds of groups
 //
 // Offsets, deletion, expiry, listing, timers, loading and metrics are the same code
-// for each kind of group. That code uses the interface kind, and the liveGroup that
+// for each kind of group. That code uses the type kind, and the liveGroup that
 // a kind loads. An id that has only offsets follows the rules of an empty classic
 // group. The requests of one protocol ask for a concrete type, and refuse a group of
 // any other. So does the migration between classic and consumer groups.
@@ -28,7 +28,7 @@
 // To add a kind:
 //
 //  1. Give it a Type, record types and a ViewKind in package group.
-//  2. Implement kind and liveGroup in a file like kind_consumer.go, and add the kind
+//  2. Write a kind and a liveGroup in a file like kind_consumer.go, and add the kind
 //     to kinds.
 //  3. Add its requests. Each calls find, checks the type with as, and ends in apply
 //     or refuse.

@@ -42,7 +42,7 @@ func (s *shard) find(now time.Time, id string) (*entry, error) {
 // load makes a group of its records; nil where there are none, or on an error.
 func (s *shard) load(now time.Time, id string) (liveGroup, error) {
 	for _, k := range kinds {
-		records, err := k.layout().read(s.reader, id)
+		records, err := k.read(s.reader, id)
 		if err != nil {
 			return nil, err
 		}

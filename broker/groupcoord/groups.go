@@ -31,7 +31,7 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 // SetBytes implements coordruntime.Schema: the offsets of a group are a set, and so
 // are its own records if its kind has several.
 func (Schema) SetBytes(viewKey []byte) int {
-	isSet := func(k kind) bool { l := k.layout(); return l.set && viewKey[0] == byte(l.view) }
+	isSet := func(k kind) bool { return k.set && viewKey[0] == byte(k.view) }
 	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(kinds, isSet) {
 		return 0
 	}

@@ -11,21 +11,29 @@ import (
 
 // kinds are all kinds of groups. An id has the records of one kind. If a log has
 // those of several, the first kind here counts.
-var kinds = []kind{consumerKind{}, shareKind{}, streamsKind{}, classicKind{}}
+var kinds = []kind{consumerKind, shareKind, streamsKind, classicKind}
 
 // kind is a kind of group. Offsets, deletion, expiry, listing, timers, loading and
 // metrics know a group only through its kind and the liveGroup that the kind loads.
-type kind interface {
-	layout() layout
+type kind struct {
+	typ  group.Type
+	view group.ViewKind
+	// head is the record that each group has exactly one of.
+	head group.RecordType
+	// member is the record that holds members. A group without it is idle.
+	member group.RecordType
 	// load makes a group of its records. It may keep their bytes, but not the slice.
-	load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
-	// list yields the kind's groups in the view, each as it is without members.
-	list(r coordruntime.Reader) iter.Seq2[group.Listed, error]
-	// checkFetch says whether a member may read its group's offsets. It returns nil
-	// for a group of another kind. It runs beside the shard, so it reads only r.
-	checkFetch(g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
-	// rebalances says whether writing a record of this type counts as a rebalance.
-	rebalances(t group.RecordType) bool
+	load func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
+
+	// set says that a group has more records than its head; see Schema.SetBytes. Only such
+	// a kind has the fields below.
+	set          bool
+	protocolType string
+	// target is the record that is written once for each rebalance.
+	target group.RecordType
+	// checkFetch says whether a member may read its group's offsets; nil allows every member.
+	// It runs outside the shard's goroutine, so it reads only r.
+	checkFetch func(k kind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
 }
 
 // liveGroup is a group in memory. Its own protocol's requests are not part of this
@@ -35,8 +43,6 @@ type liveGroup interface {
 	Listed() group.Listed
 	// Idle says that the view has all of the group's state, so it may leave memory.
 	Idle() bool
-	// Parked are the requests that wait for an answer.
-	Parked() []group.Token
 	// Deadline is when Tick is due; zero: never.
 	Deadline() time.Time
 	Tick(now time.Time) group.Effects
@@ -45,39 +51,40 @@ type liveGroup interface {
 	// Delete returns tombstones for the group's records, except its offsets. The group
 	// takes no more events. Errors: those of CheckDelete.
 	Delete(now time.Time) (group.Effects, error)
-	// Expire is called in each pass for an idle group without offsets. It returns
-	// tombstones for the obsolete records, and whether the group ends with them.
-	Expire(now time.Time) (fx group.Effects, ended bool)
+	// Expires says whether the group is deleted once it has neither members nor offsets.
+	Expires() bool
 }
 
-// layout describes the records of a kind in the view.
-type layout struct {
-	typ  group.Type
-	view group.ViewKind
-	// head is the record that each group has exactly one of.
-	head group.RecordType
-	// member is the record that holds members. A group without it is idle.
-	member group.RecordType
-	// set says that a group has more records than its head; see Schema.SetBytes.
-	set bool
+// list yields the kind's groups in the view, each as it is without members.
+func (k kind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
+	if !k.set {
+		return listClassic(r)
+	}
+	return func(yield func(group.Listed, error) bool) {
+		for id, err := range storedIDs(r, k.view) {
+			if !yield(group.Listed{GroupID: id, ProtocolType: k.protocolType, State: group.Empty, Type: k.typ}, err) {
+				return
+			}
+		}
+	}
 }
 
 // readHead returns a group's head record; false if the group is not of this kind.
-func (l layout) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
-	return r.Get(group.RecordKey{Type: l.head, Group: id}.ViewKey())
+func (k kind) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
+	return r.Get(group.RecordKey{Type: k.head, Group: id}.ViewKey())
 }
 
 // read returns a group's records; none if the group is not of this kind.
-func (l layout) read(r coordruntime.Reader, id string) ([]group.Record, error) {
-	head, ok, err := l.readHead(r, id)
+func (k kind) read(r coordruntime.Reader, id string) ([]group.Record, error) {
+	head, ok, err := k.readHead(r, id)
 	if err != nil || !ok {
 		return nil, err
 	}
-	if !l.set {
+	if !k.set {
 		return []group.Record{{Key: head.Key, Value: head.Value}}, nil
 	}
 	var records []group.Record
-	for e, err := range r.Scan(group.ViewPrefix(l.view, id)) {
+	for e, err := range r.Scan(group.ViewPrefix(k.view, id)) {
 		if err != nil {
 			return nil, err
 		}

@@ -9,14 +9,13 @@ import (
 	"strandline/broker/group/classic"
 )
 
-// classicKind implements kind for the classic protocol, in which the group leader assigns the partitions.
-type classicKind struct{}
-
-func (classicKind) layout() layout {
-	return layout{typ: group.Classic, view: group.ClassicKind, head: group.GroupMetadataRecord, member: group.GroupMetadataRecord}
+// classicKind is the kind of the classic protocol, in which the group leader assigns the partitions.
+var classicKind = kind{
+	typ: group.Classic, view: group.ClassicKind, head: group.GroupMetadataRecord, member: group.GroupMetadataRecord,
+	load: loadClassic,
 }
 
-func (classicKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+func loadClassic(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
 	c, err := classic.Load(g.classic, id, now, records)
 	if err != nil {
 		return nil, err
@@ -24,7 +23,7 @@ func (classicKind) load(g *Groups, now time.Time, id string, records []group.Rec
 	return classicGroup{c}, nil
 }
 
-func (classicKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
+func listClassic(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
 		for e, err := range r.Scan([]byte{byte(group.ClassicKind)}) {
 			if err != nil {
@@ -43,15 +42,6 @@ func (classicKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	}
 }
 
-// checkFetch allows any client: classic members do not name themselves in OffsetFetch.
-func (classicKind) checkFetch(*Groups, coordruntime.Reader, string, group.OffsetFetchRequest) error {
-	return nil
-}
-
-// rebalances is false: a classic rebalance begins without a record, and is counted
-// by its state.
-func (classicKind) rebalances(group.RecordType) bool { return false }
-
 // classicGroup is the liveGroup of classicKind.
 type classicGroup struct{ *classic.Group }
 
@@ -61,7 +51,4 @@ func (g *Groups) simple(now time.Time, id string) classicGroup {
 	return classicGroup{classic.New(g.classic, id, now)}
 }
 
-func (c classicGroup) Expire(now time.Time) (group.Effects, bool) {
-	fx, err := c.Delete(now)
-	return fx, err == nil
-}
+func (classicGroup) Expires() bool { return true }

@@ -2,7 +2,6 @@ package groupcoord
 
 import (
 	"fmt"
-	"iter"
 	"time"
 
 	"strandline/broker/coordruntime"
@@ -11,16 +10,14 @@ import (
 )
 
 // consumerKind is the kind of the groups of KIP-848.
-type consumerKind struct{}
-
-func (consumerKind) layout() layout {
-	return layout{
-		typ: group.Consumer, view: group.ConsumerKind, set: true,
-		head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
-	}
+var consumerKind = kind{
+	typ: group.Consumer, view: group.ConsumerKind, set: true,
+	head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
+	target: group.ConsumerTargetAssignmentMetadataRecord, load: loadConsumer,
+	protocolType: group.ConsumerProtocol, checkFetch: checkConsumerFetch,
 }
 
-func (consumerKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+func loadConsumer(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
 	c, err := consumer.Load(now, g.env(id).Config, id, records)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
@@ -28,14 +25,7 @@ func (consumerKind) load(g *Groups, now time.Time, id string, records []group.Re
 	return &consumerGroup{c, g}, nil
 }
 
-func (consumerKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	return listSets(r, group.ConsumerKind, group.Consumer, group.ConsumerProtocol)
-}
-
-func (k consumerKind) checkFetch(g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
-	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
-		return err
-	}
+func checkConsumerFetch(k kind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
 		return err
 	} else if ok {
@@ -44,7 +34,7 @@ func (k consumerKind) checkFetch(g *Groups, r coordruntime.Reader, id string, re
 		}
 	}
 	// Slow path: load the group and let it choose the error.
-	records, err := k.layout().read(r, id)
+	records, err := k.read(r, id)
 	if err != nil {
 		return err
 	}
@@ -53,10 +43,6 @@ func (k consumerKind) checkFetch(g *Groups, r coordruntime.Reader, id string, re
 		return err
 	}
 	return c.CheckFetch(req.MemberID, req.MemberEpoch)
-}
-
-func (consumerKind) rebalances(t group.RecordType) bool {
-	return t == group.ConsumerTargetAssignmentMetadataRecord
 }
 
 // consumerGroup is the liveGroup of consumerKind. It gives each event the present
@@ -68,10 +54,9 @@ type consumerGroup struct {
 
 func (c *consumerGroup) env() consumer.Env { return c.groups.env(c.ID()) }
 
-func (c *consumerGroup) Idle() bool { return c.Empty() }
+func (c *consumerGroup) Expires() bool { return true }
 
-// Parked is empty, because each event answers at once.
-func (c *consumerGroup) Parked() []group.Token { return nil }
+func (c *consumerGroup) Idle() bool { return c.Empty() }
 
 func (c *consumerGroup) Tick(now time.Time) group.Effects { return c.Group.Tick(now, c.env()) }
 
@@ -80,11 +65,6 @@ func (c *consumerGroup) Commit(now time.Time, req group.CommitRequest) group.Eff
 }
 
 func (c *consumerGroup) Delete(time.Time) (group.Effects, error) { return c.Group.Delete() }
-
-func (c *consumerGroup) Expire(now time.Time) (group.Effects, bool) {
-	fx, err := c.Delete(now)
-	return fx, err == nil
-}
 
 func (c *consumerGroup) Join(now time.Time, req group.JoinRequest) group.Effects {
 	return c.Group.Join(now, c.env(), req)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"strings"
 	"time"
 
@@ -17,34 +16,19 @@ import (
 )
 
 // shareKind is the kind of share groups (KIP-932). Their queues are in queues.go.
-type shareKind struct{}
-
-func (shareKind) layout() layout {
-	return layout{
-		typ: group.Share, view: group.ShareKind, set: true,
-		head: group.ShareGroupMetadataRecord, member: group.ShareMemberMetadataRecord,
-	}
+var shareKind = kind{
+	typ: group.Share, view: group.ShareKind, set: true,
+	head: group.ShareGroupMetadataRecord, member: group.ShareMemberMetadataRecord,
+	target: group.ShareTargetAssignmentMetadataRecord, load: loadShare,
+	protocolType: share.ProtocolType,
 }
 
-func (shareKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+func loadShare(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
 	c, err := share.Load(now, g.shareEnv(id).Config, id, records)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}
 	return newShareGroup(g, c), nil
-}
-
-func (shareKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	return listSets(r, group.ShareKind, group.Share, share.ProtocolType)
-}
-
-// checkFetch allows every request, because a share group has no offsets.
-func (shareKind) checkFetch(*Groups, coordruntime.Reader, string, group.OffsetFetchRequest) error {
-	return nil
-}
-
-func (shareKind) rebalances(t group.RecordType) bool {
-	return t == group.ShareTargetAssignmentMetadataRecord
 }
 
 // shareGroup is the liveGroup of shareKind.
@@ -60,10 +44,10 @@ func newShareGroup(g *Groups, c *share.Group) *shareGroup {
 	return &shareGroup{Group: c, groups: g, queued: map[cluster.TopicID]int{}}
 }
 
-func (c *shareGroup) Idle() bool { return c.Empty() }
+// Expires is false, as in Apache Kafka: a new group would skip the backlog.
+func (c *shareGroup) Expires() bool { return false }
 
-// Parked is empty, because each event answers at once.
-func (c *shareGroup) Parked() []group.Token { return nil }
+func (c *shareGroup) Idle() bool { return c.Empty() }
 
 func (c *shareGroup) Tick(now time.Time) group.Effects {
 	return c.Group.Tick(now, c.groups.shareEnv(c.ID()))
@@ -72,9 +56,6 @@ func (c *shareGroup) Tick(now time.Time) group.Effects {
 func (c *shareGroup) Commit(_ time.Time, req group.CommitRequest) group.Effects {
 	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: c.CheckCommit(req)}}}
 }
-
-// Expire keeps the group, as Apache Kafka does: a new one would skip the backlog.
-func (c *shareGroup) Expire(time.Time) (group.Effects, bool) { return group.Effects{}, false }
 
 func (g *Groups) shareConfig(img *image.Image, groupID string) config.ShareGroup {
 	dynamic := config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)}
@@ -190,20 +171,5 @@ func (g *Groups) warnOfClamps(id string) {
 
 // DescribeShare implements broker/api's ShareGroups.
 func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Description, error) {
-	if err := checkGroupID(groupID); err != nil {
-		return share.Description{}, err
-	}
-	var d share.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
-		e, c, err := s.findShare(now, groupID, false)
-		if err == nil {
-			d = c.Describe(g.topics.get())
-		}
-		s.keepOrEvict(e)
-		s.reply(tx, group.Reply{Token: token, Err: err})
-	})
-	if err != nil {
-		return share.Description{}, err
-	}
-	return d, nil
+	return describeAs(ctx, g, groupID, group.Share, func(c *shareGroup) share.Description { return c.Describe(g.topics.get()) })
 }

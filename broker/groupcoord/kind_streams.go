@@ -3,7 +3,6 @@ package groupcoord
 import (
 	"context"
 	"fmt"
-	"iter"
 	"strings"
 	"time"
 
@@ -15,16 +14,14 @@ import (
 )
 
 // streamsKind is the kind of the groups of KIP-1071.
-type streamsKind struct{}
-
-func (streamsKind) layout() layout {
-	return layout{
-		typ: group.Streams, view: group.StreamsKind, set: true,
-		head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
-	}
+var streamsKind = kind{
+	typ: group.Streams, view: group.StreamsKind, set: true,
+	head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
+	target: group.StreamsTargetAssignmentMetadataRecord, load: loadStreams,
+	protocolType: streams.ProtocolType, checkFetch: checkStreamsFetch,
 }
 
-func (streamsKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
 	s, err := streams.Load(now, g.streamsEnv(id).Config, id, records)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
@@ -32,14 +29,7 @@ func (streamsKind) load(g *Groups, now time.Time, id string, records []group.Rec
 	return &streamsGroup{s, g}, nil
 }
 
-func (streamsKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	return listSets(r, group.StreamsKind, group.Streams, streams.ProtocolType)
-}
-
-func (k streamsKind) checkFetch(_ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
-	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
-		return err
-	}
+func checkStreamsFetch(_ kind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	current, ok, err := r.Get(group.RecordKey{Type: group.StreamsCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey())
 	if err != nil {
 		return err
@@ -53,20 +43,15 @@ func (k streamsKind) checkFetch(_ *Groups, r coordruntime.Reader, id string, req
 	return err
 }
 
-func (streamsKind) rebalances(t group.RecordType) bool {
-	return t == group.StreamsTargetAssignmentMetadataRecord
-}
-
 // streamsGroup is the liveGroup of streamsKind.
 type streamsGroup struct {
 	*streams.Group
 	groups *Groups
 }
 
-func (s *streamsGroup) Idle() bool { return s.Empty() }
+func (s *streamsGroup) Expires() bool { return true }
 
-// Parked is empty, because each event answers at once.
-func (s *streamsGroup) Parked() []group.Token { return nil }
+func (s *streamsGroup) Idle() bool { return s.Empty() }
 
 func (s *streamsGroup) Tick(now time.Time) group.Effects {
 	return s.Group.Tick(now, s.groups.streamsEnv(s.ID()))
@@ -77,11 +62,6 @@ func (s *streamsGroup) Commit(now time.Time, req group.CommitRequest) group.Effe
 }
 
 func (s *streamsGroup) Delete(time.Time) (group.Effects, error) { return s.Group.Delete() }
-
-func (s *streamsGroup) Expire(now time.Time) (group.Effects, bool) {
-	fx, err := s.Delete(now)
-	return fx, err == nil
-}
 
 // streamsEnv returns the settings and topic metadata for a Streams group.
 func (g *Groups) streamsEnv(id string) streams.Env {
@@ -159,26 +139,5 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *entry, req strea
 
 // DescribeStreams implements broker/api's GroupAdmin.
 func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.Description, error) {
-	if err := checkGroupID(groupID); err != nil {
-		return streams.Description{}, err
-	}
-	var d streams.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
-		e, err := s.find(now, groupID)
-		switch live, ok := as[*streamsGroup](e); {
-		case err != nil:
-		case e == nil:
-			err = notFound(groupID)
-		case !ok:
-			err = notOfKind(groupID, group.Streams)
-		default:
-			d = live.Describe(g.topics.get())
-		}
-		s.keepOrEvict(e)
-		s.reply(tx, group.Reply{Token: token, Err: err})
-	})
-	if err != nil {
-		return streams.Description{}, err
-	}
-	return d, nil
+	return describeAs(ctx, g, groupID, group.Streams, func(c *streamsGroup) streams.Description { return c.Describe(g.topics.get()) })
 }

@@ -1,13 +1,11 @@
 package groupcoord
 
 import (
-	"iter"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/coordruntime"
 	"strandline/broker/group"
 )
 
@@ -15,21 +13,14 @@ const third group.Type = "third"
 
 // thirdKind borrows the records of consumer groups. Its groups have the methods of
 // liveGroup and no others, and they never expire.
-type thirdKind struct{ consumerKind }
-
-func (k thirdKind) layout() layout {
-	l := k.consumerKind.layout()
-	l.typ = third
-	return l
-}
-
-func (k thirdKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
-	c, err := k.consumerKind.load(g, now, id, records)
-	return thirdGroup{c}, err
-}
-
-func (thirdKind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	return listSets(r, group.ConsumerKind, third, group.ConsumerProtocol)
+func thirdKind() kind {
+	k := consumerKind
+	k.typ = third
+	k.load = func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+		c, err := loadConsumer(g, now, id, records)
+		return thirdGroup{c}, err
+	}
+	return k
 }
 
 type thirdGroup struct{ liveGroup }
@@ -40,7 +31,7 @@ func (g thirdGroup) Listed() group.Listed {
 	return l
 }
 
-func (thirdGroup) Expire(time.Time) (group.Effects, bool) { return group.Effects{}, false }
+func (thirdGroup) Expires() bool { return false }
 
 func TestAnotherKindNeedsOnlyTheInterface(t *testing.T) {
 	defer func(known []kind) { kinds = known }(kinds)
@@ -50,7 +41,7 @@ func TestAnotherKindNeedsOnlyTheInterface(t *testing.T) {
 		m := group.JoinResponse{MemberID: "m", Generation: k.mustBeat("g", "m", 0, "t").MemberEpoch}
 		require.Subset(t, k.groups.Stats().Rebalances, map[group.Type]int64{group.Classic: 0, group.Consumer: 1})
 		k.close()
-		kinds = []kind{thirdKind{}, classicKind{}}
+		kinds = []kind{thirdKind(), classicKind}
 		k.open()
 
 		refusesOtherProtocols := func() {

@@ -120,7 +120,14 @@ func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFe
 		return nil
 	}
 	for _, k := range kinds {
-		if err := k.checkFetch(g, r, id, req); err != nil {
+		if k.checkFetch == nil {
+			continue
+		}
+		_, ok, err := k.readHead(r, id)
+		if err == nil && ok {
+			err = k.checkFetch(k, g, r, id, req)
+		}
+		if err != nil {
 			return err
 		}
 	}

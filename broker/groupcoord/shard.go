@@ -73,7 +73,6 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 }
 
 func (s *shard) loadKind(now time.Time, of kind) error {
-	l := of.layout()
 	id, members := "", false
 	var records []group.Record
 	flush := func() {
@@ -86,7 +85,7 @@ func (s *shard) loadKind(now time.Time, of kind) error {
 			s.keepOrEvict(s.insert(id, g))
 		}
 	}
-	for r, err := range s.reader.Scan([]byte{byte(l.view)}) {
+	for r, err := range s.reader.Scan([]byte{byte(of.view)}) {
 		if err != nil {
 			return err
 		}
@@ -100,7 +99,7 @@ func (s *shard) loadKind(now time.Time, of kind) error {
 			id, members, records = k.Group, false, records[:0]
 			s.stored.add(id)
 		}
-		members = members || k.Type == l.member
+		members = members || k.Type == of.member
 		records = append(records, cloneRecord(r))
 	}
 	flush()
@@ -215,7 +214,10 @@ func (s *shard) failed(e *entry, err error) {
 	if s.groups[e.id] != e {
 		return
 	}
-	parked := e.group.Parked()
+	var parked []group.Token
+	if c, ok := as[classicGroup](e); ok { // the other kinds answer each event at once
+		parked = c.Parked()
+	}
 	s.remove(e)
 	for _, token := range parked {
 		s.answer(group.Reply{Token: token, Err: translate(err)})

@@ -100,7 +100,7 @@ func TestAGroupThatComesDuringAPassIsKnownAfterIt(t *testing.T) {
 		}
 		shardOf(func(s *shard) {
 			before = s
-			s.sweep = sweep{running: true, phase: len(kinds), began: k.groups.cfg.Now(), cursor: []byte{byte(kinds[len(kinds)-1].layout().view)}, next: k.groups.cfg.Now().Add(time.Minute)}
+			s.sweep = sweep{running: true, phase: len(kinds), began: k.groups.cfg.Now(), cursor: []byte{byte(kinds[len(kinds)-1].view)}, next: k.groups.cfg.Now().Add(time.Minute)}
 			s.sweep.tally.empty = map[group.Type]int64{}
 		})
 		j := k.stable("g", "t")

@@ -125,7 +125,7 @@ func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	case len(kinds) + 1:
 		done, err = s.sweepQueues(tx)
 	default:
-		done, err = s.sweepGroups(now, tx, kinds[w.phase-1].layout())
+		done, err = s.sweepGroups(now, tx, kinds[w.phase-1])
 	}
 	if err != nil {
 		s.g.cfg.Logger.Error("a pass over committed offsets failed", "partition", s.partition, "error", err)
@@ -243,7 +243,7 @@ func (s *shard) dropOffsets(tx *coordruntime.Tx, records []group.Record) {
 
 // sweepGroups looks at some groups of one kind, and expires those that have
 // neither members nor offsets.
-func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l layout) (done bool, err error) {
+func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l kind) (done bool, err error) {
 	w := &s.sweep
 	n, bytesOut := 0, 0
 	for r, err := range s.reader.ScanFrom([]byte{byte(l.view)}, w.cursor) {
@@ -274,11 +274,11 @@ func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l layout) (done 
 			s.damaged(k.Group, err)
 			continue
 		}
-		if g == nil || !g.Idle() {
+		if g == nil || !g.Idle() || !g.Expires() {
 			continue
 		}
-		fx, ended := g.Expire(now)
-		if ended {
+		fx, err := g.Delete(now)
+		if err == nil {
 			w.tally.empty[l.typ]--
 		}
 		bytesOut += size(fx.Records)
