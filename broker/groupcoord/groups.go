@@ -125,8 +125,7 @@ func (g *Groups) env(groupID string) consumer.Env {
 func (g *Groups) consumerConfig(img *image.Image, groupID string) consumer.Config {
 	c := g.cfg.Groups
 	overrides := config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)}
-	c.Consumer.AssignmentInterval = overrides.DynamicDuration("group.consumer.assignment.interval.ms", c.Consumer.AssignmentInterval)
-	own := config.EffectiveGroup(img.GroupConfig(groupID), c)
+	own := config.EffectiveGroup(img.GroupConfig(groupID), c, overrides)
 	return consumer.Config{
 		MaxSize:        int(c.ConsumerMaxSize),
 		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval,

@@ -309,10 +309,10 @@ func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
 func TestGroupKeys(t *testing.T) {
 	b, _, err := ParseBroker(m("group.consumer.session.timeout.ms", "50000", "group.consumer.max.heartbeat.interval.ms", "8000"))
 	require.NoError(t, err)
-	g := EffectiveGroup(nil, b.Groups)
+	g := EffectiveGroup(nil, b.Groups, Layers{})
 	require.Equal(t, Group{SessionTimeout: 50 * time.Second, HeartbeatInterval: 5 * time.Second, AssignmentInterval: time.Second}, g)
 	own := m("consumer.session.timeout.ms", " 46000", "consumer.heartbeat.interval.ms", "9000", "share.auto.offset.reset", "earliest")
-	g = EffectiveGroup(own, b.Groups)
+	g = EffectiveGroup(own, b.Groups, Layers{})
 	require.Equal(t, Group{SessionTimeout: 46 * time.Second, HeartbeatInterval: 8 * time.Second, AssignmentInterval: time.Second}, g,
 		"the bound that has come down since counts")
 	require.EqualError(t, ValidateGroup(own, b.Groups), "consumer.heartbeat.interval.ms must be less than or equal to group.consumer.max.heartbeat.interval.ms")

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -16,9 +17,7 @@ type Groups struct {
 	MaxSessionTimeout     time.Duration
 	MaxSize               int32
 
-	Consumer        Group
-	ConsumerMin     Group // lower bounds of the keys of one group
-	ConsumerMax     Group // upper bounds
+	Consumer        kindNumbers
 	ConsumerMaxSize int32
 	Assignors       []string // the first assignor is the default
 	MigrationPolicy string   // bidirectional, upgrade, downgrade or disabled
@@ -39,23 +38,18 @@ type Group struct {
 	AssignmentInterval time.Duration
 }
 
+var consumerNumbers = []boundedKey{bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("assignment.interval.ms")}
+
 func groups(b *Broker, v values) error {
 	protocols := v.list("group.coordinator.rebalance.protocols")
-	of := func(infix string) Group {
-		return Group{
-			SessionTimeout:     v.ms("group.consumer." + infix + "session.timeout.ms"),
-			HeartbeatInterval:  v.ms("group.consumer." + infix + "heartbeat.interval.ms"),
-			AssignmentInterval: v.ms("group.consumer." + infix + "assignment.interval.ms"),
-		}
-	}
 	// A negative bound is compared as it is. It does not mean "no limit".
 	bound := func(name string) time.Duration { return time.Duration(v.int64(name)) * time.Millisecond }
 	b.Groups = Groups{
 		ClassicEnabled: slices.Contains(protocols, "classic"), ConsumerEnabled: slices.Contains(protocols, "consumer"),
 		InitialRebalanceDelay: v.ms("group.initial.rebalance.delay.ms"),
 		MinSessionTimeout:     bound("group.min.session.timeout.ms"), MaxSessionTimeout: bound("group.max.session.timeout.ms"),
-		MaxSize:  v.int32("group.max.size"),
-		Consumer: of(""), ConsumerMin: of("min."), ConsumerMax: of("max."),
+		MaxSize:         v.int32("group.max.size"),
+		Consumer:        parseKindNumbers("consumer.", consumerNumbers, v),
 		ConsumerMaxSize: v.int32("group.consumer.max.size"), Assignors: v.list("group.consumer.assignors"),
 		MigrationPolicy:   v.text("group.consumer.migration.policy"),
 		OffsetMetadataMax: v.int32("offset.metadata.max.bytes"), OffsetsCommitTimeout: v.ms("offsets.commit.timeout.ms"),
@@ -69,25 +63,16 @@ func groups(b *Broker, v values) error {
 	case len(g.Assignors) == 0:
 		return keyErr("group.consumer.assignors", "group.consumer.assignors is empty: want uniform, range or both")
 	}
-	for _, part := range []struct {
-		key                    string
-		value, lowest, highest time.Duration
-	}{
-		{"session.timeout.ms", g.Consumer.SessionTimeout, g.ConsumerMin.SessionTimeout, g.ConsumerMax.SessionTimeout},
-		{"heartbeat.interval.ms", g.Consumer.HeartbeatInterval, g.ConsumerMin.HeartbeatInterval, g.ConsumerMax.HeartbeatInterval},
-		{"assignment.interval.ms", g.Consumer.AssignmentInterval, g.ConsumerMin.AssignmentInterval, g.ConsumerMax.AssignmentInterval},
-	} {
-		key, low, high := "group.consumer."+part.key, "group.consumer.min."+part.key, "group.consumer.max."+part.key
-		switch {
-		case part.highest < part.lowest:
-			return keyErr(high, "%s must be greater than or equal to %s", high, low)
-		case part.value < part.lowest:
-			return keyErr(key, "%s must be greater than or equal to %s", key, low)
-		case part.value > part.highest:
-			return keyErr(key, "%s must be less than or equal to %s", key, high)
+	session, heartbeat := g.Consumer.find("session.timeout.ms"), g.Consumer.find("heartbeat.interval.ms")
+	for _, n := range []kindNumber{session, heartbeat, g.Consumer.find("assignment.interval.ms")} {
+		if high := "group.consumer." + n.high; n.highest < n.lowest {
+			return keyErr(high, "%s must be greater than or equal to group.consumer.%s", high, n.low)
+		}
+		if err := n.check("group.", nil); err != nil {
+			return err
 		}
 	}
-	if g.Consumer.HeartbeatInterval >= g.Consumer.SessionTimeout {
+	if heartbeat.value >= session.value {
 		return keyErr("group.consumer.heartbeat.interval.ms",
 			"group.consumer.heartbeat.interval.ms must be less than group.consumer.session.timeout.ms")
 	}
@@ -114,60 +99,14 @@ func ValidateGroup(overrides map[string]string, broker Groups) error {
 			return err
 		}
 	}
-	if err := broker.Share.check(overrides); err != nil {
-		return err
-	}
-	g := groupValues(overrides, broker)
-	for _, part := range []struct {
-		key                    string
-		value, lowest, highest time.Duration
-	}{
-		{"heartbeat.interval.ms", g.HeartbeatInterval, broker.ConsumerMin.HeartbeatInterval, broker.ConsumerMax.HeartbeatInterval},
-		{"session.timeout.ms", g.SessionTimeout, broker.ConsumerMin.SessionTimeout, broker.ConsumerMax.SessionTimeout},
-		{"assignment.interval.ms", g.AssignmentInterval, broker.ConsumerMin.AssignmentInterval, broker.ConsumerMax.AssignmentInterval},
-	} {
-		key := "consumer." + part.key
-		switch {
-		case part.value < part.lowest:
-			return keyErr(key, "%s must be greater than or equal to group.consumer.min.%s", key, part.key)
-		case part.value > part.highest:
-			return keyErr(key, "%s must be less than or equal to group.consumer.max.%s", key, part.key)
-		}
-	}
-	if g.SessionTimeout <= g.HeartbeatInterval {
-		return keyErr("consumer.session.timeout.ms", "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms")
-	}
-	return broker.Streams.numbers.check("", overrides)
+	return cmp.Or(broker.Share.check(overrides), broker.Consumer.check("", overrides), broker.Streams.numbers.check("", overrides))
 }
 
 // EffectiveGroup applies a group's overrides to the broker's defaults. It clamps
 // each value to the broker's bounds, which may have changed since it was set.
-func EffectiveGroup(overrides map[string]string, broker Groups) Group {
-	g := groupValues(overrides, broker)
-	low, high := broker.ConsumerMin, broker.ConsumerMax
-	g.SessionTimeout = min(max(g.SessionTimeout, low.SessionTimeout), high.SessionTimeout)
-	g.HeartbeatInterval = min(max(g.HeartbeatInterval, low.HeartbeatInterval), high.HeartbeatInterval)
-	g.AssignmentInterval = min(max(g.AssignmentInterval, low.AssignmentInterval), high.AssignmentInterval)
-	return g
-}
-
-// groupValues is EffectiveGroup without bounds.
-func groupValues(overrides map[string]string, broker Groups) Group {
-	g := broker.Consumer
-	for name, field := range map[string]*time.Duration{
-		"consumer.session.timeout.ms":     &g.SessionTimeout,
-		"consumer.heartbeat.interval.ms":  &g.HeartbeatInterval,
-		"consumer.assignment.interval.ms": &g.AssignmentInterval,
-	} {
-		raw, ok := overrides[name]
-		if !ok {
-			continue
-		}
-		if _, v, err := groupTable.byName[name].parse(raw); err == nil {
-			*field = time.Duration(v.(int64)) * time.Millisecond
-		}
-	}
-	return g
+func EffectiveGroup(overrides map[string]string, broker Groups, dynamic Layers) Group {
+	ms := func(key string) time.Duration { return duration(broker.Consumer.effective(key, overrides, dynamic)) }
+	return Group{SessionTimeout: ms("session.timeout.ms"), HeartbeatInterval: ms("heartbeat.interval.ms"), AssignmentInterval: ms("assignment.interval.ms")}
 }
 
 // DescribeGroup lists the keys of a group with their effective values, by name.

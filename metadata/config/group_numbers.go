@@ -62,16 +62,23 @@ func (ns kindNumbers) effective(key string, overrides map[string]string, dynamic
 // own keys, and "" for those of a group.
 func (ns kindNumbers) check(scope string, overrides map[string]string) error {
 	for _, n := range ns {
-		switch key, value := scope+n.groupKey, n.of(overrides, Layers{}); {
-		case value < n.lowest:
-			return keyErr(key, "%s must be greater than or equal to group.%s%s", key, n.prefix, n.low)
-		case value > n.highest:
-			return keyErr(key, "%s must be less than or equal to group.%s%s", key, n.prefix, n.high)
+		if err := n.check(scope, overrides); err != nil {
+			return err
 		}
 	}
 	session, heartbeat := ns.find("session.timeout.ms"), ns.find("heartbeat.interval.ms")
 	if len(ns) > 0 && session.of(overrides, Layers{}) <= heartbeat.of(overrides, Layers{}) {
 		return keyErr(scope+session.groupKey, "%s must be greater than %s", scope+session.groupKey, scope+heartbeat.groupKey)
+	}
+	return nil
+}
+
+func (n kindNumber) check(scope string, overrides map[string]string) error {
+	switch key, value := scope+n.groupKey, n.of(overrides, Layers{}); {
+	case value < n.lowest:
+		return keyErr(key, "%s must be greater than or equal to group.%s%s", key, n.prefix, n.low)
+	case value > n.highest:
+		return keyErr(key, "%s must be less than or equal to group.%s%s", key, n.prefix, n.high)
 	}
 	return nil
 }
