@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -223,28 +223,12 @@ func offline(img *image.Image, p *image.Partition) []int32 {
 type creations struct {
 	mu      sync.Mutex
 	names   map[string]chan struct{} // closed when the attempt ends
-	refused map[string]time.Time     // when it was last said that a topic is not created
+	refused ratelimit.Log            // when it was last said that a topic is not created
 }
 
 // refusalEvery is how often it is said of a topic that it cannot be created:
 // clients ask again, five times a second and for as long as they run.
 const refusalEvery = time.Minute
-
-// tellRefusal reports whether it is time to say that a topic is not created. Of
-// very many topics it is not said of all.
-func (c *creations) tellRefusal(name string, now time.Time) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if at, ok := c.refused[name]; ok && now.Sub(at) < refusalEvery {
-		return false
-	}
-	maps.DeleteFunc(c.refused, func(_ string, at time.Time) bool { return now.Sub(at) >= refusalEvery })
-	if len(c.refused) >= AutoCreateMax {
-		return false
-	}
-	c.refused[name] = now
-	return true
-}
 
 // autoCreate starts to create a topic with the defaults.
 func (h *Handler) autoCreate(name string) {
@@ -295,7 +279,7 @@ func (h *Handler) createNow(topic request.NewTopic) {
 	switch code := codeOf(err); {
 	case code == codeNone:
 		h.cfg.Logger.Info("topic created because a client asked for it", "topic", name)
-	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.tellRefusal(name, time.Now()):
+	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.refused.Allow(name, refusalEvery):
 		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute", "topic", name, "error", err)
 	}
 }

@@ -152,7 +152,7 @@ func New(cfg Config) *Handler {
 	})}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.ids.turn = make(chan struct{}, 1)
-	h.create.names, h.create.refused = map[string]chan struct{}{}, map[string]time.Time{}
+	h.create.names, h.create.refused.KindsMax = map[string]chan struct{}{}, AutoCreateMax
 	h.downgrades = newDowngrades()
 	return h
 }

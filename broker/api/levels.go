@@ -36,7 +36,7 @@ func (h *Handler) allowGroupKinds() (int16, *string) {
 		return codeNone, nil
 	}
 	if why := img.GroupKindsObstacle(); why != "" {
-		if h.create.tellRefusal(image.ShareFeature, time.Now()) {
+		if h.create.refused.Allow(image.ShareFeature, refusalEvery) {
 			h.cfg.Logger.Warn("a share or Streams group was refused; this is said once a minute", "reason", why)
 		}
 		return codeUnsupportedVersion, &why

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"time"
 
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
@@ -59,7 +58,7 @@ func (h *Handler) coordinatorCode(id string, err error, knowsFenced bool) int16 
 	switch {
 	case code == codeProducerFenced && !knowsFenced:
 		return codeInvalidProducerEpoch
-	case code == codeUnknownServerError && h.create.tellRefusal("transactional request", time.Now()):
+	case code == codeUnknownServerError && h.create.refused.Allow("transactional request", refusalEvery):
 		h.cfg.Logger.Error("a transactional request failed; this is said once a minute", "transactional_id", id[:min(len(id), groupShown)], "error", err)
 	}
 	return code

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"time"
-
 	"strandline/metadata/image"
 )
 
@@ -15,7 +13,7 @@ func (h *Handler) startTransactions(version int16) (int16, string) {
 		return codeNone, ""
 	}
 	if why := img.TransactionsObstacle(); why != "" {
-		if h.create.tellRefusal(image.TransactionFeature, time.Now()) {
+		if h.create.refused.Allow(image.TransactionFeature, refusalEvery) {
 			h.cfg.Logger.Warn("a transactional id was refused; this is said once a minute", "reason", why)
 		}
 		if version <= 2 {

@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 )
 
 // asideWait is how long a request without news waits for work that has just been set
@@ -47,7 +48,7 @@ type fetcher struct {
 	link  *link       // nil: not connected; only the loop writes it
 	inbox []*follower // followers that are ready to fetch, or have been cancelled
 
-	linkTrouble, partitionTrouble reminder
+	warnings ratelimit.Log
 }
 
 func (m *Manager) startFetcher(source Source) *fetcher {
@@ -91,7 +92,7 @@ func (f *fetcher) run() {
 			return
 		}
 		f.m.metrics.linkErrors.Inc()
-		if f.retry.lasting() && f.linkTrouble.due() {
+		if f.retry.lasting() && f.warnings.Allow("link", remindEvery) {
 			f.m.cfg.Logger.Warn("cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener",
 				"leader", f.source.Node, "address", f.source.Address, "error", err)
 		}

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"sync"
 	"time"
 )
 
@@ -25,19 +24,3 @@ func (r *retry) next(longest time.Duration) time.Duration {
 
 // lasting reports whether the failures are worth a log line.
 func (r *retry) lasting() bool { return !r.since.IsZero() && time.Since(r.since) >= quietFor }
-
-// reminder limits how often a problem is logged.
-type reminder struct {
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (r *reminder) due() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.last.IsZero() && time.Since(r.last) < remindEvery {
-		return false
-	}
-	r.last = time.Now()
-	return true
-}

@@ -383,7 +383,7 @@ func (c *conn) report(err error) {
 	c.server.cfg.Metrics.closed.WithLabelValues(reason).Inc()
 	attrs := []any{"listener", c.info.Listener, "client", c.info.Remote, "reason", reason, "error", err}
 	if level == loud {
-		switch suppressed, ok := c.server.warnings.admit(reason, time.Now()); {
+		switch suppressed, ok := c.server.warnings.Count(reason, warnEvery); {
 		case !ok:
 			level = quiet
 		case suppressed > 0:

@@ -30,7 +30,7 @@ func (s *Server) freeDescriptorLocked() {
 	if s.cfg.Descriptors.AdmitsClient() {
 		return
 	}
-	if _, ok := s.warnings.admit("descriptors", time.Now()); ok {
+	if s.warnings.Allow("descriptors", warnEvery) {
 		s.cfg.Logger.Warn("new clients wait, because connections and logs have used the file descriptors; raise ulimit -n",
 			"connections", len(s.conns))
 	}

@@ -13,8 +13,13 @@ import (
 
 	"strandline/broker/wire"
 	"strandline/internal/backoff"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 )
+
+// warnEvery limits the warnings for each close reason, so that clients cannot flood
+// the log. The metric counts every close.
+const warnEvery = 10 * time.Second
 
 // ErrListen means that an address cannot be bound.
 var ErrListen = errors.New("cannot listen")
@@ -33,7 +38,7 @@ type Server struct {
 	cut      context.CancelFunc
 	draining chan struct{}
 	wg       sync.WaitGroup
-	warnings warnings
+	warnings ratelimit.Log
 
 	mu        sync.Mutex
 	listeners []*listener

@@ -12,6 +12,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/internal/peer/ordered"
+	"strandline/internal/ratelimit"
 	"strandline/internal/varint"
 	"strandline/metadata/image"
 )
@@ -55,13 +56,13 @@ type Router struct {
 	coordinator atomic.Pointer[Coordinator]
 	changed     atomic.Pointer[chan struct{}] // closed when topics or brokers change
 	serving     atomic.Int64
+	warnings    ratelimit.Log
 
 	mu        sync.Mutex
 	appending map[cluster.ProducerID]bool
 	// newest holds the highest coordinator epoch of the markers seen so far, by
 	// partition of txn.Topic. It can be ahead of the image.
 	newest map[cluster.TopicPartition]cluster.LeaderEpoch
-	warned time.Time
 }
 
 // New returns a router that takes calls from the mesh.
@@ -165,13 +166,7 @@ func coordinatorOf(img *image.Image, id string) (cluster.BrokerID, tenure) {
 
 // warn logs a warning unless there was one lately.
 func (r *Router) warn(msg string, args ...any) {
-	r.mu.Lock()
-	due := r.warned.IsZero() || time.Since(r.warned) >= warnEvery
-	if due {
-		r.warned = time.Now()
-	}
-	r.mu.Unlock()
-	if due {
+	if r.warnings.Allow("", warnEvery) {
 		r.cfg.Logger.Warn(msg, args...)
 	}
 }

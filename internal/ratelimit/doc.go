@@ -1,4 +1,5 @@
-// Package ratelimit keeps work within a number of bytes per second.
+// Package ratelimit keeps work within a number of bytes per second. Its Log limits
+// repeated log lines.
 //
 // A caller takes a turn, and turns begin in the order in which they were taken. A
 // turn begins once time has paid for the bytes of all earlier turns. Work of any size

@@ -11,6 +11,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -49,7 +50,7 @@ type members struct {
 	heard   map[cluster.BrokerID]card   // from the nodes that have probed this one
 	reached map[cluster.BrokerID]string // address that last worked
 	checked map[cluster.BrokerID]string // process that this controller last admitted
-	said    map[string]time.Time
+	said    ratelimit.Log
 }
 
 func (n *Node) initMembers() {
@@ -58,7 +59,7 @@ func (n *Node) initMembers() {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.news, m.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.applicants, m.heirs = map[string]bool{}, map[cluster.BrokerID]bool{}
-	m.heard, m.said = map[cluster.BrokerID]card{}, map[string]time.Time{}
+	m.heard, m.said = map[cluster.BrokerID]card{}, ratelimit.Log{KindsMax: heardMax, ResetWhenFull: true}
 	m.reached, m.checked = map[cluster.BrokerID]string{}, map[cluster.BrokerID]string{}
 	n.present(n.dir.ClusterID, n.dir.DirectoryID)
 }
@@ -104,18 +105,7 @@ func (n *Node) serveMembers() {
 }
 
 // due reports whether a sentence should be logged now.
-func (m *members) due(text string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if at, ok := m.said[text]; text == "" || ok && time.Since(at) < remindEvery {
-		return false
-	}
-	if len(m.said) >= heardMax {
-		clear(m.said)
-	}
-	m.said[text] = time.Now()
-	return true
-}
+func (m *members) due(text string) bool { return text != "" && m.said.Allow(text, remindEvery) }
 
 func (n *Node) warn(text string) {
 	if n.members.due(text) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/tiering/objstore"
 )
 
@@ -75,7 +76,7 @@ type lease struct {
 	// failures counts consecutive failed renewals, and failure is the latest error.
 	failures int
 	failure  error
-	warned   map[string]time.Time // when a failed renewal was last logged, by remedy
+	warned   ratelimit.Log // limits the warnings of failed renewals, by remedy
 }
 
 func newLease(cfg LeaseConfig) *lease {
@@ -84,7 +85,7 @@ func newLease(cfg LeaseConfig) *lease {
 	}
 	return &lease{
 		cfg: cfg, incarnation: cluster.NewUUID().String(), turn: make(chan struct{}, 1), lost: make(chan struct{}),
-		failed: make(chan struct{}, 1), cancel: func() {}, warned: make(map[string]time.Time),
+		failed: make(chan struct{}, 1), cancel: func() {},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/internal/ratelimit"
 	"strandline/tiering/objstore"
 )
 
@@ -57,10 +58,7 @@ func (o *Ownership) renewalFailed(cause error) {
 	l.failure = failure
 	l.failures++
 	failures := l.failures
-	due := failures >= leaseHold && time.Since(l.warned[failure.remedy()]) >= remindEvery
-	if due {
-		l.warned[failure.remedy()] = time.Now()
-	}
+	due := failures >= leaseHold && l.warned.Allow(failure.remedy(), remindEvery)
 	l.mu.Unlock()
 	l.announce()
 	if !due {
@@ -87,7 +85,7 @@ func (o *Ownership) renewalWorked() {
 		l.announce() // the cluster has taken the location over
 	}
 	l.failure, l.failures = nil, 0
-	clear(l.warned)
+	l.warned = ratelimit.Log{}
 	l.mu.Unlock()
 	if reported {
 		o.cfg.Logger.Info("the claim to the object store can be renewed again", "store", o.cfg.Store.Location())
