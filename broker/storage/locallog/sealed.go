@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -22,10 +21,7 @@ type SealedView struct {
 	// OffsetIndex and TimeIndex are the whole indexes.
 	OffsetIndex []segment.OffsetEntry
 	TimeIndex   []segment.TimeEntry
-	// Epochs are the leader epochs from the log start up to Next.
-	Epochs []leaderepoch.Entry
-	// ProducerSnapshot is the producer state at Next in Kafka's snapshot format.
-	ProducerSnapshot []byte
+	EndState    // at Next
 	// EndsEarly is set if the batches end before Next because the following segment is lost.
 	EndsEarly bool
 
@@ -47,8 +43,8 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 	if found {
 		v.Bytes, v.EndsEarly = after.Position, false
 	}
-	v.Next, v.Epochs = next, leaderepoch.FromEntries(v.Epochs).Range(cluster.NoOffset, next).Entries()
-	v.ProducerSnapshot, err = v.log.snapshotAt(next, v.row)
+	v.Next = next
+	v.EndState, err = v.log.stateAt(next, v.row)
 	return err
 }
 
@@ -88,11 +84,10 @@ func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.ProducerSnapshot, err = l.snapshotAt(v.Next, s.row[:i+1]); err != nil {
+	if v.EndState, err = l.stateAt(v.Next, s.row[:i+1]); err != nil {
 		return nil, err
 	}
 	v.EndsEarly = slices.ContainsFunc(l.missing, func(m Missing) bool { return m.To == v.Next })
-	v.Epochs = l.Epochs().Range(cluster.NoOffset, v.Next).Entries()
 	v.Handle, err = seg.Acquire()
 	return v, err
 }
@@ -103,14 +98,4 @@ func (v *SealedView) takeIndexes(seg *segment.Segment) (err error) {
 	}
 	v.TimeIndex, err = seg.TimeIndex()
 	return err
-}
-
-// snapshotAt is the producer snapshot at o: the file, if it is usable, else one
-// that is made from an older one and the log.
-func (l *Log) snapshotAt(o cluster.Offset, row []*segment.Segment) ([]byte, error) {
-	m, err := l.producersAt(o, row)
-	if err != nil {
-		return nil, err
-	}
-	return m.Snapshot(), nil
 }

@@ -13,18 +13,29 @@ import (
 // Span holds the batches of a range of offsets open, whichever segments they are in.
 type Span struct {
 	Slice
-	// Epochs and ProducerSnapshot are the log's state at the end of the range.
-	Epochs           []leaderepoch.Entry
-	ProducerSnapshot []byte
-	// InTransaction says that a transaction is open there. Aborted lists it only if the log has its marker.
-	InTransaction bool
+	EndState
+}
+
+// EndState is the log's state at the end of a range of offsets.
+type EndState struct {
+	Epochs           []leaderepoch.Entry // from the log start on
+	ProducerSnapshot []byte              // in Kafka's snapshot format
+	InTransaction    bool                // a transaction is open; Span.Aborted lists it only if the log has its marker
+}
+
+func (l *Log) stateAt(end cluster.Offset, row []*segment.Segment) (EndState, error) {
+	producers, err := l.producersAt(end, row)
+	if err != nil {
+		return EndState{}, err
+	}
+	return EndState{l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpen(producers, end) < end}, nil
 }
 
 // OpenSpan returns what the log's files have of [from, to), also below the log start offset.
 // The caller releases the span.
 func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
-	v := &Span{Epochs: l.Epochs().Range(cluster.NoOffset, to).Entries()}
-	err := l.consistently(func(s *segments) error {
+	v := &Span{}
+	err := l.consistently(func(s *segments) (err error) {
 		v.Release()
 		for _, seg := range s.row[s.at(from) : s.at(to-1)+1] {
 			r, err := seg.Range(max(from, seg.Base()), segment.Limits{Bound: to, MaxBytes: math.MaxInt64})
@@ -37,11 +48,9 @@ func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 			}
 			v.Regions, v.Bytes = append(v.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start}), v.Bytes+r.End-r.Start
 		}
-		producers, err := l.producersAt(to, s.row)
-		if err != nil {
+		if v.EndState, err = l.stateAt(to, s.row); err != nil {
 			return err
 		}
-		v.ProducerSnapshot, v.InTransaction = producers.Snapshot(), firstOpen(producers, to) < to
 		v.Aborted, err = l.abortedIn(s, from, to, true)
 		return err
 	})

@@ -292,8 +292,10 @@ func (r *Replica) OpenSealed(base cluster.Offset) (*locallog.SealedView, error) 
 			}
 			return &locallog.SealedView{
 				SegmentInfo: s.SegmentInfo, Handle: disk.NewHandle(f, nil),
-				Epochs:           []leaderepoch.Entry{{Epoch: s.Batches[0].PartitionLeaderEpoch(), Start: base}},
-				ProducerSnapshot: fmt.Appendf(nil, "snapshot at %d", s.Next),
+				EndState: locallog.EndState{
+					Epochs:           []leaderepoch.Entry{{Epoch: s.Batches[0].PartitionLeaderEpoch(), Start: base}},
+					ProducerSnapshot: fmt.Appendf(nil, "snapshot at %d", s.Next),
+				},
 			}, nil
 		}
 	}
