@@ -14,13 +14,13 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"strandline/internal/keystore"
+	"strandline/internal/peer"
 )
 
 // Errors of Listen.
@@ -188,7 +188,6 @@ func (s *Server) limit(next http.Handler) http.Handler {
 // the URL with the bound port. The name localhost is bound on both loopback
 // addresses.
 func (s *Server) Listen(address string) (string, error) {
-	const tries = 16
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && (u.Scheme != "https" || s.keys == nil) || u.Port() == "" || u.Path != "" && u.Path != "/" {
 		return "", fmt.Errorf("%w: %q", ErrAddress, address)
@@ -197,49 +196,19 @@ func (s *Server) Listen(address string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %q", ErrAddress, address)
 	}
-	hosts := []string{u.Hostname()}
-	if u.Hostname() == "localhost" {
-		hosts = []string{"127.0.0.1", "::1"}
+	bound, got, err := peer.ListenHost(peer.TCP{}.Listen, u.Hostname(), port)
+	if err != nil {
+		return "", fmt.Errorf("%w on %s: %w", ErrListen, address, err)
 	}
-	for try := 1; ; try++ {
-		bound, got, err := bind(hosts, port)
-		if err == nil {
-			for i, l := range bound {
-				if u.Scheme == "https" {
-					bound[i] = tls.NewListener(l, s.keys.Server())
-				}
-			}
-			s.mu.Lock()
-			s.listeners = append(s.listeners, bound...)
-			s.mu.Unlock()
-			return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
-		}
-		if port != 0 || try == tries {
-			return "", fmt.Errorf("%w on %s: %w", ErrListen, address, err)
+	for i, l := range bound {
+		if u.Scheme == "https" {
+			bound[i] = tls.NewListener(l, s.keys.Server())
 		}
 	}
-}
-
-// bind binds every host on one port; a second address family that the machine
-// does not have is left out.
-func bind(hosts []string, port int) (bound []net.Listener, got int, err error) {
-	for i, h := range hosts {
-		l, err := net.Listen("tcp", net.JoinHostPort(h, strconv.Itoa(port)))
-		if err != nil {
-			if i > 0 && !errors.Is(err, syscall.EADDRINUSE) {
-				continue
-			}
-			for _, b := range bound {
-				_ = b.Close()
-			}
-			return nil, 0, err
-		}
-		bound = append(bound, l)
-		if tcp, ok := l.Addr().(*net.TCPAddr); ok {
-			port = tcp.Port
-		}
-	}
-	return bound, port, nil
+	s.mu.Lock()
+	s.listeners = append(s.listeners, bound...)
+	s.mu.Unlock()
+	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
 }
 
 // Serve starts to answer. It returns at once.

@@ -13,6 +13,7 @@ import (
 
 	"strandline/broker/wire"
 	"strandline/internal/backoff"
+	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 )
@@ -243,46 +244,15 @@ func (s *Server) reap() {
 // Listen binds host:port and adds the listener; port 0 takes a free one. The
 // name localhost is bound on both loopback addresses. It returns the port.
 func (s *Server) Listen(name, host string, port int) (int, error) {
-	const tries = 16
-	hosts := []string{host}
-	if host == "localhost" {
-		hosts = []string{"127.0.0.1", "::1"}
+	bound, got, err := peer.ListenHost(s.cfg.Bind, host, port)
+	if err != nil {
+		return 0, fmt.Errorf("%w on %s: %w", ErrListen, net.JoinHostPort(host, fmt.Sprint(port)), err)
 	}
-	for try := 1; ; try++ {
-		bound, got, err := s.bind(hosts, port)
-		if err == nil {
-			for _, l := range bound {
-				if s.cfg.Share != nil {
-					l = s.cfg.Share(name, l)
-				}
-				s.Add(name, l)
-			}
-			return got, nil
+	for _, l := range bound {
+		if s.cfg.Share != nil {
+			l = s.cfg.Share(name, l)
 		}
-		if port != 0 || try == tries {
-			return 0, fmt.Errorf("%w on %s: %w", ErrListen, net.JoinHostPort(host, fmt.Sprint(port)), err)
-		}
+		s.Add(name, l)
 	}
-}
-
-// bind binds every host on one port. A second address family that the machine
-// does not have is left out.
-func (s *Server) bind(hosts []string, port int) (bound []net.Listener, got int, err error) {
-	for i, h := range hosts {
-		l, err := s.cfg.Bind(net.JoinHostPort(h, fmt.Sprint(port)))
-		if err != nil {
-			if i > 0 && !isInUse(err) {
-				continue
-			}
-			for _, b := range bound {
-				_ = b.Close()
-			}
-			return nil, 0, err
-		}
-		bound = append(bound, l)
-		if tcp, ok := l.Addr().(*net.TCPAddr); ok {
-			port = tcp.Port
-		}
-	}
-	return bound, port, nil
+	return got, nil
 }

@@ -97,7 +97,7 @@ var table = map[string][]string{
 	"broker/wire":                  {"internal/disk"},
 	"broker/api":                   {"broker/queue", "broker/queuecoord", "broker/bucket/forward", "broker/bucket/zone", "broker/bucket/traffic", "broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit", "internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch", "broker/partition", "broker/storage/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
 	"broker/server":                {"internal/ratelimit", "internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer", "broker/wire", "broker/api", "broker/security/sasl"},
-	"broker/admin":                 {"internal/keystore"},
+	"broker/admin":                 {"internal/peer", "internal/keystore"},
 	"broker/security/sasl":         {"broker/security/audit", "internal/keystore"},
 
 	"tiering/objstore":      {"internal/disk"},

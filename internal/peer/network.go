@@ -2,7 +2,10 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"net"
+	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -25,4 +28,41 @@ func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	// a waiting reader would sit out its timeout.
 	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120}}
 	return d.DialContext(ctx, "tcp", address)
+}
+
+// ListenHost binds host:port with listen, and returns the bound port; port 0 takes a free one.
+// The name localhost is bound on both loopback addresses.
+func ListenHost(listen func(string) (net.Listener, error), host string, port int) (bound []net.Listener, got int, err error) {
+	hosts := []string{host}
+	if host == "localhost" {
+		hosts = []string{"127.0.0.1", "::1"}
+	}
+	for range 16 { // a free port of the first address may be in use on the second
+		if bound, got, err = bind(listen, hosts, port); err == nil || port != 0 {
+			break
+		}
+	}
+	return bound, got, err
+}
+
+// bind binds every host on one port. A second address family that the machine
+// does not have is left out.
+func bind(listen func(string) (net.Listener, error), hosts []string, port int) (bound []net.Listener, got int, err error) {
+	for i, h := range hosts {
+		l, err := listen(net.JoinHostPort(h, strconv.Itoa(port)))
+		if err != nil {
+			if i > 0 && !errors.Is(err, syscall.EADDRINUSE) {
+				continue
+			}
+			for _, b := range bound {
+				_ = b.Close()
+			}
+			return nil, 0, err
+		}
+		bound = append(bound, l)
+		if tcp, ok := l.Addr().(*net.TCPAddr); ok {
+			port = tcp.Port
+		}
+	}
+	return bound, port, nil
 }
