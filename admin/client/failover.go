@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/internal/chans"
 )
 
 const (
@@ -217,10 +219,5 @@ func PollPause(partitions int, least time.Duration) time.Duration {
 
 // Pause waits for d, and returns false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return chans.Sleep(ctx, d)
 }

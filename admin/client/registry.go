@@ -22,6 +22,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/broker/security/sasl"
+	"strandline/internal/chans"
 	"strandline/internal/keystore"
 )
 
@@ -219,10 +220,7 @@ func (t patientRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
 		default:
 			last = resp
 		}
-		select {
-		case <-time.After(registryPause):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, registryPause)
 	}
 	if err := req.Context().Err(); err != nil {
 		return nil, err

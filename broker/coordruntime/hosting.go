@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )
@@ -89,12 +90,7 @@ func (r *Runtime) leaveLocked(rep *replica) {
 }
 
 // poke wakes the watcher.
-func (r *Runtime) poke() {
-	select {
-	case r.kick <- struct{}{}:
-	default:
-	}
-}
+func (r *Runtime) poke() { chans.Signal(r.kick) }
 
 // watch starts shards and appliers where there is something for them.
 func (r *Runtime) watch() {

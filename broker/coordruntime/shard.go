@@ -11,6 +11,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )
@@ -99,12 +100,7 @@ func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 }
 
 // poke wakes the shard.
-func (s *shard) poke() {
-	select {
-	case s.kick <- struct{}{}:
-	default:
-	}
-}
+func (s *shard) poke() { chans.Signal(s.kick) }
 
 // readable says why the shard takes neither events nor reads, or nil; errEnded
 // where another shard may, later.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/store"
@@ -108,10 +109,7 @@ func (v *Views) damaged(bad *store.DB, err error) {
 	if !errors.As(err, &corrupt) || !v.suspect.CompareAndSwap(nil, &suspect{db: bad, err: err}) {
 		return
 	}
-	select {
-	case v.ill <- struct{}{}:
-	default:
-	}
+	chans.Signal(v.ill)
 }
 
 // suspect is a database that cannot be trusted, and why.

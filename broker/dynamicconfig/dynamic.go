@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
@@ -59,10 +60,7 @@ func Follow(ctx context.Context, cfg Config) (stop func()) {
 	changed := make(chan struct{}, 1)
 	unsubscribe := d.Watch.Subscribe(func(_ *image.Image, delta *image.Delta) {
 		if delta.BrokerConfigsChanged() {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			chans.Signal(changed)
 		}
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))

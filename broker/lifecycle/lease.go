@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -105,12 +106,7 @@ func (l *Lifecycle) DisksChanged() {
 // keepWitnesses asks the other nodes while heartbeats go unanswered.
 func (l *Lifecycle) keepWitnesses() {
 	next := time.Now()
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-time.After(time.Until(next)):
-		}
+	for chans.Sleep(l.ctx, time.Until(next)) {
 		s, asked := l.lease.Load(), time.Now()
 		if s.session == 0 || l.forfeits() { // no lease to continue
 			next = asked.Add(l.cfg.HeartbeatEvery)

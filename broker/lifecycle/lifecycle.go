@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -262,12 +263,7 @@ func (l *Lifecycle) Shutdown(ctx context.Context) error {
 }
 
 // Poke sends the next heartbeat at once.
-func (l *Lifecycle) Poke() {
-	select {
-	case l.poke <- struct{}{}:
-	default:
-	}
-}
+func (l *Lifecycle) Poke() { chans.Signal(l.poke) }
 
 // Close stops the heartbeats. Idempotent.
 func (l *Lifecycle) Close() error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/wire"
+	"strandline/internal/chans"
 )
 
 // WriteGate counts client requests, and can hold writes back. Its zero value is open.
@@ -42,10 +43,7 @@ func (t *WriteGate) Leave() {
 		return
 	}
 	if p := t.paused.Load(); p != nil {
-		select {
-		case p.left <- struct{}{}:
-		default:
-		}
+		chans.Signal(p.left)
 	}
 }
 
@@ -72,10 +70,7 @@ func (t *WriteGate) awaitWrites(ctx context.Context) {
 func (t *WriteGate) awaitSilence(ctx context.Context) {
 	for range lingerMax / lingerIdle {
 		before := t.requests.Load()
-		select {
-		case <-time.After(lingerIdle):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, lingerIdle)
 		if t.requests.Load() == before {
 			return
 		}

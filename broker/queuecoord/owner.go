@@ -11,6 +11,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/queue"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/image"
@@ -118,7 +119,7 @@ func (o *owner) serve(from *caller, c call, answer func(reply)) {
 		return
 	case c.kind == kindCheck, c.kind == kindRefresh:
 		o.checks = append(o.checks, answer)
-		poke(o.work)
+		chans.Signal(o.work)
 		return
 	case c.kind == kindAcquire && (!o.loaded || o.trouble != nil):
 		answer(reply{next: o.next, turn: o.turn})
@@ -173,7 +174,7 @@ func (o *owner) settle() {
 		return
 	}
 	if o.state.Version() > o.saved || len(o.watchers) == 0 {
-		poke(o.work)
+		chans.Signal(o.work)
 	}
 	if due := o.state.Deadline(); !due.IsZero() && (o.due.IsZero() || due.Before(o.due)) {
 		if o.due = due; o.timer == nil {
@@ -201,7 +202,7 @@ func (o *owner) unwatch(match func(watcher) bool) {
 		}
 		return match(w)
 	})
-	poke(o.work)
+	chans.Signal(o.work)
 }
 
 // forget ends the watches and the locks of a caller.
@@ -230,7 +231,7 @@ func (o *owner) follow(img *image.Image) {
 	o.state.Settings, o.state.Compacted = o.q.Settings(o.key.Group), o.compacted()
 	if epoch > o.header.LeaderEpoch {
 		o.loaded = false
-		poke(o.work)
+		chans.Signal(o.work)
 	}
 	o.settle()
 }

@@ -183,11 +183,3 @@ func keyOf(groupID string, tp cluster.TopicPartition) group.QueueKey {
 func partitionOf(k group.QueueKey) cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: k.Topic, Partition: k.Partition}
 }
-
-// poke puts a wake-up into a channel with room for one.
-func poke(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"strandline/broker/queue"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -257,7 +258,7 @@ func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
 		t.update(func() {
 			*checked = true
 			for _, f := range t.line {
-				poke(f.wake)
+				chans.Signal(f.wake)
 			}
 		})
 	})

@@ -11,6 +11,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/queue"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -109,11 +110,11 @@ func (t *tap) update(change func()) {
 	case t.err != nil:
 		t.keep(nil)
 		for _, f := range t.line {
-			poke(f.wake)
+			chans.Signal(f.wake)
 		}
 	case len(t.line) > 0 && t.ready():
 		for f := range t.readers {
-			poke(f.wake)
+			chans.Signal(f.wake)
 		}
 	}
 }

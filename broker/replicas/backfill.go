@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/due"
 )
 
@@ -23,10 +24,8 @@ func (m *Manager) runBackfill() {
 	}
 	queue := m.hosted.queue()
 	for failures := 0; ; {
-		select {
-		case <-m.ctx.Done():
+		if !chans.Sleep(m.ctx, backoff.Pause(failures, backfillPauseMin, backfillPauseMax)) {
 			return
-		case <-time.After(backoff.Pause(failures, backfillPauseMin, backfillPauseMax)):
 		}
 		now, next := time.Now(), 0
 		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {

@@ -3,6 +3,7 @@ package replicas
 import (
 	"sync"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -55,10 +56,7 @@ func (b *inbox) change(fn func()) {
 	b.mu.Lock()
 	fn()
 	b.mu.Unlock()
-	select {
-	case b.kick <- struct{}{}:
-	default:
-	}
+	chans.Signal(b.kick)
 }
 
 // image is the subscriber of images.

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
@@ -287,9 +288,7 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 			synced = true
 		}
 		for mv.to.room.full.Load() { // others need the rest
-			select {
-			case <-time.After(movePause):
-			case <-ctx.Done():
+			if !chans.Sleep(ctx, movePause) {
 				return 0, ctx.Err()
 			}
 		}

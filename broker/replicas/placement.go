@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/storage/logdir"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -50,10 +51,7 @@ func (m *Manager) runAssigner() {
 // reportDirsNow wakes the assigner ahead of its schedule.
 func (m *Manager) reportDirsNow() {
 	m.misplaced.Store(true)
-	select {
-	case m.assignNow <- struct{}{}:
-	default:
-	}
+	chans.Signal(m.assignNow)
 }
 
 func (m *Manager) wrongDirs() (wrong map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) {

@@ -6,6 +6,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -91,10 +92,7 @@ func (m *Manager) runISRChecks() {
 			return r.p.CheckISR(now, lagMax)
 		})
 		if pause := isrPause(checked, lagMax); pause > every {
-			select {
-			case <-m.ctx.Done():
-			case <-time.After(pause):
-			}
+			chans.Sleep(m.ctx, pause)
 		}
 		queue.Rest(m.ctx, time.Now(), time.Minute)
 	}

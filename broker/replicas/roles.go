@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/image"
@@ -172,9 +172,7 @@ func (m *Manager) promote(r *replica) {
 			reported = true
 			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.Key.Topic, "partition", r.Key.Partition, "err", err)
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-m.ctx.Done():
+		if !chans.Sleep(m.ctx, retryEvery) {
 			return
 		}
 	}

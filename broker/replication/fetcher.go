@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/wire"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
 )
@@ -70,7 +71,7 @@ func (f *fetcher) post(p *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.inbox = append(f.inbox, p)
-	signal(f.signal)
+	chans.Signal(f.signal)
 	if f.link != nil {
 		f.link.wake()
 	}
@@ -252,12 +253,5 @@ func (f *fetcher) receive() ([]byte, error) {
 				return nil, err
 			}
 		}
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/replicaquota"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -167,8 +168,5 @@ func (p *follower) backOff(cause error) {
 		f.m.cfg.Logger.Warn("a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
 			"topic", p.replica.Topic(), "partition", p.tp.Partition, "leader", f.source.Node, "error", cause)
 	}
-	select {
-	case <-time.After(p.retry.next(f.m.cfg.Backoff)):
-	case <-p.ctx.Done():
-	}
+	chans.Sleep(p.ctx, p.retry.next(f.m.cfg.Backoff))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/wire"
+	"strandline/internal/chans"
 )
 
 // The fetch loop appends straight from the receive buffer, which is cheapest. The rules
@@ -86,7 +87,7 @@ func (f *fetcher) release(b *wire.Buffer) {
 func (f *fetcher) runInline(j job) bool {
 	p, frameBytes, start := j.follower, int64(cap(f.link.buf.B)), j.follower.position.LogStartOffset
 	turn := f.relief.turn.Add(1)
-	signal(f.relief.busy)
+	chans.Signal(f.relief.busy)
 	err := p.apply(&j.answer)
 	switch {
 	case !f.relief.turn.CompareAndSwap(turn, turn+1):
@@ -120,9 +121,7 @@ func (f *fetcher) relieve() {
 			}
 		}
 		turn := r.turn.Load()
-		select {
-		case <-time.After(stuckAppend):
-		case <-f.ctx.Done():
+		if !chans.Sleep(f.ctx, stuckAppend) {
 			return
 		}
 		if turn%2 == 1 && f.roomAside() && r.turn.CompareAndSwap(turn, turn+1) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/metadata/request"
 )
 
@@ -29,7 +30,7 @@ func (m *Manager) Propose(p partition.ISRProposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = append(q.waiting, p)
-	signal(q.added)
+	chans.Signal(q.added)
 }
 
 func (m *Manager) sendProposals() {

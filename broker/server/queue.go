@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/wire"
+	"strandline/internal/chans"
 )
 
 // entry is one response that is not written yet: encoded, or deferred.
@@ -62,7 +63,7 @@ func (q *queue) add(e entry) (start bool) {
 	start = !q.running
 	q.running = true
 	q.mu.Unlock()
-	signal(q.added)
+	chans.Signal(q.added)
 	return start
 }
 
@@ -125,7 +126,7 @@ func (q *queue) taken() {
 	if closed {
 		q.close()
 	}
-	signal(q.removed)
+	chans.Signal(q.removed)
 }
 
 // close abandons the queued responses. If the writing goroutine is completing the
@@ -195,10 +196,3 @@ func (q *queue) mayFetch() (string, bool) {
 }
 
 func (q *queue) mayBarrier() (string, bool) { return "", len(q.entries) == 0 }
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

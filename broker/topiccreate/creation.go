@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/image"
@@ -105,10 +106,7 @@ func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, 
 	changed := make(chan struct{}, 1)
 	defer s.cfg.Metadata.Subscribe(func(_ *image.Image, d *image.Delta) {
 		if len(d.Brokers) > 0 { // true of the first call, so a change since the refusal is not missed
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			chans.Signal(changed)
 		}
 	})()
 	for slices.ContainsFunc(outcomes, lacksBrokers) {

@@ -11,6 +11,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/quota"
 	"strandline/broker/txn"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -123,9 +124,7 @@ func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition,
 		if pause > loadWait || !errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator) {
 			return translate(err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return translate(err)
 		}
 	}

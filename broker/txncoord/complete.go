@@ -7,6 +7,7 @@ import (
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 )
 
 // retryPauseMax is the longest pause between two attempts to complete a transaction.
@@ -44,9 +45,7 @@ func (s *shard) retry(id string, try func() error) bool {
 		if err == nil {
 			return true
 		}
-		select {
-		case <-time.After(pause):
-		case <-s.ctx.Done():
+		if !chans.Sleep(s.ctx, pause) {
 			return false
 		}
 		if pause == retryPauseMax && s.c.stalls.allow(time.Minute) {

@@ -9,6 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/txn"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/image"
@@ -192,7 +193,7 @@ func (d *delivery) take(p *parcel, outcome reply) {
 		}
 		t.last, t.state = nil, err
 	}
-	poke(d.answered)
+	chans.Signal(d.answered)
 }
 
 // progress sums up the targets that still lack the marker.

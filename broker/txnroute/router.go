@@ -170,11 +170,3 @@ func (r *Router) warn(msg string, args ...any) {
 		r.cfg.Logger.Warn(msg, args...)
 	}
 }
-
-// poke puts a wake-up into a channel with room for one.
-func poke(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

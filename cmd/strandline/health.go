@@ -18,6 +18,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/broker/admin"
+	"strandline/internal/chans"
 )
 
 const (
@@ -86,10 +87,7 @@ func awaitReady(ctx context.Context, c *client.Flags, address string, wait bool)
 			return state, cmp.Or(last, err)
 		}
 		last = err
-		select {
-		case <-time.After(healthEvery):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, healthEvery)
 	}
 }
 

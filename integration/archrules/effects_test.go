@@ -21,7 +21,7 @@ const (
 		`path/filepath\.(Walk\w*|Glob|EvalSymlinks)|(syscall|.*/unix)\.Open\w*|.*/internal/textfile\.Read`
 	usesDisk      = `.*/internal/disk\.(FS|OS)`
 	usesSockets   = `(net|crypto/tls)\.(Dial\w*|Listen(Config|Packet|TCP|UDP|Unix)?)|net/http\.(Client|DefaultClient|\w*Transport|Server|Get|Head|Post\w*|ListenAndServe\w*)`
-	usesClock     = `time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|context\.With(Timeout|Deadline)\w*`
+	usesClock     = `time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|context\.With(Timeout|Deadline)\w*|.*/internal/chans\.Sleep`
 	usesGoroutine = `go`
 )
 

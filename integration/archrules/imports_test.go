@@ -15,8 +15,8 @@ import (
 
 const module = "strandline/"
 
-// universal lists the value-only packages that every package may import.
-var universal = []string{"metadata/access", "internal/backoff", "internal/cluster", "internal/finding", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}
+// universal lists the stateless packages that every package may import.
+var universal = []string{"metadata/access", "internal/backoff", "internal/chans", "internal/cluster", "internal/finding", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -24,6 +24,7 @@ var universal = []string{"metadata/access", "internal/backoff", "internal/cluste
 var table = map[string][]string{
 	"internal/background":   {},
 	"internal/backoff":      {},
+	"internal/chans":        {},
 	"internal/cluster":      {},
 	"internal/descriptors":  {"internal/disk"},
 	"internal/disk":         {"internal/background"},

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -138,10 +139,7 @@ func (w *Watchdog) tick(d *watched) {
 		return c.age > slowTicks && c.running.Load() > c.syncing.Load()
 	}))
 	if v.hung || v.quiet >= idleTicks && w.cfg.Probing() {
-		select {
-		case d.probe <- struct{}{}:
-		default:
-		}
+		chans.Signal(d.probe)
 	}
 	if v.hung != wasHung {
 		w.cfg.Changed(d.name, v.hung)

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -180,12 +181,7 @@ func (q *Queue) Rest(ctx context.Context, now time.Time, most time.Duration) {
 	}
 }
 
-func (q *Queue) signal() {
-	select {
-	case q.changed <- struct{}{}:
-	default:
-	}
-}
+func (q *Queue) signal() { chans.Signal(q.changed) }
 
 // set replaces a partition's timer.
 func (q *Queue) set(tp cluster.TopicPartition, at time.Time) {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"strandline/internal/chans"
 )
 
 // pollEvery is how often a Set reads its files.
@@ -82,12 +84,7 @@ func (s *Set) Close(ctx context.Context) error {
 func (s *Set) poll(ctx context.Context) {
 	defer close(s.stopped)
 	logged := map[string]string{} // the last refusal, by listener
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pollEvery):
-		}
+	for chans.Sleep(ctx, pollEvery) {
 		for name, store := range s.stores {
 			changed, err := store.Reload()
 			if changed {

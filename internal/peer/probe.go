@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -40,9 +41,7 @@ func OwnHost(ctx context.Context, network Network, addresses []string, waiting f
 		if attempt%240 == 0 {
 			waiting()
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, 250*time.Millisecond) {
 			return "", ctx.Err()
 		}
 	}

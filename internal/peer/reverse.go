@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -37,9 +38,7 @@ func (m *Mesh) keepOffering(to Endpoint) {
 				continue
 			}
 			failed++
-			select {
-			case <-time.After(offerPause):
-			case <-m.ctx.Done():
+			if !chans.Sleep(m.ctx, offerPause) {
 				return
 			}
 		}

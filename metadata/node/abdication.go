@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 )
@@ -22,9 +23,7 @@ func (n *Node) watchOwnOffice(ctx context.Context) {
 	session := n.cfg.Broker.SessionTimeout
 	every := min(max(session/16, probeEvery), probeMax/2)
 	for fit := time.Now(); ; {
-		select {
-		case <-time.After(every):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, every) {
 			return
 		}
 		own := n.outlook(n.id)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/state"
@@ -82,12 +83,7 @@ func (d *dispatcher) changed(c state.Change) {
 	d.poke()
 }
 
-func (d *dispatcher) poke() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *dispatcher) poke() { chans.Signal(d.wake) }
 
 func (d *dispatcher) run() {
 	defer close(d.done)

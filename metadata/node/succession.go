@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -49,10 +50,7 @@ func (n *Node) hastenElection(ctx context.Context, dead cluster.BrokerID) {
 			n.log.Debug("called an early election", "dead", dead, "candidate", id, "err", err)
 			return
 		}
-		select {
-		case <-time.After(probeEvery):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, probeEvery)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/request"
@@ -99,10 +100,7 @@ func (n *Node) serveHello(_ context.Context, _ peer.Identity, c card) (card, err
 		m.streams.drop(c.Node.ID)
 	}
 	if before.Process != c.Process || before.Founder != c.Founder || before.Leader != c.Leader {
-		select {
-		case m.news <- struct{}{}:
-		default:
-		}
+		chans.Signal(m.news)
 	}
 	return n.card(), nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -109,9 +110,7 @@ func (n *Node) addVoter(ctx context.Context, req request.AddVoter) error {
 		if !errors.Is(err, errBehind) {
 			return err
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, retryEvery) {
 			return fmt.Errorf("node %d has not caught up with the metadata: %w", req.Node, ctx.Err())
 		}
 	}

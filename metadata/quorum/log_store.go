@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"strandline/internal/chans"
 	"strandline/internal/disk"
 	"strandline/metadata/store"
 )
@@ -73,10 +74,7 @@ func (l *logStore) countLocked(bytes int64) {
 		l.tail = l.tail[1:]
 	}
 	if l.sinceBytes >= l.limits.SnapshotBytes || l.sinceCount >= int64(l.limits.SnapshotEntries) {
-		select {
-		case l.due <- struct{}{}:
-		default:
-		}
+		chans.Signal(l.due)
 	}
 }
 

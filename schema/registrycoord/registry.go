@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/image"
@@ -157,9 +158,7 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 		if cause == nil || ctx.Err() == nil { // the deadline hides the cause
 			cause = err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return unavailable(cause)
 		}
 	}
@@ -229,10 +228,7 @@ func (r *Registry) TierTopic(ctx context.Context) {
 			return
 		}
 		r.tryToTier(ctx)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, pause)
 	}
 }
 
@@ -253,10 +249,8 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method s
 	defer cancel()
 	go func() { // polls, because a subscription's first delta would list every partition
 		for {
-			select {
-			case <-ctx.Done():
+			if !chans.Sleep(ctx, retryMax) {
 				return
-			case <-time.After(retryMax):
 			}
 			if _, p, ok := r.cfg.Image().Partition(at.partition()); !ok || p.Leader != at.Leader {
 				cancel()

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"strandline/internal/chans"
 )
 
 // peersPatience bounds how long a broker of a cluster waits for its partitions and
@@ -52,9 +54,7 @@ func Await(ctx context.Context, b Broker) error {
 			b.Coordinates.Store(true)
 			return nil
 		}
-		select {
-		case <-time.After(min(max(time.Since(unfenced)/50, time.Millisecond), 100*time.Millisecond)):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, min(max(time.Since(unfenced)/50, time.Millisecond), 100*time.Millisecond)) {
 			return context.Cause(ctx)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/due"
@@ -281,12 +282,7 @@ func (a *Archiver) recheckSoon(t *task) {
 
 // Rescan checks every partition with pending uploads now, even those that back off
 // after a failure.
-func (a *Archiver) Rescan() {
-	select {
-	case a.rescan <- struct{}{}:
-	default:
-	}
-}
+func (a *Archiver) Rescan() { chans.Signal(a.rescan) }
 
 func (a *Archiver) enqueueLocked(t *task) {
 	switch {

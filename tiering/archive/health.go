@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
@@ -77,7 +78,7 @@ func (h *health) run(ctx context.Context) {
 			failures++
 		} else {
 			failures = 0
-			signal(h.usable)
+			chans.Signal(h.usable)
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -116,15 +117,7 @@ func (h *health) putFailed(err error) {
 	h.noteLocked(err)
 	h.mu.Unlock()
 	if objstore.IsRetriable(err) {
-		signal(h.again)
-	}
-}
-
-// signal sends on a channel with a buffer of one, and never blocks.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		chans.Signal(h.again)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 )
 
 // guardPollInterval is how often objstore.Guard is asked for hangs and traits. That sends no request.
@@ -13,16 +14,6 @@ const watchEvery = 500 * time.Millisecond
 
 // readFailureProbeInterval spaces out the probes that failed reads trigger. A lost object fails every read.
 const doubtEvery = 30 * time.Second
-
-// sleep waits, and reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
 
 // inspectStore tests which features the store supports, once this cluster is known to
 // own it. Uploads do not wait for the result.
@@ -41,7 +32,7 @@ func (h *health) inspect(ctx context.Context) {
 		if failures == 0 {
 			h.logger.Warn("the check for conditional writes and versioning in the object store failed and will be repeated", "error", err)
 		}
-		if !sleep(ctx, backoff.Pause(failures, time.Second, time.Hour)) {
+		if !chans.Sleep(ctx, backoff.Pause(failures, time.Second, time.Hour)) {
 			return
 		}
 	}
@@ -53,10 +44,10 @@ func (h *health) watch(ctx context.Context) {
 		failures int64
 		doubted  time.Time
 	)
-	for sleep(ctx, watchEvery) {
+	for chans.Sleep(ctx, watchEvery) {
 		if h.readFailures != nil && h.readFailures() != failures && time.Since(doubted) >= doubtEvery {
 			failures, doubted = h.readFailures(), time.Now()
-			signal(h.again)
+			chans.Signal(h.again)
 		}
 		err := h.guard.Hanging()
 		h.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/tiering/manifest"
@@ -169,10 +170,8 @@ func (k *Keeper) saveFirst(ctx context.Context) {
 	}
 	const pause = 250 * time.Millisecond
 	for range saveInterval / pause {
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		if k.hasUploads() && !onTick.premature(k.cfg.Image(), Cluster) {
 			k.saveAll(ctx)
@@ -219,10 +218,7 @@ func (k *Keeper) saveNewQueues(ctx context.Context) {
 // MetadataChanged schedules a snapshot if group configs have changed. It does not block.
 func (k *Keeper) Follow(_ *image.Image, d *image.Delta) {
 	if len(d.Groups) > 0 && d.From.Index() > 0 { // the first delta has the whole image
-		select {
-		case k.groupConfigs <- struct{}{}:
-		default:
-		}
+		chans.Signal(k.groupConfigs)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/bucket/traffic"
+	"strandline/internal/chans"
 )
 
 // reportedClientsMax is how many clients a broker reports. The cluster's ten largest
@@ -66,13 +67,11 @@ func (m *ZoneMeter) Run(ctx context.Context) {
 	m.from = next
 	m.mu.Unlock()
 	for ; ; next = next.Add(markEvery) {
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, time.Until(next)) {
 			return
-		case <-time.After(time.Until(next)):
-			m.Read()
-			m.Traffic.Age()
 		}
+		m.Read()
+		m.Traffic.Age()
 	}
 }
 

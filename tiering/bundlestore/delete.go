@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -100,10 +101,8 @@ func (s *Store) StartDeleter(cfg DeleterConfig) (stop func()) {
 func (d *deleter) run(ctx context.Context) {
 	every := max(d.s.cfg.Settings.Retention/passesPerRetention, passEveryMin)
 	for wait := min(every, claimCheckEvery); ; {
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		switch wait = every; {
 		case !d.due():

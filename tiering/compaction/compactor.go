@@ -11,6 +11,7 @@ import (
 
 	"strandline/internal/background"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/internal/planted"
@@ -235,10 +236,7 @@ func (c *Compactor) begin(t *task, cleaner config.Cleaner, pressed bool, ended c
 			err = errors.Join(errOvertaken, err)
 		}
 		c.finish(turn, err, cleaner.Backoff)
-		select {
-		case ended <- struct{}{}:
-		default:
-		}
+		chans.Signal(ended)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/tiering/objstore"
@@ -87,12 +88,7 @@ func (c *Checker) Start(holds func() bool) {
 }
 
 // Wake says that CheckerConfig.Others may have changed. It does not block.
-func (c *Checker) Wake() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Checker) Wake() { chans.Signal(c.wake) }
 
 // Close ends the comparisons. It may be called more than once.
 func (c *Checker) Close() {

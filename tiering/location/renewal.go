@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/ratelimit"
 	"strandline/tiering/objstore"
 )
@@ -69,12 +70,7 @@ func (o *Ownership) renewalFailed(cause error) {
 		"store", o.cfg.Store.Location(), "attempts", failures, "error", cause, "remedy", failure.remedy())
 }
 
-func (l *lease) announce() {
-	select {
-	case l.failed <- struct{}{}:
-	default:
-	}
-}
+func (l *lease) announce() { chans.Signal(l.failed) }
 
 // renewalWorked clears the failures after a successful renewal.
 func (o *Ownership) renewalWorked() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -96,10 +97,8 @@ func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Dura
 			return seen, nil
 		}
 		looked(max(0, seen.Quiet()-time.Since(since)))
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, min(seen.interval()/2, time.Second/2)) {
 			return nil, context.Cause(ctx)
-		case <-time.After(min(seen.interval()/2, time.Second/2)):
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"strandline/internal/chans"
 	"strandline/internal/disk"
 )
 
@@ -91,10 +92,7 @@ func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 		c.fills.Go(func() { c.verify(e) })
 	default:
 		c.counts.hits.Add(1)
-		select {
-		case e.wanted <- struct{}{}:
-		default:
-		}
+		chans.Signal(e.wanted)
 	}
 	c.pinLocked(e)
 	return e, nil

@@ -8,9 +8,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"time"
 
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/disk"
 )
 
@@ -61,9 +61,7 @@ func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
 			return
 		}
 		pause := backoff.Pause(failures-1, c.cfg.RetryBackoff, 2*c.cfg.FillTimeout)
-		select {
-		case <-time.After(pause/2 + rand.N(pause)):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause/2+rand.N(pause)) {
 			c.fail(run, err, len(run))
 			return
 		}

@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -366,10 +367,8 @@ func persist(ctx context.Context, passing func(error) bool, try func(context.Con
 		if err == nil || !passing(err) || time.Since(began) > patience {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, backoff.Pause(failures, 20*time.Millisecond, time.Second)) {
 			return err
-		case <-time.After(backoff.Pause(failures, 20*time.Millisecond, time.Second)):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"
@@ -121,10 +122,7 @@ func (g *Guard) raise(cause string) error {
 		g.active.Store(true)
 		g.cfg.Logger.Warn("the metadata may be older than the object store; each tiered partition takes writes once it is compared with the store", "cause", cause)
 	}
-	select {
-	case g.raised <- struct{}{}:
-	default:
-	}
+	chans.Signal(g.raised)
 	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.causePath(), []byte(cause+"\n"))
 }
 

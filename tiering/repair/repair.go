@@ -10,6 +10,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"
@@ -103,10 +104,7 @@ func (r *Repairer) Start(sweeper *sweep.Sweeper, verifier *verify.Service) {
 	for _, round := range []func(){r.share, r.repairAll} {
 		r.done.Go(func() {
 			for round(); r.ctx.Err() == nil; round() {
-				select {
-				case <-r.ctx.Done():
-				case <-time.After(roundEvery):
-				}
+				chans.Sleep(r.ctx, roundEvery)
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/metadata/catalog"
@@ -63,10 +64,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 		writers.Go(func() {
 			defer func() { <-slots }()
 			if !s.refreshManifest(ctx, r, epoch) {
-				select {
-				case failed <- struct{}{}:
-				default:
-				}
+				chans.Signal(failed)
 			}
 		})
 		return due.Never
@@ -88,12 +86,7 @@ func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoc
 }
 
 // WriteManifestsNow starts writing the outdated manifests without waiting for the interval.
-func (s *Sweeper) Hasten() {
-	select {
-	case s.hasten <- struct{}{}:
-	default:
-	}
-}
+func (s *Sweeper) Hasten() { chans.Signal(s.hasten) }
 
 // refreshManifest writes one manifest and reports whether the round should go on.
 // A denied or archived object, or an old catalog, may concern this partition alone.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -97,10 +98,7 @@ func (s *Sweeper) abortDeadUploads() {
 		}
 		if err != nil {
 			s.parts.add(next)
-			select {
-			case <-s.ctx.Done():
-			case <-time.After(max(s.cfg.Interval, abortPauseMin)):
-			}
+			chans.Sleep(s.ctx, max(s.cfg.Interval, abortPauseMin))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/tiering/backup"
@@ -47,12 +48,10 @@ func (r *ScrubReport) note(n *int64, key, what string) {
 func (s *Sweeper) scrubOnSchedule() {
 	for {
 		now := s.cfg.Now()
-		select {
-		case <-s.ctx.Done():
+		if !chans.Sleep(s.ctx, now.Truncate(s.cfg.ScrubInterval).Add(s.cfg.ScrubInterval).Sub(now)) {
 			return
-		case <-time.After(now.Truncate(s.cfg.ScrubInterval).Add(s.cfg.ScrubInterval).Sub(now)):
-			s.scrub(s.ctx)
 		}
+		s.scrub(s.ctx)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/image"
@@ -69,12 +70,7 @@ func (s *Service) accept(_ context.Context, _ peer.Identity, v remotelog.Verdict
 func (s *Service) settleDoubts() {
 	r := &run{Config: s.cfg}
 	r.limit.SetRate(recheckRate)
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-time.After(doubtsEvery):
-		}
+	for chans.Sleep(s.ctx, doubtsEvery) {
 		for _, f := range s.cfg.Remote.Doubts() {
 			_, _ = s.settle(s.ctx, r, f) // after an error the finding stays
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/security/audit"
+	"strandline/internal/chans"
 	"strandline/internal/jaas"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
@@ -160,8 +161,5 @@ func (s *Service) Close() {
 
 // delay slows down the guessing of passwords.
 func (s *Service) delay(ctx context.Context) {
-	select {
-	case <-time.After(s.cfg.Broker.SASL.FailureDelay):
-	case <-ctx.Done():
-	}
+	chans.Sleep(ctx, s.cfg.Broker.SASL.FailureDelay)
 }

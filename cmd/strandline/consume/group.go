@@ -23,6 +23,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/progress"
+	"strandline/internal/chans"
 )
 
 // groupPollInterval is how often --exit-at-end asks what the other members of
@@ -329,10 +330,8 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 	defer context.AfterFunc(g.cl.Life, cancel)()
 	failed := g.commitOnce(ctx)
 	for transient(failed) && ctx.Err() == nil {
-		select {
-		case <-time.After(groupPollInterval):
+		if chans.Sleep(ctx, groupPollInterval) {
 			failed = g.commitOnce(ctx)
-		case <-ctx.Done():
 		}
 	}
 	// Retrying after a rebalance could undo newer commits of other members.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"strandline/internal/chans"
 	"strandline/internal/varint"
 )
 
@@ -47,10 +48,7 @@ func (s *stream) send(id uint64, b Body) {
 	}
 	s.out = b(binary.BigEndian.AppendUint64(append(s.out, 0, 0, 0, 0), id))
 	binary.BigEndian.PutUint32(s.out[at:], uint32(len(s.out)-at-headBytes))
-	select {
-	case s.filled <- struct{}{}:
-	default:
-	}
+	chans.Signal(s.filled)
 }
 
 // write writes the queued frames until the stream ends.

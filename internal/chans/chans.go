@@ -1,0 +1,26 @@
+// Package chans has the small select statements that many goroutines need.
+package chans
+
+import (
+	"context"
+	"time"
+)
+
+// Signal sends on c unless that would block. With a buffer of one, several signals
+// wake the receiver once.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
