@@ -10,15 +10,10 @@ import (
 	"strandline/integration/kit"
 )
 
-// lastOfLevel3 is the last release without compaction in the tier.
-const lastOfLevel3 = "5316061"
-
 func TestUpgradeToCompactionInTheTier(t *testing.T) {
+	kit.OnlyLong(t, "test-long-upgrades")
 	t.Parallel()
-	previous, ok := kit.EarlierBuild(t, lastOfLevel3)
-	if !ok {
-		t.Skip("the test needs both builds")
-	}
+	previous, _ := kit.EarlierBuild(t, kit.Releases[3])
 	c := newKeyedCluster(t, 3)
 	for _, s := range c.Nodes {
 		s.Build = previous
@@ -54,7 +49,7 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	}
 	// Without node 3, the controller runs this release. The stopped node still counts.
 	require.Zero(t, c.Node(3).Stop())
-	const remedy = "level 4 of strandline.version on every node: upgrade node 3 (version " + lastOfLevel3
+	remedy := "level 4 of strandline.version on every node: upgrade node 3 (version " + kit.Releases[3]
 	require.Contains(t, table.alter("remote.storage.enable=true"), remedy)
 	require.Contains(t, events.alter("cleanup.policy=compact"), remedy)
 	_, stderr, _ := c.Node(1).CLI("", "topic", "create", "asks", "--config", "cleanup.policy=compact", "--config", "remote.storage.enable=true")

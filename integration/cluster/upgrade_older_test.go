@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -18,25 +15,15 @@ import (
 	"strandline/integration/kit"
 )
 
-// previousRelease is the commit that a cluster must be able to upgrade from. Each
-// release moves it forward. TEST_UPGRADE_FROM names another.
-const previousRelease = "f6bdcfa"
-
-// lastOfLevel4 is the last release without bucket topics.
-const lastOfLevel4 = "e3c8fb26"
-
-// TestRollingUpgrade replaces the build on one node after the other, and back, under
-// writes and commits. Every mix of the two builds also creates a topic. After a second
-// upgrade, the first transaction closes the way back, and the topic becomes a bucket topic.
-// In the long form that upgrade goes by way of lastOfLevel4, which only the bucket topic locks out.
-func TestRollingUpgrade(t *testing.T) {
+// TestUpgradeFromLevel2 upgrades node by node under load and goes back. It then upgrades again
+// by way of level 4. Newer features are refused while an old node remains. The first
+// transaction locks out the release of level 2, and the first bucket topic that of level 4.
+func TestUpgradeFromLevel2(t *testing.T) {
+	kit.OnlyLong(t, "test-long-upgrades")
 	t.Parallel()
-	previous, differs := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), previousRelease))
-	builds, recent := []string{kit.Binary(t), previous, kit.Binary(t)}, ""
-	if kit.Long() {
-		recent, _ = kit.EarlierBuild(t, lastOfLevel4)
-		builds = slices.Insert(builds, 2, recent)
-	}
+	previous, _ := kit.EarlierBuild(t, kit.Releases[2])
+	recent, _ := kit.EarlierBuild(t, kit.Releases[4])
+	builds := []string{kit.Binary(t), previous, recent, kit.Binary(t)}
 	c := kit.NewCluster(t, 3, map[string]string{
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "remote.store.url": "file://" + t.TempDir(),
 		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "remote.log.manager.task.interval.ms": "100",
@@ -80,10 +67,10 @@ func TestRollingUpgrade(t *testing.T) {
 			swap(s, build)
 			_, stderr, code := s.CLI("", "topic", "create", fmt.Sprintf("t-%d-%d", round, i))
 			require.Zero(t, code, stderr)
-			if differs && round == 0 && i == 1 {
+			if round == 0 && i == 1 {
 				transactionsAreRefused(t, c)
 			}
-			if differs && round == len(builds)-1 && i == 1 {
+			if round == len(builds)-1 && i == 1 {
 				groupKindsAreRefused(t, c)
 				bucketTopicsAreRefused(t, c)
 			}
@@ -91,18 +78,12 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	require.Equal(t, 2, c.Node(1).Feature(levelFeature), "the upgrade alone raises nothing")
 	transactionsStart(t, c)
-	if differs {
-		buildIsRefused(t, c, previous, 3)
-	}
-	if recent != "" {
-		swap(c.Node(3), recent)
-		swap(c.Node(3), "")
-	}
+	buildIsRefused(t, c, previous, 3)
+	swap(c.Node(3), recent)
+	swap(c.Node(3), "")
 	bucketTopicsStart(t, c, client)
 	awaitWrites()
-	if recent != "" {
-		buildIsRefused(t, c, recent, 5)
-	}
+	buildIsRefused(t, c, recent, 5)
 	done.Store(true)
 	workers.Wait()
 	shareGroupsStart(t, c)

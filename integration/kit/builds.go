@@ -10,10 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Releases holds the commit of the last release of each format level.
+var Releases = map[int]string{1: "994409a", 2: "f6bdcfa", 3: "5316061", 4: "e3c8fb26", 5: "9051e682"}
+
 // EarlierBuild builds the server of an earlier commit. It returns false in a
-// checkout without that history, where the long forms fail instead.
+// checkout without that history, where the long forms fail instead. It builds nothing
+// if the folder TEST_EARLIER_BUILDS has a binary with the name of the commit.
 func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	t.Helper()
+	if dir := os.Getenv("TEST_EARLIER_BUILDS"); dir != "" && executable(filepath.Join(dir, commit)) {
+		return filepath.Join(dir, commit), true
+	}
 	run := func(dir, name string, args ...string) string {
 		cmd := exec.Command(name, args...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0") // shares the cache of make build

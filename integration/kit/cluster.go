@@ -286,9 +286,9 @@ func (c *Cluster) Write(topic string, partition int32, values ...string) {
 }
 
 // Read returns at least count values from the start of one partition.
-func (c *Cluster) Read(topic string, partition int32, count int) (values []string) {
+func (c *Cluster) Read(topic string, partition int32, count int, opts ...kgo.Opt) (values []string) {
 	c.t.Helper()
-	client := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
+	client := c.Client(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))...)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), ClusterPatience)
 	defer cancel()
