@@ -15,9 +15,6 @@ import (
 	"strandline/integration/kit"
 )
 
-// formatOne is the last commit that knew only lone brokers and format 1.
-const formatOne = "994409a"
-
 // clusterAround prepares three nodes, the first on a sample's directories. The
 // sample's bucket is their shared tier.
 func clusterAround(t *testing.T, sample string) (*kit.Cluster, Expected) {
@@ -84,7 +81,10 @@ func TestOldBuildOpensTheDirectoriesUntilANodeJoins(t *testing.T) {
 		}
 		return count
 	}
-	build, haveOld := kit.EarlierBuild(t, formatOne)
+	build := "" // in the short form, this build stands in for the old one
+	if kit.Long() {
+		build, _ = kit.EarlierBuild(t, kit.Releases[1])
+	}
 	t.Run("or a transactional id is used", func(t *testing.T) { untilATransaction(t, build) })
 	old := kit.New(t, first.Dir, settings(first.Dir))
 	old.Build = build
@@ -110,7 +110,7 @@ func TestOldBuildOpensTheDirectoriesUntilANodeJoins(t *testing.T) {
 	c.Start(1, 2)
 	c.KillAll()
 	require.Equal(t, 3, marked())
-	if haveOld {
+	if build != "" {
 		old.Spawn()
 		require.Equal(t, 3, old.Wait(kit.ClusterPatience))
 		require.Contains(t, old.Log(), "format")

@@ -232,6 +232,9 @@ func observeGroups(ctx context.Context, t *testing.T, addr string) map[string]Gr
 	})
 	var groups map[string]Group
 	for name, l := range listed {
+		if l.GroupType == "share" || l.GroupType == "streams" {
+			continue // checkShareGroup and checkStreamsGroup read these
+		}
 		g := Group{Type: l.GroupType, State: l.State, Members: map[string]Member{}, Offsets: map[string]Offset{}, Configs: map[string]string{}}
 		members(ctx, t, adm, name, &g)
 		offsets, err := adm.FetchOffsets(ctx, name)

@@ -68,6 +68,7 @@ func settings(dir string) map[string]string {
 		"log.cleaner.backoff.ms":              "100",
 		"offsets.topic.num.partitions":        "3",
 		"offsets.topic.segment.bytes":         "2048",
+		"offsets.retention.minutes":           "52560000", // 100 years
 		// Members are still there when a sample is opened.
 		"group.consumer.max.session.timeout.ms": "3600000",
 		"group.consumer.session.timeout.ms":     "3600000",
@@ -93,6 +94,15 @@ func restore(t *testing.T, sample, dir string) (want Expected) {
 	require.NoError(t, json.Unmarshal(text, &want))
 	unpack(t, filepath.Join(sample, "data.tar.gz"), dir)
 	return want
+}
+
+// save packs the named folders of dir as a sample, beside what clients saw of it.
+func save(t *testing.T, sample string, seen Expected, dir string, names ...string) {
+	require.NoError(t, os.MkdirAll(sample, 0o755))
+	text, err := json.MarshalIndent(seen, "", "  ")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(sample, "expected.json"), append(text, '\n'), 0o644))
+	pack(t, dir, filepath.Join(sample, "data.tar.gz"), names...)
 }
 
 func open(t *testing.T, sample string) {
@@ -149,6 +159,7 @@ func TestMakeSample(t *testing.T) {
 	}
 	root := "testdata"
 	if name == "now" { // the way to make one must keep working
+		kit.OnlyLong(t, "test-long-upgrades")
 		root = t.TempDir()
 	}
 	for _, end := range []string{"stopped", "killed"} {
@@ -165,11 +176,7 @@ func TestMakeSample(t *testing.T) {
 			require.Zero(t, s.Stop())
 		}
 		sample := filepath.Join(root, name+"-"+end)
-		require.NoError(t, os.MkdirAll(sample, 0o755))
-		text, err := json.MarshalIndent(seen, "", "  ")
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(sample, "expected.json"), append(text, '\n'), 0o644))
-		pack(t, dir, filepath.Join(sample, "data.tar.gz"), "a", "b", "metadata", "bucket")
+		save(t, sample, seen, dir, "a", "b", "metadata", "bucket")
 		open(t, sample)
 	}
 }
@@ -304,10 +311,11 @@ func observe(t *testing.T, addr string) Expected {
 	return seen
 }
 
-// read returns all records of a partition.
+// read returns all records of a partition, with aborted ones and transaction markers.
 func read(ctx context.Context, t *testing.T, addr, topic string, p int32, start, end int64) (records []*kgo.Record) {
 	t.Helper()
-	cl := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(start)}}))
+	cl := client(t, addr, kgo.KeepControlRecords(), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(start)}}))
+	defer cl.Close()
 	for at := start; at < end; {
 		fetches := cl.PollFetches(ctx)
 		require.NoError(t, fetches.Err())
