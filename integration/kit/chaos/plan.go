@@ -51,6 +51,8 @@ type Plan struct {
 	Pace time.Duration
 	// Patience is how long a healed cluster may take to recover.
 	Patience time.Duration
+	// Scenario, if set, is the only pattern of faults, provided that the cluster supports it.
+	Scenario string
 }
 
 // NewPlan returns the plan of a seed.

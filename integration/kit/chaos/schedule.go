@@ -21,6 +21,12 @@ type scenario struct {
 	play   func(episode)
 }
 
+// Names of scenarios, for Plan.Scenario.
+const (
+	LateUpload         = "an upload outlives its leader"
+	WipedFollowerLeads = "a wiped follower is asked to lead"
+)
+
 var scenarios = []scenario{
 	{"a mix of faults", 5, Kill, false, episode.mix},
 	{"one leader after another", 2, Kill, false, episode.chaseLeaders},
@@ -30,7 +36,7 @@ var scenarios = []scenario{
 	{"a rolling restart", 1, Stop, false, episode.roll},
 	{"a long absence", 1, Kill, false, episode.longAbsence},
 	{"reassignments", 2, Kill, false, episode.reassignments},
-	{"an upload outlives its leader", 2, StoreSlow, false, episode.lateUpload},
+	{LateUpload, 2, StoreSlow, false, episode.lateUpload},
 	{"markers outlive their coordinator", 2, Slow, false, episode.lateMarkers},
 	{"a hung disk", 3, HangDisk, false, episode.hangDisk},
 	{"all disks pause", 1, HangDisk, false, episode.pauseDisks},
@@ -43,7 +49,7 @@ var scenarios = []scenario{
 	{"a crash while a disk hangs", 3, HangDisk, true, episode.crashHung},
 	{"a power loss", 2, PowerLoss, true, episode.losePower},
 	{"crashes while catching up", 4, Kill, true, episode.crashCatchingUp},
-	{"a wiped follower is asked to lead", 2, Wipe, true, episode.promoteWiped},
+	{WipedFollowerLeads, 2, Wipe, true, episode.promoteWiped},
 	{"a wiped disk among other faults", 2, Wipe, true, episode.wipeInTrouble},
 }
 
@@ -63,6 +69,9 @@ func (r *run) runEpisode(rng *rand.Rand) {
 		if r.cluster.Supports(s.needs) && (!s.lossy || r.replicas() == replicationFactor) {
 			lots = append(lots, slices.Repeat([]scenario{s}, s.weight)...)
 		}
+	}
+	if i := slices.IndexFunc(lots, func(s scenario) bool { return s.name == r.plan.Scenario }); i >= 0 {
+		lots = lots[i : i+1]
 	}
 	s, e := pick(rng, lots...), episode{r, rng, pick(rng, r.partitions...)}
 	if r.plan.Transactions && rng.IntN(6) == 0 { // every transaction depends on the coordinator
