@@ -12,7 +12,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build build-table test-table test-long-table bench-table install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-idle bench-bucket docs clean \
-  test-long test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+  test-long test-long-upgrades test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -104,13 +104,17 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-table test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-upgrades test-long-table test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues' ./integration/simulation
 	$(LONG) -tags planted ./tiering/compaction -seeds 300
-	$(LONG) -timeout 60m -parallel=4 -skip TestChaosWhileResizing ./integration/cluster ./integration/samples
+	$(LONG) -timeout 60m -parallel=4 -skip 'TestChaosWhileResizing|Upgrade' ./integration/cluster
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
+
+test-long-upgrades: tools ## upgrades from the release of each format level, and samples that those releases write anew
+	$(LONG) -timeout 30m -run Upgrade ./integration/cluster
+	$(LONG) -timeout 30m ./integration/samples
 
 test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, Iceberg's own REST server, and Spark
 	STRANDLINE_LONG=1 $(TABLE) -timeout 30m ./columns
@@ -180,7 +184,7 @@ test-long-terraform: tools ## the AWS examples with the real provider against mo
 test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour
 	$(LONG) -timeout 60m ./integration/scale
 
-test-long-release: tools-deploy ## make release for all four targets
+test-long-release: tools-deploy ## make release for all four targets, and an upgrade between the packages of two releases
 	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy
 
 fuzz: ## every fuzz target for FUZZTIME, one after the other
@@ -206,13 +210,14 @@ deadcode: ## fail for a function that the binary cannot reach
 	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
 	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
 
+# With other tags the linter analyses all imports again, so one pass has every tag.
+# The last two passes are small. They take the files that these tags or Linux leave out.
+LINT_TAGS := --build-tags steps,planted,deploy,moto
 lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
-	$(LINT) ./...
+	$(LINT) $(LINT_TAGS) ./...
 	cd table && $(LINT) ./...
-	$(LINT) --build-tags steps ./server/serve
-	$(LINT) --build-tags planted ./internal/planted ./tiering/compaction ./integration/simulation
-	$(LINT) --build-tags deploy,moto ./integration/deploy
-	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk
+	$(LINT) $(LINT_TAGS) --disable unused,revive server/serve/steps_off.go
+	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk ./internal/planted
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...

@@ -14,12 +14,17 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.stage }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, lint, test-rest, test-table, test-deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the upgrade tests build earlier commits
+          fetch-depth: 0 # the upgrade test builds the last release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -29,4 +34,4 @@ jobs:
         with:
           init-shell: none
       # The tests of disks, packages and containers need root.
-      - run: sudo env "PATH=$PATH" .ci/run
+      - run: sudo env "PATH=$PATH" .ci/run ${{ matrix.stage }}

@@ -33,10 +33,6 @@ func TestRelease(t *testing.T) {
 		t.Helper()
 		return boxShell(t, clone, "export CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=auto'\n"+script, args...)
 	}
-	targets := host
-	if kit.Long() {
-		targets = "linux_amd64 linux_arm64 darwin_amd64 darwin_arm64"
-	}
 	packages := t.TempDir()
 	release := func(name, targets string) {
 		sh(`make release TARGETS="$1"; cd dist; sha256sum --strict -c checksums.txt
@@ -59,8 +55,13 @@ func TestRelease(t *testing.T) {
 		return version
 	}
 
-	release("old", targets)
-	require.Contains(t, installed(), "-dev+"+sh("git rev-parse --short=12 HEAD")+" (commit")
+	// The short form installs one release over itself, which runs the scripts of an upgrade.
+	first, rpmUpgrade := "/packages/new", "--reinstall"
+	if kit.Long() {
+		first, rpmUpgrade = "/packages/old", "-U"
+		release("old", "linux_amd64 linux_arm64 darwin_amd64 darwin_arm64")
+		require.Contains(t, installed(), "-dev+"+sh("git rev-parse --short=12 HEAD")+" (commit")
+	}
 	sh(`echo '# new' >>terraform/packages/server.properties; ` + pkgGit + `commit -qam second; git tag v0.1.0`)
 	release("new", host)
 	version := installed()
@@ -69,8 +70,10 @@ func TestRelease(t *testing.T) {
 
 	t.Run("deb", func(t *testing.T) {
 		m := pkgBoot(t, packages)
-		m.sh(`dpkg --compare-versions $(dpkg-deb -f /packages/old.deb Version) lt $(dpkg-deb -f /packages/new.deb Version)`)
-		m.lifecycle("dpkg -i /packages/old.deb", "dpkg -i --force-confdef /packages/new.deb", "dpkg -r strandline")
+		if kit.Long() {
+			m.sh(`dpkg --compare-versions $(dpkg-deb -f /packages/old.deb Version) lt $(dpkg-deb -f /packages/new.deb Version)`)
+		}
+		m.lifecycle("dpkg -i "+first+".deb", "dpkg -i --force-confdef /packages/new.deb", "dpkg -r strandline")
 		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties; dpkg -P strandline; test ! -e /etc/strandline/server.properties`)
 		require.Contains(t, m.sh("dpkg -i /packages/new.deb; systemctl start strandline; "+pkgRead), "kept", "even a purge keeps the data")
 		m.sh(`echo 'TABLE_ARGS=greetings --warehouse /var/lib/strandline-table' >>/etc/strandline/table.env; systemctl start strandline-table`)
@@ -83,7 +86,7 @@ func TestRelease(t *testing.T) {
 	t.Run("rpm", func(t *testing.T) {
 		// The root is Debian's, so rpm's database does not know that the dependencies are there.
 		m := pkgBoot(t, packages)
-		m.lifecycle("rpm -i --nodeps /packages/old.rpm && rpm -V --nodeps strandline", "rpm -U --nodeps /packages/new.rpm", "rpm -e strandline")
+		m.lifecycle("rpm -i --nodeps "+first+".rpm && rpm -V --nodeps strandline", "rpm "+rpmUpgrade+" --nodeps /packages/new.rpm", "rpm -e strandline")
 		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties.rpmsave`)
 	})
 }

@@ -63,7 +63,7 @@ func pkgBoot(t *testing.T, packages string) *pkgMachine {
 }
 
 func (m *pkgMachine) try(script string) (string, error) {
-	cmd := exec.Command("nsenter", "--all", "--target", m.pid, "bash", "-euo", "pipefail", "-c", "test -e /packages/old.deb\n"+script)
+	cmd := exec.Command("nsenter", "--all", "--target", m.pid, "bash", "-euo", "pipefail", "-c", "test -e /packages/new.deb\n"+script)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err

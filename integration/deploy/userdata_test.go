@@ -240,7 +240,7 @@ func TestUserDataUnderSystemd(t *testing.T) {
 		"store": map[string]string{"bucket": "logs", "endpoint": "http://127.0.0.1:9000"},
 	})
 	tfWrite(t, files+"/install", tfOutput[map[string]string](r, "install_scripts")["1"])
-	tfWrite(t, files+"/old.deb", "") // pkgMachine recognises its root by this file
+	tfWrite(t, files+"/new.deb", "") // pkgMachine recognises its root by this file
 	boxShell(t, files, `cp "$1" strandline`, kit.Binary(t))
 	m := pkgBoot(t, files)
 	m.sh(`mv /packages/strandline /usr/bin

@@ -1,5 +1,5 @@
 // Command testrun runs one set of the tests: quick, rest or all. sets.go divides them.
-// The sets quick and all begin with the format check and vet.
+// The sets quick and all begin with the format check and vet. The flag -vet=off leaves vet out.
 //
 // Unit tests mostly compute and those of integration/ mostly wait, so both run at the
 // same time. The flag -race reaches only the unit tests of concurrent packages. The
@@ -71,6 +71,8 @@ func main() {
 	ok := true
 	if r.checks {
 		ok = timed("gofmt", gofmt)
+	}
+	if r.checks && !slices.Contains(r.flags, "-vet=off") {
 		ok = timed("vet", func() bool { return command("go", append([]string{"vet"}, r.patterns...)...) }) && ok
 	}
 	ok = r.test() && ok
