@@ -86,7 +86,11 @@ func savingText(s *billing.Saving) string {
 	if s.UntunedShare < untunedShown || s.NoBundles == billing.OneZone {
 		return amountText(s)
 	}
-	return fmt.Sprintf("%s; untuned producers would send %.0f %% of the bytes direct", amountText(s), 100*s.UntunedShare)
+	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct", amountText(s), 100*s.UntunedShare)
+	if s.Tuned != nil {
+		text += "; with tuned ones it " + amountText(s.Tuned)
+	}
+	return text
 }
 
 func amountText(s *billing.Saving) string {
@@ -132,7 +136,7 @@ func zoneNotes(z *report.Zones) (notes []string) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(z.Direct)) {
 		bytes := z.Direct[reason]
-		notes = append(notes, fmt.Sprintf("All bucket topics together have sent %s direct since the start, and %s a month at the recent rate: %s.",
+		notes = append(notes, fmt.Sprintf("Bucket topics have sent %s direct since the start, or %s a month at the recent rate, because %s.",
 			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(directReasons[reason], reason)))
 	}
 	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.Switch != nil && t.Switch.UntunedShare >= untunedShown }) {

@@ -32,6 +32,8 @@ type Saving struct {
 	Store Amounts `json:"store"`
 	// UntunedShare is the share of the produced bytes that would bypass bundles, and save nothing.
 	UntunedShare float64 `json:"untunedShare,omitempty"`
+	// Tuned is a topic's saving if those bytes took bundles too. It is nil without such bytes.
+	Tuned *Saving `json:"tuned,omitempty"`
 	// NoBundles is OneZone, SmallBundles or "".
 	NoBundles string `json:"noBundles,omitempty"`
 }
@@ -42,6 +44,9 @@ func (s *Saving) reprice(prices config.Prices) {
 		s.StoreDollars += dollars(item, s.Store[item], prices)
 	}
 	s.DollarsPerMonth = s.TrafficDollars - s.StoreDollars
+	if s.Tuned != nil {
+		s.Tuned.reprice(prices)
+	}
 }
 
 // topicTraffic describes an ordinary topic. Its amounts are bytes a month.

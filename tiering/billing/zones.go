@@ -133,6 +133,10 @@ func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings m
 		} else if !t.Internal && e.Complete() {
 			l := plan.loadOf(t, flows[t.ID])
 			row.Switch, loads = plan.saving(l), append(loads, l)
+			if tuned := plan; l.untuned > 0 {
+				tuned.bucket.Adaptive = false
+				row.Switch.Tuned = tuned.saving(tuned.loadOf(t, flows[t.ID]))
+			}
 		}
 		e.Topics = append(e.Topics, row)
 	}

@@ -179,3 +179,11 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 		require.InEpsilon(t, 730*200, got.PerMonth, 0.001)
 	})
 }
+
+func TestWhatTunedProducersWouldSave(t *testing.T) {
+	z := newZoned(t, "a", "b", "c")
+	z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 9)
+	s := z.estimate().Topics[0].Switch
+	require.InDelta(t, 0.9, s.UntunedShare, 0.001)
+	require.InDelta(t, 10*135.5-183, s.Tuned.DollarsPerMonth, 2)
+}

@@ -10,8 +10,9 @@ const (
 	trialEvery = time.Minute
 	// tunedBytesPerSecond empties a Java producer's default buffer in half a minute.
 	tunedBytesPerSecond = 1 << 20
-	// backlogMax is how far a tuned producer may fall behind. Only a larger buffer holds that much.
-	backlogMax = 45 * time.Second
+	// backlogMin starts a trial at any rate. backlogMax is how far a tuned producer may fall
+	// behind; only a larger buffer than Java's holds that much.
+	backlogMin, backlogMax = 2 * time.Second, 45 * time.Second
 
 	// These are multiples of a connection's rate through the store. Without a backlog, a trial
 	// reaches about 1.5, because the client sends what it collected during its last wait.
@@ -48,10 +49,10 @@ type pace struct {
 	// quietRate is the records a second at which the last trial found no backlog.
 	quietRate float64
 	nextTrial time.Time
-	// leastAge is the least age of the records since the client last kept up. behind says that
-	// their age has grown by backlogMax since. Only growth counts, because clocks differ.
-	leastAge time.Duration
-	behind   bool
+	// leastAge is the least age of the records since the client last kept up. backlog is how much
+	// their age has grown since, and triedBacklog is its value at the last trial that found no gain.
+	// Only growth counts, because clocks differ.
+	leastAge, backlog, triedBacklog time.Duration
 }
 
 // period is one measurement. It runs from a request up to a later one.
@@ -62,7 +63,7 @@ type period struct {
 	// window is the most requests in flight, and blocked is the time spent with that many.
 	window  int
 	blocked time.Duration
-	// largeBytes is the largest request with a large batch.
+	// largeBytes sums the requests with a large batch.
 	largeBytes              int
 	largestBatch, lastBatch int
 	// fullBatches counts the requests since two batches in a row would have fitted into one.
@@ -102,7 +103,7 @@ func (p *pace) sent(now time.Time, s Size) route {
 		m.fullBatches = 0
 	}
 	if s.Large {
-		m.largeBytes = max(m.largeBytes, s.Bytes)
+		m.largeBytes += s.Bytes
 	}
 	m.requests, m.records = m.requests+1, m.records+s.Records
 	m.largestBatch, m.lastBatch = max(m.largestBatch, s.LargestBatch), s.LargestBatch
@@ -127,15 +128,15 @@ func (p *pace) decide(now time.Time, age time.Duration) route {
 	m := &p.period
 	if p.route == throughStore {
 		if age < p.leastAge || !m.mostlyBlocked() {
-			p.leastAge = age
+			p.leastAge, p.triedBacklog = age, 0
 		}
-		p.stored, p.behind = *m, age-p.leastAge > backlogMax
+		p.stored, p.backlog = *m, age-p.leastAge
 	}
 	switch {
-	case !p.behind && float64(m.largeBytes*p.stored.requests) >= tunedBytesPerSecond*p.stored.lasted.Seconds():
+	case p.backlog <= backlogMax && float64(m.largeBytes/m.requests*p.stored.requests) >= tunedBytesPerSecond*p.stored.lasted.Seconds():
 		// Such requests are fast enough through the store.
 	case p.route == throughStore:
-		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*p.quietRate
+		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*p.quietRate || p.backlog > max(backlogMin, 2*p.triedBacklog)
 		if m.mostlyBlocked() && (suspect || !now.Before(p.nextTrial)) {
 			return onTrial
 		}
@@ -145,7 +146,7 @@ func (p *pace) decide(now time.Time, age time.Duration) route {
 	case m.mostlyBlocked(): // a slow leader says nothing about the client
 		return p.route
 	case p.route == onTrial:
-		p.quietRate, p.nextTrial = p.stored.rate(), now.Add(trialEvery)
+		p.quietRate, p.nextTrial, p.triedBacklog = p.stored.rate(), now.Add(trialEvery), p.backlog
 	}
 	return throughStore
 }

@@ -85,6 +85,30 @@ func TestTunedAndQuietProducersStayInTheStore(t *testing.T) {
 	}
 }
 
+func TestATrialThatCameTooEarlyIsRepeatedSoon(t *testing.T) {
+	_, wait, last := producer{5, 16, 5, func(second int) int { return 230 + 5000*min(second/4, 1) }}.run(0, 200, javaBuffer)
+	require.Less(t, wait, 5*time.Second)
+	require.Equal(t, heldBack, last)
+}
+
+func TestAFewLargeRecordsDoNotMakeAProducerTuned(t *testing.T) {
+	var p pace
+	now := time.UnixMilli(0)
+	for round := range 2000 {
+		size, took := Size{Records: 16, Bytes: 16_000, LargestBatch: 16_000}, 2*time.Millisecond
+		if round%7 == 0 {
+			size = Size{Records: 1, Bytes: 600_000, LargestBatch: 600_000, Large: true}
+		}
+		size.Timestamp = time.UnixMilli(0)
+		if p.sent(now, size) == throughStore {
+			require.Less(t, round, 10)
+			took = 400 * time.Millisecond
+		}
+		now = now.Add(took)
+		p.answered(now, 1)
+	}
+}
+
 func TestAProducerReturnsToTheStoreAfterItsBurst(t *testing.T) {
 	share, _, last := producer{5, 16, 5, func(second int) int { return 50 + 1000*(1-min(second/15, 1)) }}.run(0, 200, javaBuffer)
 	require.InDelta(t, 0.53, share, 0.04)
