@@ -40,7 +40,7 @@ func Pages() *httpauth.Pages {
 	return &httpauth.Pages{Routes: withVisitor(mux), Login: login}
 }
 
-// withVisitor tells the frame what to show about the visit.
+// withVisitor attaches the user's name and mode to each request, for the page layout to show.
 func withVisitor(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		v := visit.Of(r)

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// SetExit makes every later crash end by SIGABRT. Call it once, at the start of main.
+// AbortOnCrash makes every later crash end by SIGABRT. Call it once, at the start of main.
 // A core file would hold the whole heap, records and credentials included. None is
 // written unless GOTRACEBACK=crash asks for it.
 func SetExit() {

@@ -1,4 +1,4 @@
-// Package crash gives a crash of the process an ending of its own.
+// Package crash makes a crash of the process distinguishable from a configuration error.
 //
 // The Go runtime ends a panic, a fatal error or a fatal signal with exit code 2.
 // Here that code means a wrong flag or key, after which a supervisor must not restart

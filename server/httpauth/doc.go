@@ -13,6 +13,6 @@
 //
 // # Limits
 //
-// requestsMax requests and loginsMax password checks at once, bodies of bodyMax bytes within
+// concurrentRequestsMax requests and concurrentLoginsMax password checks at once, bodies of bodyMax bytes within
 // bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
 package httpauth

@@ -30,14 +30,14 @@ const (
 	staticPath = "/console/static/"
 )
 
-// Pages is what lies behind the door.
+// Pages are the console's handlers, which Handler guards.
 type Pages struct {
 	// Routes gets the admitted requests, with their visit.Visit, and those below staticPath.
 	Routes http.Handler
 	Login  func(http.ResponseWriter, *http.Request, LoginForm)
 }
 
-// Config configures a Door.
+// Config configures a Handler.
 type Config struct {
 	Broker *config.Broker
 	Pages  Pages
@@ -47,13 +47,13 @@ type Config struct {
 	Ready  func() admin.Readiness
 }
 
-// Cluster is the port to the brokers. relay.Relay is the one of the product.
+// Cluster connects the console to the brokers. relay.Relay implements it.
 type Cluster interface {
 	Address(listener string) string
 	Dial(ctx context.Context, c relay.Client, address string) (net.Conn, error)
 }
 
-// Door is the console's handler on the admin listener.
+// Handler authenticates the console's requests on the admin listener, and passes them to Pages.
 type Door struct {
 	cfg      Config
 	plan     plan
@@ -62,11 +62,11 @@ type Door struct {
 	end      context.CancelFunc
 	sessions sessions
 	registry *visit.OtherRegistry
-	// Each holds a token for a request in progress.
+	// Semaphores that limit concurrent requests and password checks.
 	requests, logins chan struct{}
 }
 
-// New returns a door that says that the broker is starting, until Open.
+// New returns a Handler. Until Open is called, it answers that the broker is starting.
 func New(cfg Config) *Door {
 	d := &Door{cfg: cfg, plan: planOf(cfg.Broker), requests: make(chan struct{}, requestsMax), logins: make(chan struct{}, loginsMax)}
 	d.registry = visit.NewOtherRegistry(cfg.Broker.Console.Registry)
@@ -119,7 +119,7 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-// pass serves a page to a client. The page's connections end with the request.
+// serveAs serves a console page as client c. Its broker connections close when the request ends.
 func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
 	if v.ReadOnly = d.cfg.Broker.Console.ReadOnly; v.ReadOnly && !reads(r) {
 		http.Error(w, "This console is read-only (console.read.only), so nothing was changed.", http.StatusForbidden)
@@ -183,7 +183,7 @@ func remoteOf(r *http.Request) netip.AddrPort {
 	return remote
 }
 
-// take puts a token into slots, or answers that there is no room.
+// tryAcquireSlot acquires the semaphore slots, or answers that the server is busy and returns false.
 func take(w http.ResponseWriter, slots chan struct{}) bool {
 	select {
 	case slots <- struct{}{}:

@@ -26,7 +26,7 @@ import (
 	"strandline/server/console/visit"
 )
 
-// rig is a door before one page, which connects to a broker. /console/stream then reads
+// rig is a Handler in front of one page, which connects to a broker. /console/stream then reads
 // until that connection is closed.
 type rig struct {
 	*Door

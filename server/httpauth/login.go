@@ -20,11 +20,11 @@ const (
 	loginPath    = "/console/login"
 	logoutPath   = "/console/logout"
 	loginBodyMax = 16 << 10
-	// loginsMax bounds the CPU that guessed passwords take, and their rate.
+	// concurrentLoginsMax bounds the CPU that guessed passwords take, and their rate.
 	loginsMax = 4
-	// loginWait is how long a login waits for its turn.
+	// loginQueueTimeout is how long a login waits while too many others are being checked.
 	loginWait = 10 * time.Second
-	// auditListener stands for the listener in the audit lines of logins.
+	// auditListener is the listener name that the audit log gives console logins.
 	auditListener = "console"
 )
 
@@ -81,7 +81,7 @@ func (d *Door) certified(r *http.Request) (relay.Client, error) {
 	return relay.Client{}, cause
 }
 
-// openTo leaves out the listeners that also need a certificate, unless the request has one.
+// usableListeners leaves out the listeners that also need a certificate, unless the request has one.
 func (d *Door) openTo(r *http.Request, listeners []string) []string {
 	return slices.DeleteFunc(slices.Clone(listeners), func(listener string) bool {
 		if !needsCertificate(d.cfg.Broker, listener) {
@@ -136,7 +136,7 @@ func (d *Door) logOut(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, loginPath, http.StatusSeeOther)
 }
 
-// ownPage returns next if it is a page of the console, and else the first page.
+// safeRedirectPath returns next if it is a page of the console, and else the first page.
 func ownPage(next string) string {
 	u, err := url.Parse(next)
 	if err != nil || !strings.HasPrefix(next, "/console/") || path.Clean(u.Path) != u.Path || strings.Contains(u.Path, `\`) {
@@ -146,7 +146,7 @@ func ownPage(next string) string {
 }
 
 // cookie has the port in its name, because browsers share cookies among the ports of a host.
-// Lax lets a link from elsewhere open a page; refusal stops all else from other origins.
+// SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
 func cookie(r *http.Request, token string) *http.Cookie {
 	c := &http.Cookie{
 		Name: "strandline-" + (&url.URL{Host: r.Host}).Port(), Value: token,

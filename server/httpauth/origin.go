@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// protect sets the headers of every answer.
+// setSecurityHeaders sets the browser security headers that every response carries.
 func protect(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
 		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")

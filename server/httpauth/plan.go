@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// plan is what a node's settings make of its console.
+// authPolicy says whether the console is on and which logins it accepts, by the node's config.
 type plan struct {
 	off     string // why the console is off; empty if it is on
 	secured bool   // people must log in
@@ -30,7 +30,7 @@ func planOf(b *config.Broker) plan {
 	return p
 }
 
-// loginsOf finds the logins that an HTTP listener can take. tls is its name in Broker.TLS.
+// listenerPolicy finds the logins that an HTTP listener can take. tls is its name in Broker.TLS.
 func loginsOf(b *config.Broker, tls string) plan {
 	p := plan{secured: b.Secured(), hosts: admin.HostsOf(b)}
 	for _, l := range b.AdvertisedListeners {

@@ -21,10 +21,10 @@ import (
 	"strandline/schema/rest"
 )
 
-// registryWait is how long a request waits for one of the admin.MaxConnections turns.
+// registryQueueTimeout is how long a request waits while admin.MaxConnections others are running.
 const registryWait = 10 * time.Second
 
-// API is what lies behind the schema registry's listener.
+// RegistryAPI serves an authenticated request to the schema registry.
 type API func(context.Context, authorizer.Rights, rest.Request) rest.Response
 
 // Registry is the handler of the schema registry's listener. It takes the console's logins,
@@ -33,7 +33,7 @@ type Registry struct {
 	door       *Door
 	authorizer *authorizer.Authorizer
 	api        atomic.Pointer[API] // nil until Open
-	// salt precedes the credentials that name a session, which spares a client the next password check.
+	// salt is prefixed to credentials to form a session token, so that repeated requests skip the password check.
 	salt string
 }
 
@@ -128,7 +128,7 @@ func (g *Registry) refusal(r *http.Request) *registry.Error {
 	return nil
 }
 
-// sameOrigin covers the reads that crossOrigin lets pass.
+// sameOrigin checks the origin of read requests too, which http.CrossOriginProtection always allows.
 func sameOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
@@ -174,7 +174,7 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 		return registry.Errorf(registry.CodeUnavailable, "There are too many logins at once. Try again.")
 	}
 	defer func() { <-d.logins }()
-	if known() { // from a request that had its turn meanwhile
+	if known() { // another request verified these credentials during the wait
 		return nil
 	}
 	// Not the request's context: hanging up must not shorten the delay of a failure.
@@ -193,7 +193,7 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 	return nil
 }
 
-// awaitTurn puts a token into slots, unless that takes longer than limit or the request ends.
+// acquireSlot acquires the semaphore slots. It returns false after limit, or if the request ends.
 func awaitTurn(r *http.Request, slots chan struct{}, limit time.Duration) bool {
 	select {
 	case slots <- struct{}{}:

@@ -26,7 +26,7 @@ type session struct {
 
 	// Guarded by sessions.mu.
 	used     time.Time
-	requests int // in progress
+	requests int // number of this session's requests in progress
 }
 
 // digest is the hash of a session's token. A lookup by it tells nothing through its timing.
@@ -80,7 +80,7 @@ func (t *sessions) makeRoomLocked(limit int, counts func(*session) bool) {
 	}
 }
 
-// enter returns the session of a token, or nil. The caller must pass a session to leave.
+// acquire returns the session of a token, or nil. The caller must release the session.
 func (t *sessions) enter(token string, now time.Time) *session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,7 +115,7 @@ func (t *sessions) dropLocked(key digest) {
 	}
 }
 
-// sweep drops the sessions that are over.
+// dropExpired drops the sessions that have timed out or whose login is no longer valid.
 func (t *sessions) sweep(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

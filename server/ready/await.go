@@ -10,7 +10,7 @@ import (
 	"strandline/internal/chans"
 )
 
-// peersPatience bounds how long a broker of a cluster waits for its partitions and
+// peersTimeout bounds how long a broker of a cluster waits for its partitions and
 // coordinators before it announces itself. They may depend on other brokers.
 const peersPatience = 2 * time.Second
 

@@ -87,8 +87,8 @@ func writeFile(name string, line Line) error {
 }
 
 // CheckFile refuses a ready.file that could not be written, and leaves
-// nothing on the disk. A folder that is missing is fine where the start makes it:
-// one of made, or above one of them.
+// nothing on the disk. Its folder may be missing if the start creates it, that is, if it is
+// listed in made or is a parent of such a folder.
 func CheckFile(name string, made []string) error {
 	refuse := func(reason string) error {
 		return fmt.Errorf("ready.file %s: %s", name, reason)
@@ -121,7 +121,7 @@ func CheckFile(name string, made []string) error {
 	return errors.Join(tmp.Close(), os.Remove(tmp.Name()))
 }
 
-// banner is the one thing that goes to standard output. command is how the
+// printBanner prints the start-up banner, the server's only standard output. command is how the
 // program was called, so that the lines can be pasted.
 func banner(out io.Writer, command, version string, b config.Broker, line Line) {
 	if line.Tier == TierOff {

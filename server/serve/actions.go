@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/recovery"
 )
 
-// act implements api.Config.Act. The parts behind the actions exist once the node is ready.
+// runAction runs an admin action sent by the command line. Actions are refused until the node is ready.
 func (n *Node) act(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	if !n.ready.Load() {
 		return status.Act(ctx, caller, nil, path)

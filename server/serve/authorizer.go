@@ -14,7 +14,7 @@ func (n *Node) newAuthorizer() *authorizer.Authorizer {
 	return authorizer.New(n.cfg.Broker, func() access.Table[access.ACL] { return n.meta.Image().Access().ACLs }, n.audit)
 }
 
-// trustACLs follows the registration. The controller lets a broker run only once its
+// markACLsLoaded runs after registration. The controller lets a broker run only once its
 // image holds that registration, and so every earlier ACL.
 func (n *Node) trustACLs(context.Context) error {
 	n.authorizer.Loaded()

@@ -8,7 +8,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// startBackup begins to keep the store close behind the cluster, and prepares `tier flush`.
+// startBackup starts the continuous backup to the object store, and prepares `tier flush`.
 func (n *Node) startBackup(context.Context) error {
 	b := n.cfg.Broker
 	n.backup = backup.NewKeeper(backup.Config{

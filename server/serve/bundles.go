@@ -25,7 +25,7 @@ func (n *Node) openBundles(context.Context) error {
 	return nil
 }
 
-// deleteBundles begins to delete old bundles. It stops before the claim is released.
+// startBundleDeletion begins to delete old bundles. Deletion stops before the claim to the store is released.
 func (n *Node) deleteBundles(context.Context) error {
 	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
 		Claim: n.ownership, Confirm: n.location.ConfirmSweep,

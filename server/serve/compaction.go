@@ -11,7 +11,7 @@ import (
 	tiercompaction "strandline/tiering/compaction"
 )
 
-// keyIndexName is the folder in metadata.log.dir of the key index.
+// keyIndexDirName is the folder in metadata.log.dir of the key index.
 const keyIndexName = "keyindex"
 
 // openKeyIndex opens the key index of compaction. It is a view of the logs, so

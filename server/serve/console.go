@@ -30,7 +30,7 @@ func (n *Node) announceConsole() {
 	}
 }
 
-// openConsole serves the users of other nodes' consoles too, even if this node's is off.
+// openConsole connects the console to the brokers. It relays for other nodes' consoles even if this one is off.
 func (n *Node) openConsole(context.Context) error {
 	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Adopt: n.server.Adopt})
 	if n.door == nil {

@@ -10,10 +10,10 @@ import (
 	"strandline/server/status/metrics"
 )
 
-// viewsName is the folder in metadata.log.dir of the coordinators' views.
+// viewsDirName is the folder in metadata.log.dir of the coordinators' views.
 const viewsName = "views"
 
-// openViews opens the coordinators' views. They are a cache, so damage to them
+// openCoordinatorViews opens the coordinators' views. They are a cache, so damage to them
 // does not prevent a start.
 func (n *Node) openViews(context.Context) (err error) {
 	n.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{

@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// followPeers keeps descriptors free for the connections to each other node. It runs before
+// reservePeerDescriptors keeps descriptors free for the connections to each other node. It runs before
 // the logs are opened.
 func (n *Node) followPeers(context.Context) error {
 	count := func() { n.descriptors.SetPeers(max(len(n.meta.Image().Nodes())-1, 0)) }

@@ -15,7 +15,7 @@ func (n *Node) watchedDirs() []string {
 	return dirs
 }
 
-// watchDisks puts the watchdog under the node's access to its directories.
+// watchDisks routes the node's file operations through the watchdog that detects hung disks.
 func (n *Node) watchDisks() {
 	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{Dirs: n.watchedDirs(), Limit: n.cfg.Broker.DiskHangTimeout, Probing: n.servesCluster, Changed: n.diskChanged})
 	n.cfg.FS = n.disks
@@ -27,7 +27,7 @@ func (n *Node) watchDisks() {
 
 func (n *Node) servesCluster() bool { return n.ready.Load() && n.meta.Image().Clustered() }
 
-// diskChanged logs last, since the log may be on the same disk.
+// diskChanged reacts to a disk that hangs or recovers. It logs last, since logging may block on that disk.
 func (n *Node) diskChanged(dir string, hung bool) {
 	if l := n.registered.Load(); l != nil {
 		l.DisksChanged()

@@ -10,7 +10,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// emptyBundleMax is how long a stop waits for the writes that this broker has received.
+// bundleFlushTimeout is how long a stop waits for the writes that this broker has received.
 const emptyBundleMax = time.Second
 
 func (n *Node) newForwarder() *forward.Forwarder {
@@ -22,20 +22,20 @@ func (n *Node) newForwarder() *forward.Forwarder {
 	})
 }
 
-// serveForwarded lets receivers append to the partitions that this broker leads.
+// serveForwarded accepts produces that other brokers forward for the partitions led here.
 func (n *Node) serveForwarded() {
 	n.forwarder.Serve(func() forward.Session { return pausedSession{n.handler.NewSession(), &n.writeGate} })
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 
-// emptyBundle comes before the handover, which takes this broker out of every ISR.
+// flushBundle finishes pending bucket writes. It precedes the handover, which takes this broker out of every ISR.
 func (n *Node) emptyBundle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, emptyBundleMax)
 	defer cancel()
 	n.forwarder.Hurry(ctx)
 }
 
-// pausedSession holds forwarded writes back during a handover, like those of clients.
+// gatedSession holds forwarded writes back during a handover, like those of clients.
 type pausedSession struct {
 	forward.Session
 	writeGate *lifecycle.WriteGate

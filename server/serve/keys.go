@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// openKeys loads the key and trust stores of the TLS listeners.
+// openKeyStores loads the key and trust stores of the TLS listeners.
 func (n *Node) openKeys(context.Context) (err error) {
 	if n.keys, err = keystore.OpenSet(n.cfg.Broker.TLS, n.cfg.Logger, n.registry); err != nil {
 		return &ExitError{Code: ExitConfig, Err: err}

@@ -23,8 +23,8 @@ func (l logDirs) Move(tp cluster.TopicPartition, dir string) error {
 	return moveError(l.m.Moves.Move(tp, dir))
 }
 
-// moveError says in the handlers' words why a move does not begin. A broker that
-// stops has no replicas any more.
+// moveError translates the error of a log directory move for the API handlers. A stopping
+// broker counts as having no replicas.
 func moveError(err error) error {
 	switch {
 	case errors.Is(err, replicas.ErrOffline):
@@ -59,7 +59,7 @@ func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]c
 	return err
 }
 
-// reportCordons sends a heartbeat, and waits until the image shows this broker's cordons.
+// reportCordons sends a heartbeat, and waits until the metadata shows this broker's cordoned log directories.
 func (n *Node) reportCordons(ctx context.Context) {
 	ctx, shown := context.WithCancel(ctx)
 	defer shown()

@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// openLogins reads the SASL settings. It precedes the mesh, because nodes log in too.
+// openSASL reads the SASL settings. It precedes the mesh, because nodes log in too.
 func (n *Node) openLogins(context.Context) (err error) {
 	n.sasl, err = sasl.New(sasl.Config{Broker: n.cfg.Broker, Logger: n.cfg.Logger, Registry: n.registry, Audit: n.audit})
 	if err != nil {
@@ -20,7 +20,7 @@ func (n *Node) openLogins(context.Context) (err error) {
 	return nil
 }
 
-// followUsers lets the SCRAM users of the metadata log in, for as long as they exist.
+// watchSCRAMUsers lets the SCRAM users of the metadata log in, for as long as they exist.
 func (n *Node) followUsers(context.Context) error {
 	n.sasl.SetUsers(func() sasl.Users {
 		img := n.meta.Image()

@@ -56,8 +56,8 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		FS: n.descriptors.Guard(n.cfg.FS), Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
 		// A quarter of the GETs stays free for fetches that wait.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
-		// Twice the reserve: at one and a half times it local segments begin to
-		// leave, and never for the sake of the cache.
+		// The cache leaves twice disk.reserved.bytes free. Local segments are evicted at
+		// 1.5 times that reserve, and the cache must never cause that.
 		ReservedBytes: 2 * min(b.DiskReservedBytes, 1<<61),
 	})
 	if err != nil {
@@ -69,7 +69,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	return nil
 }
 
-// ownLogs implements node.Logs. The directories are opened after the metadata's.
+// localLogs implements node.Logs on the log directories, which open after the metadata directory.
 type ownLogs struct{ n *Node }
 
 func (l ownLogs) Clustered() bool      { return l.n.dirs.Clustered() }

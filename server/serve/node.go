@@ -91,21 +91,20 @@ type Config struct {
 	Failed func(error)
 }
 
-// Node is a running node: all parts, joined.
+// Node is a running broker or controller with all its components.
 type Node struct {
 	cfg      Config
 	registry *prometheus.Registry
 	audit    *audit.Log
 	ready    atomic.Bool
-	// coordinates: the coordinators of the start are loaded, or not waited for
-	// any longer.
+	// coordinatorsReady is set once the coordinators have loaded, or the wait for them has timed out.
 	coordinates atomic.Bool
 	line        ready.Line
-	// ballast is the disk of metadata.log.dir.
+	// ballast is the file system of metadata.log.dir, with a file that reserves space for a full disk.
 	ballast *disk.Ballast
-	onDisk  bool // not in memory
+	onDisk  bool // false if the node runs on an in-memory file system
 
-	// In the order in which they start; they stop in the opposite one.
+	// The components, in start order. They stop in reverse order.
 	disks      *disk.Watchdog
 	keys       *keystore.Set
 	sasl       *sasl.Service
@@ -138,9 +137,9 @@ type Node struct {
 	authorizer *authorizer.Authorizer // nil without authorizer.class.name
 	handler    *api.Handler
 	lifecycle  *lifecycle.Lifecycle
-	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
+	registered atomic.Pointer[lifecycle.Lifecycle] // n.lifecycle for concurrent readers; nil until it exists
 	archiver   *archive.Archiver
-	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
+	offers     atomic.Pointer[archive.Archiver] // n.archiver for the replicas, which start earlier; nil until it runs
 	quotas     *quota.Quotas
 	tierLimits struct{ fetch, copy ratelimit.Limiter } // in bytes per second
 	throttles  *replicaquota.Set
@@ -166,7 +165,7 @@ type Node struct {
 	closers []closer
 }
 
-// closer ends one part, within ctx.
+// closer is the named shutdown function of one component.
 type closer struct {
 	name  string
 	close func(ctx context.Context) error
@@ -311,7 +310,7 @@ func (n *Node) failed(err error) {
 // Close stops the parts in the opposite order of their start. It may be called
 // more than once.
 func (n *Node) Close(ctx context.Context) error {
-	if n.ready.Swap(false) && n.lifecycle == nil { // a broker does this with its registration
+	if n.ready.Swap(false) && n.lifecycle == nil { // only without the broker role: a broker does this when its registration ends
 		n.meta.HandOver(ctx)
 		n.meta.Detach()
 	}

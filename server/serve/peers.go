@@ -33,7 +33,7 @@ func (n *Node) openMesh(context.Context) (err error) {
 	return nil
 }
 
-// shareListener lets other nodes in on the controller and inter-broker listeners.
+// shareListener makes the controller and inter-broker listeners accept node-to-node connections too.
 func (n *Node) shareListener(name string, l net.Listener) net.Listener {
 	return n.nodeAuth.Share(n.mesh, name, l)
 }

@@ -8,7 +8,7 @@ import (
 	"strandline/tiering/recovery"
 )
 
-// offerRecovery prepares `tier recover` and `tier resume`.
+// startRecoveryService prepares `tier recover` and `tier resume`.
 func (n *Node) offerRecovery(context.Context) error {
 	coordinators := recovery.Coordinators{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh,

@@ -45,7 +45,7 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 	return files.EndStart()
 }
 
-// startGuard withholds the partitions of a restored cluster whose store is ahead.
+// startRestoreGuard blocks writes to restored partitions for which the object store has newer data.
 func (n *Node) startGuard(ctx context.Context) (err error) {
 	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
 		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
@@ -66,7 +66,7 @@ func (n *Node) storeFiles() location.Files {
 	return location.Files{FS: n.cfg.FS, Ballast: n.ballast, MetadataDir: b.MetadataLogDir, LogDirs: b.LogDirs, Logger: n.cfg.Logger}
 }
 
-// followLogs raises the metadata's counters above those in the open logs, and
+// startMetadataCheckpoints raises the metadata's counters above those in the open logs, and
 // starts to checkpoint the metadata beside them. Other nodes may join from then on.
 func (n *Node) followLogs(ctx context.Context) error {
 	if err := n.recovery.RaiseCounters(ctx, n.replicas.All()); err != nil {

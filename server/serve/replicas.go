@@ -40,7 +40,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	return nil
 }
 
-// replicasAs lists the open replicas as the port that a part declares for them.
+// replicasAs iterates over the open replicas, converted to the interface R that a component needs.
 func replicasAs[R any](n *Node, as func(*partition.Partition) R) func() iter.Seq[R] {
 	return func() iter.Seq[R] {
 		return func(yield func(R) bool) {
@@ -49,7 +49,7 @@ func replicasAs[R any](n *Node, as func(*partition.Partition) R) func() iter.Seq
 	}
 }
 
-// replicaAs finds an open replica as the port that a part declares for it.
+// replicaAs looks up an open replica, converted to the interface R that a component needs.
 func replicaAs[R any](n *Node, as func(*partition.Partition) R) func(cluster.TopicPartition) (R, bool) {
 	return func(tp cluster.TopicPartition) (R, bool) {
 		p, err := n.replicas.Get(tp)

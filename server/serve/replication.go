@@ -40,7 +40,7 @@ func (n *Node) startReplication(context.Context) error {
 	})
 	n.onClose("replication", func(ctx context.Context) error {
 		unsubscribe()
-		_ = n.replication.Close(ctx) // the logs have closed, and may have used up the time
+		_ = n.replication.Close(ctx) // ctx may have expired while the logs closed
 		return nil
 	})
 	return nil

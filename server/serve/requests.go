@@ -44,7 +44,7 @@ func (n *Node) serve(context.Context) error {
 	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.Forwarded) ([]byte, error) {
 		return n.handler.AnswerForwarded(ctx, f)
 	})
-	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
+	n.onClose("consumer groups", n.closeGroups) // the coordinator closes before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)
 	n.onClose("queues", func(context.Context) error { return n.queues.Close() })
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
@@ -65,12 +65,12 @@ func (n *Node) serve(context.Context) error {
 	return nil
 }
 
-// askLeader forwards a client's request to the broker that leads its partitions.
+// forwardToLeader forwards a client's request to the broker that leads its partitions.
 func (n *Node) askLeader(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
 	return peer.CallBroker[[]byte](ctx, n.mesh, id, api.ForwardMethod, f)
 }
 
-// followQuotas applies the stored quotas, now and whenever they change.
+// watchQuotas applies the stored quotas, now and whenever they change.
 func (n *Node) followQuotas() {
 	latest := func() access.Tables { return n.meta.Image().Access() }
 	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { n.quotas.Update(latest) })
@@ -94,7 +94,7 @@ func (s servingCluster) Quorum() (watch.Quorum, error) {
 	return s.n.meta.LeadersQuorum(context.Background())
 }
 
-// hosted is how the handlers find replicas.
+// hostedReplicas lets the API handlers look up this broker's replicas.
 type hosted struct{ *replicas.Manager }
 
 func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
@@ -109,7 +109,7 @@ func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
 	}
 }
 
-// handlerOf lets the server be made before the handler is.
+// lazyHandler looks up the node's API handler for each request, so the server can be created first.
 type handlerOf struct{ n *Node }
 
 // Serve hands a request to the handler.

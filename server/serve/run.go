@@ -15,7 +15,7 @@ import (
 	"strandline/server/ready"
 )
 
-// closeMax bounds a clean shutdown, so that the process exits within 10 s of the
+// shutdownTimeout bounds a clean shutdown, so that the process exits within 10 s of the
 // signal.
 const closeMax = 8 * time.Second
 
@@ -93,10 +93,9 @@ func Run(src configfile.Sources, p Process) error {
 }
 
 const (
-	// handOverMax is how long a node that failed tries to tell the others that it
-	// goes.
+	// failedHandoverTimeout is how long a failed node tries to tell the others that it is stopping.
 	handOverMax = time.Second
-	// failedCloseMax is how long its parts are waited for in all.
+	// failedCloseTimeout bounds the whole shutdown of a failed node.
 	failedCloseMax = 5 * time.Second
 )
 
@@ -117,7 +116,7 @@ func closeFailed(logger *slog.Logger, n *Node) {
 	}
 }
 
-// tellSystemd ends `systemctl start`, and does nothing without systemd. It comes before
+// notifySystemd ends `systemctl start`, and does nothing without systemd. It comes before
 // readiness, which may need nodes that are started only after that command returns.
 func tellSystemd(logger *slog.Logger) {
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
@@ -143,7 +142,7 @@ func newLogger(b config.Broker, level *slog.LevelVar, out io.Writer) *slog.Logge
 	return slog.New(slog.NewTextHandler(out, opts))
 }
 
-// errorText makes an error its text: the handler of text would print the stack
+// errorText logs an error as its message only. slog's text handler would print the stack
 // traces that some libraries' errors carry.
 func errorText(_ []string, a slog.Attr) slog.Attr {
 	if err, ok := a.Value.Any().(error); ok && a.Value.Kind() == slog.KindAny && err != nil {

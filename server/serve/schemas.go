@@ -101,7 +101,7 @@ func (n *Node) startSchemas() error {
 	return nil
 }
 
-// pageOrSchemas returns api.Config.Page, which also carries the requests of commands to the registry.
+// statusOrSchemaHandler serves the status and schema registry requests that commands send over Kafka connections.
 func (n *Node) pageOrSchemas() func(context.Context, authorizer.Rights, string) []byte {
 	return func(ctx context.Context, caller authorizer.Rights, path string) []byte {
 		text, found := strings.CutPrefix(path, report.SchemasPath)
@@ -115,7 +115,7 @@ func (n *Node) pageOrSchemas() func(context.Context, authorizer.Rights, string) 
 			page.Status = http.StatusOK
 			page.Body, _ = json.Marshal(routes.Serve(ctx, caller, r))
 		}
-		data, _ := json.Marshal(page) // its body is valid JSON
+		data, _ := json.Marshal(page) // cannot fail: the response body is valid JSON
 		return data
 	}
 }

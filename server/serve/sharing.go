@@ -15,7 +15,7 @@ import (
 
 func (n *Node) clustered() bool { return n.meta.Image().Clustered() }
 
-// shareStore opens the store of a cluster's broker before it joins, so that the
+// openStoreBeforeJoin opens the store of a cluster's broker before it joins, so that the
 // controller can compare the stores first.
 func (n *Node) shareStore(ctx context.Context) error {
 	if !n.cfg.Broker.MayCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
@@ -24,8 +24,8 @@ func (n *Node) shareStore(ctx context.Context) error {
 	return n.openStore(ctx)
 }
 
-// checkJoinersStore runs on the controller. One without a broker has no store, and
-// leaves the comparison to the start of the joining broker.
+// checkJoinersStore compares a joining node's object store with the controller's. A controller
+// without the broker role has no store, and leaves the check to the joining broker's start.
 func (n *Node) checkJoinersStore(ctx context.Context, joiner request.Node) error {
 	if n.location == nil || !slices.Contains(joiner.Roles, config.RoleBroker) {
 		return nil
@@ -37,7 +37,7 @@ func (n *Node) checkJoinersStore(ctx context.Context, joiner request.Node) error
 	return err
 }
 
-// tierLimited submits the requests of clients.
+// tierCheckingSubmitter submits clients' requests to the controller, with what it needs to check tier changes.
 type tierLimited struct{ n *Node }
 
 func (t tierLimited) Submit(ctx context.Context, req request.Request) (request.Result, error) {

@@ -11,11 +11,11 @@ import (
 // ballastName is the file in metadata.log.dir that keeps room for metadata.
 const ballastName = "ballast"
 
-// ballastMaxBytes bounds it.
+// ballastMaxBytes bounds the file that reserves disk space for metadata.
 const ballastMaxBytes = 16 << 20
 
-// keepBallast gives metadata.log.dir room of its own, from when the node is
-// ready, and again after it was used. Disks in memory need none.
+// keepBallast reserves space in metadata.log.dir with a ballast file once the node is ready,
+// and again after the space was used. An in-memory disk needs none.
 func (n *Node) keepBallast(onDisk bool) {
 	n.ballast = disk.NewBallast(n.cfg.FS, disk.BallastConfig{
 		Name: path.Join(n.cfg.Broker.MetadataLogDir, ballastName), MaxBytes: ballastMaxBytes, Logger: n.cfg.Logger,

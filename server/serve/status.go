@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/billing"
 )
 
-// newReporter needs the metadata plane open. Later steps add the broker's parts.
+// newReporter creates the status reporter, once the metadata is open. The broker's components are added later.
 func (n *Node) newReporter() *status.Reporter {
 	return &status.Reporter{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Broker: &n.cfg.Broker, Version: n.cfg.Version, Now: n.cfg.Now,

@@ -7,5 +7,5 @@ import "strandline/broker/partition"
 // stepHook is nil in a release build, which never pauses at named steps.
 func stepHook() func(step string) { return nil }
 
-// plant returns the remote log as it is.
+// withPlantedBug returns r unchanged: a release build injects no test bugs.
 func plant(r partition.RemoteLog) partition.RemoteLog { return r }

@@ -17,8 +17,8 @@ import (
 
 // stepHook pauses for ever at a named step, for a driver that then kills the
 // process: STRANDLINE_STEP=name:n is its n-th occurrence, and the file
-// STRANDLINE_STEP_FILE appears when it is reached. With name:n:after only those count
-// that occur once there is a file of that name and ".after".
+// STRANDLINE_STEP_FILE appears when it is reached. With name:n:after, occurrences count
+// only once the file $STRANDLINE_STEP_FILE.after exists.
 func stepHook() func(step string) {
 	name, count, ok := strings.Cut(os.Getenv("STRANDLINE_STEP"), ":")
 	if !ok {
@@ -75,12 +75,12 @@ func (s shifted) Read(ctx context.Context, tp cluster.TopicPartition, read parti
 	return s.RemoteLog.Read(ctx, tp, read)
 }
 
-// dropping leaves out, once a partition, the first batch after a seam between
-// two reads.
+// batchDroppingLog is a test bug: once per partition, it omits the first batch of a read
+// that continues the previous read.
 type dropping struct {
 	partition.RemoteLog
 	mu   *sync.Mutex
-	next map[cluster.TopicPartition]cluster.Offset // NoOffset: done
+	next map[cluster.TopicPartition]cluster.Offset // where the next read should start; NoOffset once a batch was dropped
 }
 
 func (d dropping) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {

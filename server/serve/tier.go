@@ -11,11 +11,11 @@ import (
 	"strandline/tiering/sweep"
 )
 
-// startArchive begins to copy segments up and to remove what has expired.
+// startArchive starts uploading segments to the object store and deleting expired ones.
 func (n *Node) startArchive(context.Context) error {
 	b := n.cfg.Broker
 	n.ownership.Start()
-	n.onClose("claim to the object store", n.ownership.Close) // closes after its users
+	n.onClose("claim to the object store", n.ownership.Close) // released after the components that use the store have closed
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// projectTraffic begins the observation behind the monthly cost of traffic between zones.
+// startZoneMeter starts measuring the traffic between zones, to project its monthly cost.
 func (n *Node) projectTraffic() {
 	if n.traffic == nil {
 		return

@@ -23,7 +23,7 @@ func (n *Node) newVerifier() *verify.Service {
 	return v
 }
 
-// openRepairs learns of bad objects. It comes before the replicas, which would delete their copies.
+// openRepairs loads the known damaged objects. It runs before the replicas, which would delete their local copies.
 func (n *Node) openRepairs(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),

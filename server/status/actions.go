@@ -14,10 +14,10 @@ import (
 // Action is a request of the command line that changes the cluster.
 type Action func(ctx context.Context, query url.Values) (any, error)
 
-// Act carries out the action at a path, and returns its outcome as a report.Page in JSON.
+// RunAction carries out the action at a path, and returns its outcome as a status response in JSON.
 // actions is nil while the broker is not ready.
 func Act(ctx context.Context, caller authorizer.Rights, actions map[string]Action, path string) []byte {
-	data, _ := json.Marshal(act(ctx, caller, actions, path)) // its body is valid JSON
+	data, _ := json.Marshal(act(ctx, caller, actions, path)) // cannot fail: the response body is valid JSON
 	return data
 }
 

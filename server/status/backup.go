@@ -9,7 +9,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// backupOf sums up what the store lacks.
+// backupStatus sums up the data that is not yet backed up in the object store.
 func (r *Reporter) backupOf(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
 	b := &report.Backup{NotCovered: []report.UncoveredTopic{}}
 	for _, row := range rows {

@@ -61,14 +61,14 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 			if p.Leader != cluster.NoBroker && len(p.ISR) == len(p.Replicas) && len(p.Adding)+len(p.Removing) == 0 {
 				continue
 			}
-			// A replica that is being added is not missed yet, as in Apache Kafka.
+			// A replica that a reassignment is adding does not count as under-replication, as in Apache Kafka.
 			factor := len(p.Replicas) - len(p.Adding)
 			row := report.Partition{
 				Topic: t.Name, Partition: int32(i), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
 				ISR: append([]cluster.BrokerID{}, p.ISR...), MinISR: int(p.MinISR), Adding: p.Adding, Removing: p.Removing,
 				Recovering: t.Hold == cluster.HoldOffline,
 			}
-			if row.MinISR == 0 { // level 1 does not record it
+			if row.MinISR == 0 { // metadata of format level 1 does not record a partition's minimum ISR
 				row.MinISR = settings().MinISR(factor)
 			}
 			row.UnderReplicated, row.UnderMinISR = row.Offline() || len(p.ISR) < factor, row.Offline() || len(p.ISR) < row.MinISR
@@ -130,13 +130,13 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	return list
 }
 
-// offlineCopies holds the question to one broker, and the places for its answers.
+// offlineReplicaProbe asks one broker about its replicas of offline partitions. copies receive the answers.
 type offlineCopies struct {
 	probe  report.Probe
 	copies []*report.Copy
 }
 
-// listCopies gives an offline partition one copy per replica on a registered broker.
+// listOfflineReplicas adds a row to an offline partition for each replica on a registered broker.
 func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
 	t, _ := img.Topic(p.Topic)
 	p.RemoteEndOffset = r.catalogRow(t, p.Partition).RemoteEndOffset
@@ -152,7 +152,7 @@ func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map
 	}
 }
 
-// probeNode completes a node's row and its copies with the node's own answer.
+// probeNode asks a node for its state, and fills in its row and those of its offline replicas.
 func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineCopies) {
 	var answer report.Probed
 	var err error
@@ -196,7 +196,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	}
 }
 
-// stateOf corrects the state that the page's metadata gives a node, by the outcome of its
+// nodeStateAfterProbe corrects a node's state as listed in the metadata, by the outcome of its
 // probe. unfenced is what the metadata says after the probe.
 func stateOf(listed string, unfenced bool, answer report.Probed, err error) string {
 	switch {

@@ -30,7 +30,7 @@ func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.Damage) {
 	return all
 }
 
-// lastingDamage counts the bad objects that need an operator.
+// countUnrepairableObjects counts the bad objects that need an operator.
 func (r *Reporter) lastingDamage() (objects int) {
 	for _, o := range r.Parts.Remote.BadObjects() {
 		if o.Lasting() {
@@ -53,8 +53,8 @@ type place struct {
 	partition int32
 }
 
-// mergeDamage lists the brokers' damage once for each partition. A replica's row has that
-// broker's own. What no row has yet goes into the partition's row, or else into a warning.
+// mergeDamage reports each partition's damaged objects once. A replica's row has its broker's
+// findings. Other findings go into the partition's row, or into a warning if there is no row.
 func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
 	status.Damage = nil
 	index, shown := map[place]int{}, map[place]bool{}

@@ -14,15 +14,15 @@ import (
 	"strandline/metadata/image"
 )
 
-// How long a page waits for another node, and for a fenced one.
+// How long a status request waits for another node, and for a fenced one.
 const (
 	answerMax = 2 * time.Second
-	// replicasPerSecond extends answerMax, because an answer may have a row for each replica.
+	// replicasPerSecond extends answerTimeout, because an answer may have a row for each replica.
 	replicasPerSecond = 5000
 	fencedAnswerMax   = 500 * time.Millisecond
 )
 
-// share is one broker's part of a status page. A zero topic id means all topics.
+// brokerCall is an RPC that returns one broker's part of a status response. A zero topic id means all topics.
 type share[T any] struct {
 	method string
 	local  func(*Reporter, cluster.TopicID) T
@@ -43,7 +43,7 @@ var (
 	errUnserved   = errors.New("it is starting or runs an older release")
 )
 
-// Offer answers the questions of other nodes.
+// RegisterPeerHandlers begins to serve the status RPCs of other nodes.
 func (r *Reporter) Offer() {
 	tierShare.offer(r)
 	topicShare.offer(r)
@@ -74,7 +74,7 @@ func (s share[T]) of(r *Reporter, req shareRequest) (none T, _ error) {
 	return s.local(r, req.Topic), nil
 }
 
-// gather asks all brokers at once. Each of them is in one of the two results.
+// gather calls all brokers concurrently. It returns the answers, and the brokers that gave none.
 func (s share[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster.BrokerID]T, []report.Unanswered) {
 	var req shareRequest
 	if q.topic != nil {

@@ -13,14 +13,14 @@ import (
 // Nodes answer without knowing the caller. The functions here take the free text out of one
 // node's answer, before the answers are merged. They change nothing that the answer points to.
 
-// Codes of the fields that several pages have.
+// Finding codes for the error fields that several status responses share.
 const (
 	storeFails     finding.Code = "store-error"
 	replicaOffline finding.Code = "replica-is-offline"
 	badObject      finding.Code = "object-cannot-be-read"
 )
 
-// filterOf goes by the ACLs and not by the topics that exist, since a text may name a deleted one.
+// redactionFilter hides text by the caller's ACLs, not by existing topics, since text may name a deleted topic.
 func filterOf(caller authorizer.Rights) finding.Filter {
 	if caller.ShowsAll(access.Describe, access.Topic) {
 		return nil
@@ -28,7 +28,7 @@ func filterOf(caller authorizer.Rights) finding.Filter {
 	return Query{caller: caller}.hides
 }
 
-// hideIn filters a result that can filter itself.
+// redact applies f to a result whose type supports redaction, and returns any other unchanged.
 func hideIn(f finding.Filter, result any) any {
 	if r, ok := result.(interface{ Hiding(finding.Filter) any }); ok {
 		return r.Hiding(f)
@@ -46,7 +46,7 @@ func edited[T any](list []T, change func(*T)) []T {
 }
 
 func hideInProbed(f finding.Filter, p report.Probed) report.Probed {
-	if p.Findings == nil { // an older release
+	if p.Findings == nil { // a node of an older release sends no findings
 		p.Findings = findingsOf("not-ready", p.Reasons...)
 	}
 	p.Findings, p.Reasons = f.ShowAll(p.Findings), nil
@@ -60,7 +60,7 @@ func hideInTier(f finding.Filter, t report.Tier) report.Tier {
 	if f == nil {
 		return t
 	}
-	if t.Undeleted == nil { // an older release
+	if t.Undeleted == nil { // a broker of an older release does not send this field
 		t.Undeleted = findingsOf(deletionFails, t.DeletionErrors...)
 	}
 	t.Undeleted = f.ShowAll(t.Undeleted)
@@ -81,7 +81,7 @@ func hideInPartition(f finding.Filter, p report.PartitionState) report.Partition
 	p.Offline, p.TierCompaction = f.Text(replicaOffline, p.Offline), hideInCompaction(f, p.TierCompaction)
 	if p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
-	} else { // it may end with the cleaner's error
+	} else { // the compaction text may end with the cleaner's error
 		p.Compaction = f.Text("local", p.Compaction)
 	}
 	return p

@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// localStartsShare is unknown to releases whose leaders delete records by themselves
-// once the tier is off. The switch is therefore refused while a replica runs one.
+// localStartsCall asks for local log start offsets. Older releases lack it, and their leaders delete
+// records once the tier is off. So tiering cannot be switched off while a replica runs such a release.
 var localStartsShare = share[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
 
 // localStarts returns the local log start offsets of a topic's replicas on this broker.

@@ -68,7 +68,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	return status, nil
 }
 
-// catalogRow is what is known of a partition without any of its replicas.
+// catalogRow describes a partition from the catalog of remote segments alone, without asking a replica.
 func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition {
 	s, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
 	return report.TierPartition{
@@ -77,7 +77,7 @@ func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition 
 	}
 }
 
-// mergeTierRows returns the first row with the errors of all.
+// mergeTierRows merges the replicas' rows of a partition: the first row's figures, and every row's errors.
 func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
 	row := rows[0]
 	var others byBroker
@@ -93,7 +93,7 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 	return row
 }
 
-// mergeStores sums the caches. The store is in order if every broker finds it so.
+// mergeStores sums the brokers' cache figures. The store counts as healthy only if every broker says so.
 func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	all := report.Tier{Partitions: []report.TierPartition{}}
 	var failures byBroker
@@ -117,7 +117,7 @@ func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	return all
 }
 
-// byBroker collects the errors of brokers, so that each cause is printed once.
+// brokerErrors collects the errors of brokers, so that each cause is printed once.
 type byBroker struct {
 	causes  []string
 	brokers map[string][]string
@@ -150,7 +150,7 @@ func appendMissing[T comparable](list, more []T) []T {
 	return list
 }
 
-// byAuthority orders the replicas: the leader, the rest of the ISR, the others.
+// replicasLeaderFirst orders the replicas: the leader, the rest of the ISR, the others.
 func byAuthority(p *image.Partition) []cluster.BrokerID {
 	ids := appendMissing([]cluster.BrokerID{p.Leader}, slices.Concat(p.ISR, p.Replicas))
 	if p.Leader == cluster.NoBroker {
@@ -159,7 +159,7 @@ func byAuthority(p *image.Partition) []cluster.BrokerID {
 	return ids
 }
 
-// standIn explains figures that do not come from the leader, and is "" otherwise.
+// nonLeaderNote returns a note that a partition's figures are not from its leader, or "" if they are.
 func standIn(p *image.Partition, source cluster.BrokerID) string {
 	why := fmt.Sprintf("its leader, broker %d, did not report it", p.Leader)
 	switch p.Leader {

@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// submitMax is how long an action waits for the controller. The command then tries again.
+// submitTimeout is how long an action waits for the controller. The command then tries again.
 const submitMax = 10 * time.Second
 
 // Rebalance is the action at report.RebalancePath.
@@ -56,7 +56,7 @@ func brokerIn(query url.Values) (cluster.BrokerID, error) {
 	return cluster.BrokerID(id), nil
 }
 
-// rateIn reads the rate of an action. Without one, moves that run keep theirs.
+// parseRate reads an action's throttle rate. If none is given, running moves keep their rate.
 func rateIn(query url.Values) (int64, error) {
 	if !query.Has("rate") {
 		return 0, nil
@@ -71,7 +71,7 @@ func rateIn(query url.Values) (int64, error) {
 	}
 }
 
-// submit sends a request that may be repeated, so a command retries all but a refusal.
+// submit sends an idempotent request to the controller. The command may retry any error but a refusal.
 func (r *Reporter) submit(ctx context.Context, req request.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, submitMax)
 	defer cancel()

@@ -111,7 +111,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	return plan, nil
 }
 
-// ownLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
+// localReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
 func (r *Reporter) ownLimit() moves.Limits { return moves.Limits{r.Self: r.ReplicaLimit} }
 
 // tally counts replicas and preferred leaders by broker.
@@ -136,7 +136,7 @@ func (q Query) shown(topic string) string {
 	return topic
 }
 
-// askMoves asks the controller for the state of its moves, and adds what it cannot know.
+// askMoves asks the controller for the state of its replica moves, and adds waits that only brokers know.
 func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
@@ -157,7 +157,7 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 	for _, d := range s.Drains {
 		m.Drains = append(m.Drains, report.Drain{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
 		if !d.Done() {
-			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some may be unable to move
+			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some replicas of a draining broker may be unable to move
 		}
 	}
 	for _, move := range s.Moving {
@@ -176,7 +176,7 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 	return m
 }
 
-// movesInBytes is the page at report.MovesPath.
+// moveProgress reports the replica moves with their sizes in bytes, at report.MovesPath.
 func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, error) {
 	s, err := r.askMoves(ctx, q)
 	m := describeMoves(q, s)
@@ -199,7 +199,7 @@ func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, err
 	return m, nil
 }
 
-// addMoves marks the drained and cordoned nodes of the cluster's page, and adds their limits and
+// addMoves marks the drained and cordoned nodes in the cluster status, and adds their limits and
 // the moves that run. Without a controller, it has only what the metadata says.
 func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
 	movement, room := q.img.Movement(), moves.Room(q.img, r.ownLimit())

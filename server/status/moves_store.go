@@ -42,7 +42,7 @@ func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []req
 	var cutOff []string
 	for i, id := range receivers {
 		for n, c := range answers[i].Copies {
-			// A copy that has begun needs only its leader.
+			// A new replica that has begun to fetch needs only its leader, not the store.
 			if answers[i].StoreError != "" && c.LastEpoch < 0 && c.EndOffset < remoteEnds[probes[id][n]] {
 				cutOff = append(cutOff, fmt.Sprint(id))
 				break
@@ -57,5 +57,5 @@ func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []req
 			"The moves go on once the store answers; `strandline tier status` shows its error.", strings.Join(cutOff, ","))}}
 }
 
-// waitStore is the cause of storeWait. Its message names no topic.
+// waitStore marks a move that waits for the object store. Its message names no topic.
 const waitStore request.WaitCause = "store"

@@ -16,10 +16,10 @@ import (
 	"strandline/metadata/image"
 )
 
-// confirmMax is how long a page waits for a controller. It outlasts an election.
+// catchUpTimeout is how long a status request waits for a controller. It outlasts an election.
 const confirmMax = 2 * time.Second
 
-// Query is what a status page is built from.
+// Query holds the inputs of a status response: the metadata, the topic and the caller.
 type Query struct {
 	img   *image.Image
 	topic *image.Topic // nil: all topics
@@ -27,20 +27,20 @@ type Query struct {
 
 	url    *url.URL
 	caller authorizer.Rights // the zero value on the admin listener
-	filter finding.Filter    // of caller
+	filter finding.Filter    // redacts the text that caller may not see
 }
 
 func (q Query) wants(t *image.Topic) bool {
 	return (q.topic == nil || q.topic.ID == t.ID) && !q.hides(t.Name)
 }
 
-// Errors of a query.
+// Errors that Reporter.Query returns.
 var (
 	ErrNotReady = errors.New("the broker is not ready")
 	ErrNoTopic  = errors.New("there is no topic")
 )
 
-// pages are the status pages by path. None changes anything.
+// endpoints maps each status path to the builder of its response. All are read-only.
 var pages = map[string]page{
 	report.TierPath:     encoded((*Reporter).Tier),
 	report.SegmentsPath: encoded((*Reporter).Segments),
@@ -63,7 +63,7 @@ func encoded[T any](build func(*Reporter, context.Context, Query) (T, error)) pa
 	}
 }
 
-// Query prepares the pages about a topic, or about all topics if name is "". It waits
+// Query prepares a status query about a topic, or about all topics if name is "". It waits
 // for a controller to confirm the metadata. Its errors are ErrNotReady and ErrNoTopic.
 func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
 	if !r.Serving() {
@@ -77,7 +77,7 @@ func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
 	return q, nil
 }
 
-// page builds the status page at u.
+// page builds the status response at u.
 func (r *Reporter) page(ctx context.Context, caller authorizer.Rights, build page, u *url.URL) report.Page {
 	if err := checkPage(caller, u); err != nil {
 		return report.Page{Status: http.StatusForbidden, Error: err.Error()}
@@ -106,7 +106,7 @@ func (r *Reporter) confirm(ctx context.Context) bool {
 	return !r.Meta.Image().Clustered() || r.Meta.CatchUp(ctx) == nil
 }
 
-// Handlers returns the status pages for the admin listener.
+// Handlers returns the admin listener's status handlers, by path.
 func (r *Reporter) Handlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{}
 	for path := range pages {
@@ -131,7 +131,7 @@ func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
 	_, _ = w.Write(append(page.Body, '\n'))
 }
 
-// PageForClient returns a status page for a Kafka listener, or nil. A lone broker
+// ResponseForClient returns a status response for a Kafka listener, or nil. A lone broker
 // offers only the cluster's status, its clients and its traffic there:
 // admin.listeners decides about the others, so the console gets them too.
 func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	// queuesMethod takes queueQuestions and returns a ledQueue for each.
+	// queuesMethod is the RPC that takes queueRequests and returns a leaderQueueState for each.
 	queuesMethod = "status.queues"
-	// A leader reads timestamps for this long, and so many at once.
+	// The timeout and the concurrency with which a leader reads record timestamps.
 	timestampsPatience = 700 * time.Millisecond
 	timestampsAtOnce   = 16
 	// timestampsMax is how many timestamps a leader remembers.
 	timestampsMax = 1 << 14
 )
 
-// queueQuestion names a queue, with the start offset that its coordinator has.
+// queueRequest names a share partition, with the start offset that its coordinator has.
 type queueQuestion struct {
 	Key   group.QueueKey `json:"key"`
 	Start cluster.Offset `json:"start"`
 }
 
-// ledQueue is what a partition's leader knows of a queue.
+// leaderQueueState is what a partition's leader knows of a share partition.
 type ledQueue struct {
 	Leading  bool               `json:"leading"`
 	LogStart cluster.Offset     `json:"logStart"`
@@ -58,7 +58,7 @@ func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []g
 		for _, i := range indexes {
 			asked = append(asked, queueQuestion{stored[i].QueueKey, stored[i].Start})
 		}
-		var answers []ledQueue // a leader that gives none leaves the lag unknown
+		var answers []ledQueue // stays empty if the leader does not answer; the lag is then unknown
 		if leader == r.Self {
 			answers, _ = r.ledQueues(ctx, peer.Identity{}, asked)
 		} else {
@@ -94,7 +94,7 @@ func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Que
 	return q
 }
 
-// ledQueues serves queuesMethod.
+// serveQueueStates tells another node the state of the share partitions that this broker leads.
 func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queueQuestion) ([]ledQueue, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
@@ -132,7 +132,7 @@ type recordPlace struct {
 	offset    cluster.Offset
 }
 
-// timestamps keeps each scrape from reading the store again for a queue that stands still.
+// timestampCache holds record timestamps, so that scrapes do not reread the store for a stalled share group.
 type timestamps struct {
 	mu sync.Mutex
 	of map[recordPlace]time.Time
@@ -159,7 +159,7 @@ func (r *Reporter) ageMs(ctx context.Context, at recordPlace) *int64 {
 	return new(max(r.Now().Sub(written).Milliseconds(), 1))
 }
 
-// queues needs the rights of DescribeShareGroupOffsets, and leaves out what they deny.
+// queues describes share groups' partitions. It omits those that DescribeShareGroupOffsets would deny the caller.
 func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error) {
 	if r.Parts == nil {
 		return nil, errors.New("this node runs no broker")
@@ -167,7 +167,7 @@ func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error)
 	names := q.url.Query()["group"]
 	var (
 		stored  []group.StoredQueue
-		indexes []int // in names
+		indexes []int // positions of the groups in names
 	)
 	for i, name := range names {
 		if !q.caller.Shows(access.Describe, access.Group, name) {

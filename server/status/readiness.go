@@ -11,7 +11,7 @@ import (
 	"strandline/tiering/archive"
 )
 
-// The words for the tier in /readyz.
+// The states of the tier that /readyz reports.
 const (
 	tierStarting = "starting"
 	tierOff      = "off"
@@ -48,7 +48,7 @@ func (r *Reporter) Readiness() admin.Readiness {
 	return state
 }
 
-// readiness returns the reasons as findings.
+// readiness returns the node's readiness, with its reasons as unredacted findings.
 func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) {
 	if reason := r.Meta.Waiting(); reason != "" {
 		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "waiting-for-the-quorum", Text: reason, Fixed: true}}
@@ -95,7 +95,7 @@ func (r *Reporter) tierWord() string {
 	return tierStarting
 }
 
-// storeStatus adds the comparison with the other brokers to the store's health.
+// storeStatus returns the object store's health, including whether the brokers use the same store.
 func (r *Reporter) storeStatus() archive.StoreStatus {
 	s := r.Parts.Archiver.Store()
 	switch problem := r.Parts.Gate.Problem(); {

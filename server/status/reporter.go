@@ -60,7 +60,7 @@ type Reporter struct {
 	Mesh     *peer.Mesh
 	Disks    *disk.Watchdog
 	Logger   *slog.Logger
-	LogLevel *slog.LevelVar // of Logger
+	LogLevel *slog.LevelVar // the level that Logger follows
 	// ReplicaLimit is this broker's stated limit of replicas.
 	ReplicaLimit int
 	// Authorizer is nil without authorizer.class.name.
@@ -68,11 +68,11 @@ type Reporter struct {
 	Audit      *audit.Log
 	Serving    func() bool // false while the node starts or stops
 
-	// These two are set later, and stay nil without the broker role.
+	// Replicas and Parts are set later in the start, and stay nil without the broker role.
 	Replicas *replicas.Manager
 	Parts    *Parts
 
-	joined     sync.Map // the ids that FollowVoters has seen
+	joined     sync.Map // ids of the configured voters that have been members since this process started
 	traffic    trafficMeter
 	timestamps timestamps
 }

@@ -15,9 +15,9 @@ import (
 	"strandline/tiering/verify"
 )
 
-// pageRights holds the operation on the cluster that each page needs on a Kafka listener.
-// Under an authorizer, a page without a line here is denied. A page that names topics
-// must also leave out those for which Query.hides is true, and pass free text through Query.filter.
+// endpointRights holds the cluster operation that each status path needs on a Kafka listener.
+// Under an authorizer, a path that is not listed is denied. A response that names topics
+// must also leave out those for which Query.hidesTopic is true, and pass free text through Query.filter.
 var pageRights = map[string]access.Operation{
 	report.TierPath:         access.Describe,
 	report.SegmentsPath:     access.Describe,
@@ -31,7 +31,7 @@ var pageRights = map[string]access.Operation{
 	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
 	verify.Path:             access.Describe,
 	report.WhoamiPath:       everyCaller,
-	report.QueuesPath:       everyCaller, // it needs Describe on each group
+	report.QueuesPath:       everyCaller, // the handler checks Describe on each group
 
 	report.MovesPath:         access.Describe, // as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
@@ -39,7 +39,7 @@ var pageRights = map[string]access.Operation{
 
 const everyCaller = access.AnyOperation
 
-// kafkaPages are the pages that depend on the caller's rights, by path.
+// kafkaOnlyEndpoints are the status paths whose responses depend on the caller's rights.
 var kafkaPages = map[string]page{
 	report.RecoveryPlanPath: encoded((*Reporter).recoveryPlan),
 	report.WhoamiPath:       encoded((*Reporter).whoami),
@@ -54,7 +54,7 @@ var kafkaPages = map[string]page{
 
 var errDenied = errors.New("not authorized")
 
-// checkPage checks the rights to a page, and to the topic that it is about.
+// authorizeEndpoint checks the caller's rights to a status path, and to the topic that it names.
 func checkPage(caller authorizer.Rights, u *url.URL) error {
 	switch op, topic := pageRights[u.Path], u.Query().Get("topic"); {
 	case caller.Authorizer == nil:
@@ -68,7 +68,7 @@ func checkPage(caller authorizer.Rights, u *url.URL) error {
 	return nil
 }
 
-// hides reports whether the page's caller may not learn of a topic.
+// hidesTopic reports whether the caller lacks the right to describe a topic.
 func (q Query) hides(topic string) bool { return !q.caller.Shows(access.Describe, access.Topic, topic) }
 
 func (r *Reporter) enforcement() report.Enforcement {

@@ -112,7 +112,7 @@ func join(a, b string) string {
 	return a + "; " + b
 }
 
-// Segments lists the catalog, of which every node has a whole copy.
+// Segments lists the remote segments from the catalog, of which every node has a whole copy.
 func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, error) {
 	if r.Parts == nil { // the keys depend on the store's location
 		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")

@@ -11,8 +11,8 @@ import (
 	tiercompaction "strandline/tiering/compaction"
 )
 
-// tierCompaction returns nil unless there is something to say of compaction in a
-// partition's tier. A follower has no figures.
+// tierCompaction describes the compaction of a partition's remote segments, or returns nil
+// if there is nothing to report. A follower has no figures.
 func (r *Reporter) tierCompaction(tp cluster.TopicPartition, settings config.Topic) *report.TierCompaction {
 	sum, _ := r.Meta.Catalog().Summary(tp)
 	if s, ok := r.Parts.Compactor.Status(tp); ok {

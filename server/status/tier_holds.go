@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// holdWarnings says what a recovery still waits for.
+// recoveryWarnings says what a recovery still waits for.
 func holdWarnings(img *image.Image, hides func(topic string) bool) (warnings []string) {
 	if offline := img.Held(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))

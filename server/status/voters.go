@@ -8,7 +8,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// FollowVoters notes which configured voters have been members while this process
+// WatchVoters notes which configured voters have been members while this process
 // runs. The metadata keeps no trace of a node after `cluster forget`.
 func (r *Reporter) FollowVoters() (unfollow func()) {
 	voters := r.Broker.Voters

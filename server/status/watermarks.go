@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// watermarksPatience bounds how long a scrape waits for other brokers.
+	// watermarksTimeout bounds how long a scrape waits for other brokers.
 	watermarksPatience = time.Second
 	// watermarksMethod takes partitions and returns a high watermark for each.
 	watermarksMethod = "status.watermarks"
@@ -56,7 +56,7 @@ func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartit
 	return ends
 }
 
-// ledWatermarks serves watermarksMethod. A partition that this broker does not lead gets -1.
+// serveWatermarks serves watermarksMethod. A partition that this broker does not lead gets -1.
 func (r *Reporter) ledWatermarks(_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition) ([]cluster.Offset, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing

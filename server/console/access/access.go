@@ -50,7 +50,7 @@ var quotaListing = page.Listing[quota.Line]{
 	Columns: []page.Column[quota.Line]{{Title: "Applies to"}, {Title: "Quota"}, {Title: "Limit on each broker", Number: true}},
 }
 
-// part is one table, and the commands that change what it shows.
+// section is one table of the Access page, with the commands that change its rows.
 type part[T any] struct {
 	Table    page.Table[T]
 	Err      error

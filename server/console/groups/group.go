@@ -64,7 +64,7 @@ func byPartition(a, b group.Offset) int {
 type member struct {
 	group.Member
 	Lag    output.Known
-	Moving bool // it has yet to reach its target assignment
+	Moving bool // the member has yet to reach its target assignment
 }
 
 var memberListing = page.Listing[member]{

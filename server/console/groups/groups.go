@@ -27,7 +27,7 @@ func Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /console/group/reset", apply)
 }
 
-// age drops the milliseconds from a second on.
+// formatAge formats an age, without the milliseconds once it reaches a second.
 func age(ms int64) string {
 	if ms >= 1000 {
 		ms -= ms % 1000
@@ -37,7 +37,7 @@ func age(ms int64) string {
 
 func text(s *string) string { return *cmp.Or(s, new(string)) }
 
-// known sorts an unknown number below all others.
+// sortValue returns k's number, or a value that sorts below all others if k is unknown.
 func known(k output.Known) int64 {
 	if !k.OK {
 		return -1 << 63

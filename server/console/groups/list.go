@@ -14,13 +14,13 @@ import (
 	"strandline/server/console/visit"
 )
 
-// detailWait is how long a page waits for the ages that it shows.
+// agesTimeout is how long a page waits for the ages of groups' oldest unread records.
 const detailWait = 1500 * time.Millisecond
 
 // growthWindow is how recent a partition's last record must be for its lag to count as growing.
 const growthWindow = 5 * time.Minute
 
-// summary is a group with what the list and its page show at a glance.
+// groupSummary is a group with the totals that the group list and the group's page show.
 type summary struct {
 	*group.Group
 	Topics      []string
@@ -46,7 +46,7 @@ func summarize(g *group.Group) *summary {
 
 func (s *summary) Name() string { return s.Group.Group }
 
-// AgeErr returns one reason why an age is unknown, or nil.
+// AgeErr returns one reason why the age of an unread record is unknown, or nil.
 func (s *summary) AgeErr() error {
 	for _, o := range s.Offsets {
 		if o.Unread.Err != nil {
@@ -72,13 +72,13 @@ var groupListing = page.Listing[*summary]{
 
 type listView struct {
 	Table   page.Table[*summary]
-	Missing error // groups may be missing
+	Missing error // why the list of groups may be incomplete
 
 	Stable, Rebalancing, Empty, Tables int
 	Lag                                int64
-	Unknown                            []*summary // their lag is unknown in whole or in part
-	Stalled                            []*summary // the largest lag first
-	Partial                            []*summary // their lag leaves out partitions without a commit
+	Unknown                            []*summary // groups whose lag is unknown in whole or in part
+	Stalled                            []*summary // groups with no members and a growing lag, the largest lag first
+	Partial                            []*summary // groups whose lag leaves out partitions without a commit
 }
 
 func list(w http.ResponseWriter, r *http.Request) {
@@ -129,11 +129,11 @@ func (v *listView) count(s *summary) {
 	}
 }
 
-// addAges reads what costs too much to read for every group.
+// addAges reads the age of the oldest unread records for rows. That is too slow for all groups.
 func addAges(ctx context.Context, conn *client.Connection, rows []*summary) {
 	var shown []group.Group
 	for _, s := range rows {
 		shown = append(shown, *s.Group)
 	}
-	group.AddAges(ctx, conn, detailWait, shown) // the copies share their offsets
+	group.AddAges(ctx, conn, detailWait, shown) // the copied groups share their Offsets with rows, so rows get the ages
 }

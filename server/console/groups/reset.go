@@ -19,7 +19,7 @@ import (
 // resetTimeout leaves room for a search by time in the store, and for a slow commit.
 const resetTimeout = 15 * time.Second
 
-// offsetsFile stands for the pasted offsets in a command.
+// offsetsFile is the placeholder file name for pasted offsets in the command line shown.
 const offsetsFile = "OFFSETS.csv"
 
 // target is one way to choose the new offsets. If it has an Input, the form's field of
@@ -37,7 +37,7 @@ var targets = []target{
 	{Key: "file", Title: "Offsets from a file", Input: "textarea", Example: "TOPIC,PARTITION,OFFSET"},
 }
 
-// resetOf reads the form into the settings of group reset-offsets, and into its flags.
+// parseResetForm reads the form into the settings of group reset-offsets, and into its flags.
 func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
 	to := form.Get("to")
 	value := strings.TrimSpace(form.Get(to))
@@ -98,7 +98,7 @@ type resetView struct {
 	Command       string
 }
 
-// move is a row of a preview. By is unknown where nothing was committed.
+// offsetChange is one partition in a reset's preview. By is unknown if nothing was committed.
 type move struct {
 	group.ResetOffset
 	By output.Known
@@ -183,7 +183,7 @@ func decodePlan(text string) (offsets []group.ResetOffset, err error) {
 	return offsets, nil
 }
 
-// apply commits the offsets that the form carries. The query only gives the command.
+// serveResetApply commits the previewed offsets in the form. The URL only feeds the command shown.
 func apply(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
 	if v.Err = v.apply(r); len(v.Offsets) == 0 {

@@ -16,7 +16,7 @@ import (
 	"strandline/server/console/visit"
 )
 
-// disksWait bounds the wait for a broker that has just answered the status page.
+// logDirsTimeout bounds DescribeLogDirs to a broker that has just answered a status request.
 const disksWait = 2 * time.Second
 
 // disks are one broker's log directories.
@@ -34,7 +34,7 @@ type dir struct {
 
 func (d dir) Used() float64 { return 1 - float64(d.Free)/float64(max(d.Total, 1)) }
 
-// disksOf asks all brokers that answer, at once.
+// describeDisks reads the log directories of all reachable brokers concurrently.
 func disksOf(r *http.Request, nodes []report.Node) map[cluster.BrokerID]disks {
 	var mu sync.Mutex
 	var asking sync.WaitGroup

@@ -36,7 +36,7 @@ func Routes(mux *http.ServeMux) {
 
 type view struct {
 	report.Cluster
-	Err    error // of the status; Nodes then holds what every client may know
+	Err    error // why the cluster status is missing; Nodes then holds only what any client may see
 	Denied bool
 
 	Trouble       *cluster.Trouble
@@ -90,7 +90,7 @@ func (v *view) count() {
 	v.Racks = len(racks)
 }
 
-// shareNotes leaves each cause in the row of the first node that reports it.
+// dedupeNodeNotes shows a cause that several nodes report only in the first such node's row.
 func (v *view) shareNotes() {
 	notes := cluster.NotesOf(v.Nodes)
 	for i := range v.Nodes {
@@ -124,7 +124,7 @@ func (v *view) listBrokers(ctx context.Context, adm *kadm.Client) error {
 	return err
 }
 
-// traffic answers with one point of the graphs.
+// serveTraffic answers with the current data point of the traffic graphs.
 func traffic(w http.ResponseWriter, r *http.Request) {
 	var now report.Traffic
 	if err := visit.Client(r).GetPage(r.Context(), report.TrafficPath, &now); err != nil {

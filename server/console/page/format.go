@@ -59,7 +59,7 @@ func URL(path string, pairs ...any) string {
 	return path
 }
 
-// numberIn unwraps a pointer or an output.Known. The result is not valid if the number is missing.
+// unwrapNumber unwraps a pointer or an output.Known. The result is not valid if the number is missing.
 func numberIn(v any) reflect.Value {
 	n := reflect.Indirect(reflect.ValueOf(v))
 	if !n.IsValid() {
@@ -105,7 +105,7 @@ func counted(v any, noun string) string {
 	return n + " " + noun
 }
 
-// duration drops the milliseconds from a second on.
+// formatDuration formats d, without the milliseconds once it reaches a second.
 func duration(d time.Duration) string {
 	if d >= time.Second {
 		d = d.Truncate(time.Second)
@@ -151,7 +151,7 @@ func ParseTime(text string) (time.Time, error) {
 	return time.Time{}, usage.Errorf("give a date and a time, as in 2026-01-31T08:00")
 }
 
-// prose shows a message of the commands. What stands between backquotes becomes code.
+// messageHTML renders a command-line message as HTML. Text between backquotes becomes code.
 func prose(message string) template.HTML {
 	var lines []string
 	for line := range strings.Lines(strings.TrimSpace(message)) {
@@ -179,7 +179,7 @@ func command(line string) template.HTML {
 	return template.HTML(flagWord.ReplaceAllString(template.HTMLEscapeString(line), ` <span class="nowrap">$1</span>`))
 }
 
-// GroupTone returns the colour class of a group's state.
+// GroupStateClass returns the colour class of a group's state.
 func GroupTone(state string) string {
 	switch state {
 	case "Stable":

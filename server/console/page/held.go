@@ -14,7 +14,7 @@ type Held struct {
 	*report.OpenTransaction
 }
 
-// HeldUploads returns such partitions for the template held-uploads, the longest held first.
+// HeldUploads lists the partitions where an open transaction blocks uploads, the longest blocked first.
 func HeldUploads(partitions []report.TierPartition) (held []Held) {
 	for _, p := range partitions {
 		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {

@@ -12,7 +12,7 @@ import (
 	"strandline/admin/usage"
 )
 
-// StatusError is an error with a status that no Kafka error stands for.
+// StatusError gives an HTTP status to an error that is not a Kafka error.
 type StatusError struct {
 	Status int
 	Err    error
@@ -69,7 +69,7 @@ func problemOf(err error) problem {
 	case http.StatusServiceUnavailable:
 		p.Title = "Not available"
 	}
-	if timedOut(err) { // the commands would suggest a flag
+	if timedOut(err) { // the error's own text would suggest a command-line flag
 		p.Text = "A broker did not answer in time. The Cluster page shows which brokers are down."
 	}
 	return p

@@ -26,11 +26,11 @@ func By[T any, V cmp.Ordered](value func(T) V) func(a, b T) int {
 
 // Listing describes a table. The query keys q, sort and page choose its rows.
 type Listing[T any] struct {
-	Noun    string // one row, as in "topic"
+	Noun    string // what a row is called, such as "topic"
 	Columns []Column[T]
 	Sort    string         // the default: a column's key, after a minus for descending order
 	Text    func(T) string // what the filter searches; it also orders equal rows
-	Prefix  string         // of the query keys, for a second table on a page
+	Prefix  string         // prefix of this table's URL query keys, if a page has several tables
 	PerPage int
 }
 
@@ -43,7 +43,7 @@ type Table[T any] struct {
 	Noun, Path, Prefix, Filter string
 	Kept                       url.Values // the query keys that a new filter keeps
 	Headings                   []Heading
-	Previous, Next             string // links, or empty
+	Previous, Next             string // URLs of the neighbouring pages, or empty
 }
 
 // Heading is the top of a column.

@@ -35,7 +35,7 @@ var (
 	Access       = Section{"Access", "/console/access"}
 )
 
-// Visitor is what the frame shows about the person behind a request.
+// Visitor is what the page layout shows about the user of a request.
 type Visitor struct {
 	User      string
 	ReadOnly  bool
@@ -55,7 +55,7 @@ func VisitorOf(r *http.Request) Visitor {
 	return v
 }
 
-// View is one page. Data is the dot of its template.
+// View describes one page to render. Data is passed to its template.
 type View struct {
 	Title   string
 	Section Section
@@ -91,7 +91,7 @@ func (v *Views) execute(name string, data any) (template.HTML, error) {
 	return template.HTML(out.String()), err
 }
 
-// Render answers with one template inside the frame.
+// Render answers with the named template inside the shared page layout.
 func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view View) {
 	main, err := v.execute(name, view.Data)
 	if err != nil {
@@ -118,7 +118,7 @@ func (v *Views) write(w http.ResponseWriter, status int, name string, data any) 
 	_, _ = w.Write([]byte(html))
 }
 
-// Mount serves the frame's style sheet, script and icon.
+// Mount serves the shared style sheet, script and icon.
 func Mount(mux *http.ServeMux) { frame.Mount(mux) }
 
 // Mount serves the area's files other than templates under Static.

@@ -18,7 +18,7 @@ const (
 	inHeader = `any(.headers[]; .key + "=" + .value | contains($text))`
 )
 
-// conditions are the places of scan.Search in the language of jq.
+// jqConditions holds the jq filter for each part of a record that scan.Search can search.
 var conditions = map[string]string{
 	"key": inKey, "value": inValue, "header": inHeader, "exact": ".key != null and (.key | tostring) == $text",
 	"": inKey + " or " + inValue + " or " + inHeader,
@@ -42,7 +42,7 @@ func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decode
 	}
 	text, condition := q.Text, conditions[q.Place]
 	if q.Place == "field" || q.Place == "keyfield" {
-		c, _ := scan.ParseCondition(q.Text) // parseRequest has checked it
+		c, _ := scan.ParseCondition(q.Text) // parseRequest has validated the search
 		text, condition = c.Operand, fieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
 	}
 	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellWord(text), output.ShellWord("select("+condition+")"))
@@ -51,7 +51,7 @@ func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decode
 // pathStep is a name or an index of a field's path.
 var pathStep = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
 
-// fieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
+// jqFieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
 func fieldCondition(part string, c scan.Condition) string {
 	values := part + " | fromjson? // ."
 	for _, step := range pathStep.FindAllString(c.Path, -1) {
@@ -59,7 +59,7 @@ func fieldCondition(part string, c scan.Condition) string {
 			values += fmt.Sprintf(` | (arrays[%d:%d][], (objects | select(has("%[1]d"))["%[1]d"]))`, i, i+1)
 			continue
 		}
-		quoted, _ := json.Marshal(step) // a string cannot fail
+		quoted, _ := json.Marshal(step) // marshalling a string cannot fail
 		values += fmt.Sprintf(" | [.] | flatten[] | objects | select(has(%s))[%[1]s]", quoted)
 	}
 	operator, test := strings.Replace(" "+c.Operator, " =", " ==", 1), ""

@@ -14,7 +14,7 @@ import (
 	"strandline/server/console/records/scan"
 )
 
-// lineBytes is how much of a field a table's cell gets.
+// cellBytesMax is how much of a field a table's cell gets.
 const lineBytes = 240
 
 // content is a key, a value or a part of a header as a page shows it.
@@ -41,7 +41,7 @@ func contentOf(f scan.Field) content {
 	return content{scan.Field{Bytes: text, Size: f.Size}, "text"}
 }
 
-// wholeRunes removes a character that a cut has split.
+// trimPartialRune removes an incomplete UTF-8 character from the end of truncated bytes.
 func wholeRunes(b []byte) []byte {
 	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
 		if utf8.RuneStart(b[i]) && !utf8.FullRune(b[i:]) {
@@ -51,7 +51,7 @@ func wholeRunes(b []byte) []byte {
 	return b
 }
 
-// Line returns the beginning, on one line.
+// Line returns the start of the content as one line, for a table cell.
 func (c content) Line() string {
 	b, line := c.Bytes[:min(len(c.Bytes), lineBytes)], ""
 	switch c.Kind {
@@ -60,7 +60,7 @@ func (c content) Line() string {
 		line = fmt.Sprintf("% x", b)
 	case "JSON":
 		var compact bytes.Buffer
-		_ = json.Compact(&compact, c.Bytes) // it is valid
+		_ = json.Compact(&compact, c.Bytes) // c.Bytes is known to be valid JSON
 		return content{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
 	default:
 		line = page.Visible(wholeRunes(b), "")
@@ -71,14 +71,14 @@ func (c content) Line() string {
 	return line
 }
 
-// Block returns all that was kept, formatted. Indenting JSON changes only its white space.
+// Block returns the content as formatted lines. Indenting JSON changes only its white space.
 func (c content) Block() string {
 	switch c.Kind {
 	case "hex":
 		return hex.Dump(c.Bytes)
 	case "JSON":
 		var indented bytes.Buffer
-		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // it is valid
+		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // c.Bytes is known to be valid JSON
 		return page.Visible(indented.Bytes(), "\n")
 	}
 	return page.Visible(c.Bytes, "\n\t")

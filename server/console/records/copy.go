@@ -18,7 +18,7 @@ const copyPath = "/console/record/copy"
 // memory than it does on the wire.
 var whole = scan.Keep{Bytes: 1<<31 - 1, Headers: 1000}
 
-// checkWhole returns why a record that was read with whole is not complete, or nil.
+// checkComplete returns why a record read with keepWholeRecord is incomplete, or nil.
 func checkWhole(r scan.Record) error {
 	switch {
 	case r.Err != nil:
@@ -65,7 +65,7 @@ func serveCopy(w http.ResponseWriter, r *http.Request) {
 	keep.Decode = newDecoder(r).decode
 	s, err := readSingle(r, keep)
 	if err == nil && s.Missing {
-		serveRecord(w, r) // it says why
+		serveRecord(w, r) // the record's page explains the failure
 		return
 	}
 	if err == nil {

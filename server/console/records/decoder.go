@@ -27,7 +27,7 @@ type decoder struct {
 	r     *http.Request
 	codec *serde.Codec // nil until a record has a schema id
 
-	lookUps, decoding time.Duration // the time that is left
+	lookUps, decoding time.Duration // time left for registry lookups and for decoding
 	decoded           bool          // some key or value was decoded
 	missed            error
 }
@@ -38,7 +38,7 @@ func newDecoder(r *http.Request) *decoder {
 	return d
 }
 
-// renew grants the time of another page.
+// resetTimeLimits gives the decoder its full time for lookups and decoding again.
 func (d *decoder) renew() { d.lookUps, d.decoding = lookUpTime, decodeTime }
 
 // Missed says why some records were not decoded although they may be good. It is nil if
@@ -50,7 +50,7 @@ func (d *decoder) Missed() error {
 	return fmt.Errorf("some records were not decoded, so a search sees only their bytes: %w", d.missed)
 }
 
-// decode is a scan.Decoder.
+// decode decodes a key or value by its schema id. It implements scan.Decoder.
 func (d *decoder) decode(b []byte) *scan.Decoded {
 	id, _, framed := serde.Split(b)
 	if !framed {

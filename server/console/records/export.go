@@ -20,8 +20,8 @@ import (
 
 const exportPath = listPath + "/export"
 
-// An export reads this much, and sends it before it reads on. So a slow download holds
-// little memory, and none of the scans' turns.
+// An export sends its records in chunks of this size. So a slow download holds little
+// memory, and does not keep other scans from fetching.
 const exportBytes, exportRecords = 4 << 20, 5000
 
 // attach makes the answer a download.

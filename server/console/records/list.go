@@ -21,7 +21,7 @@ import (
 type list struct {
 	request
 	Partitions int64
-	Only       *scan.Log // if one partition is read
+	Only       *scan.Log // the partition's offset range, if only one partition is read
 	Records    []scan.Record
 	Problems   []error
 	Command    string
@@ -54,7 +54,7 @@ func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.P
 		query.From = t.Seek(ctx, q.position)
 	}
 	if q.Follow && q.recreated(t) {
-		query.Floor = nil // all of its records are new
+		query.Floor = nil // every record of a recreated topic is new
 	}
 	if q.Follow && q.since == nil && q.Text != "" {
 		query.Floor = query.From // only new records are searched
@@ -72,7 +72,7 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	query, d := q.scan(), newDecoder(r)
 	query.Filter, query.Keep.Decode = q.filter(d.decode), d.decode
 	t, p, err := read(r, q, query)
-	if q.Follow && q.id != "" && errors.Is(err, kerr.UnknownTopicOrPartition) { // the script asks again
+	if q.Follow && q.id != "" && errors.Is(err, kerr.UnknownTopicOrPartition) { // the browser's script will poll again
 		what := "topic " + output.Shown(q.Topic)
 		if q.Partition >= 0 {
 			what = fmt.Sprintf("partition %d of %s", q.Partition, what)
@@ -142,7 +142,7 @@ func newList(q request, t *scan.Topic, p scan.Page) list {
 	return l
 }
 
-// followedTo returns the end of what a live list has shown or skipped. A partition that
+// followCursor returns the end of what a live list has shown or skipped. A partition that
 // could not be read stays where it was.
 func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
@@ -158,7 +158,7 @@ func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
 	return to
 }
 
-// problemsOf joins the partitions that have failed in the same way.
+// groupPartitionErrors joins the partitions that have failed in the same way.
 func problemsOf(failed []scan.Log) (problems []error) {
 	var causes []error
 	partitions := map[string][]int32{}
@@ -181,12 +181,12 @@ func problemsOf(failed []scan.Log) (problems []error) {
 	return problems
 }
 
-// Limits returns the choices of the limit, in MiB.
+// Limits returns the choices for how many MiB a search may read.
 func (l list) Limits() []int64 {
 	limits := []int64{10, defaultLimit, 1 << 10, limitMax, l.Limit}
 	slices.Sort(limits)
 	return slices.Compact(limits)
 }
 
-// Stay returns the link to the newest records, without following.
+// Stay returns the link to the newest records with live updates off.
 func (l list) Stay() string { return l.link() }

@@ -25,7 +25,7 @@ type single struct {
 	Command        string
 }
 
-// readSingle reads the record that the query names.
+// readRecord reads the record that the query names.
 func readSingle(r *http.Request, keep scan.Keep) (s single, err error) {
 	q, err := parseRequest(r.URL.Query())
 	if err != nil {

@@ -25,17 +25,17 @@ type request struct {
 	Partition          int32  // -1: all
 	From, Offset, Time string // From is end, start, offset or time
 	Text, Place        string // see scan.Search
-	Limit              int64  // MiB
+	Limit              int64  // MiB that a search may read
 	Committed, Follow  bool
 
 	position client.Position
-	// A link to another page has one of these. since is the link of a live list.
+	// A paging link sets one of these cursors. A list with live updates uses since.
 	before, after, since scan.Cursor
-	// id is that of the topic for which the link was made, or empty.
+	// id is the topic id for which the link was made, or empty.
 	id string
-	// A search that continues has come this far.
+	// Totals of a continued search so far: bytes read, offsets scanned and records found.
 	bytes, passed, found int64
-	missed               bool // an earlier part of it could not decode some records
+	missed               bool // an earlier request of this search could not decode some records
 
 	form url.Values // the keys that every link keeps
 }
@@ -107,7 +107,7 @@ func (q request) filter(decode scan.Decoder) scan.Filter {
 	if q.Text == "" {
 		return nil
 	}
-	filter, _ := scan.Search(q.Place, q.Text, decode) // parseRequest has checked it
+	filter, _ := scan.Search(q.Place, q.Text, decode) // parseRequest has validated the search
 	return filter
 }
 
@@ -140,7 +140,7 @@ func (q request) scan() scan.Query {
 	case q.Follow, q.Text != "" && q.bytes > 0:
 		s.Time = time.Second
 	case q.Text != "":
-		s.Time = time.Second / 4 // the page with the stop button comes at once
+		s.Time = time.Second / 4 // keep the first scan short, so that the stop button appears at once
 	}
 	return s
 }

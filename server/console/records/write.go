@@ -28,8 +28,8 @@ type writing struct {
 	Tombstone, ReadOnly                   bool
 	KeySchema, ValueSchema                encoding
 	HasRegistry                           bool
-	Subjects                              []string // to suggest
-	RegistryErr                           error    // why there are none
+	Subjects                              []string // registry subjects that the form suggests
+	RegistryErr                           error    // why the subjects could not be listed
 
 	Written *kgo.Record
 	Err     error
@@ -146,14 +146,14 @@ func (e encoding) encode(r *http.Request, part string, text []byte) ([]byte, err
 	return text, nil
 }
 
-// writer waits longer than a page does, because a write that times out leaves its outcome unknown.
+// produceClient has a longer timeout than reads, because a write that times out has an unknown outcome.
 func writer(r *http.Request) *client.Flags {
 	c := visit.Client(r)
 	c.Timeout *= 3
 	return c
 }
 
-// partitionOf reads the partition to write to. An empty field gives -1.
+// parsePartition reads the partition to write to. An empty field gives -1.
 func partitionOf(field string) (int32, error) {
 	if field == "" {
 		return -1, nil

@@ -17,11 +17,11 @@ import (
 	"strandline/server/console/visit"
 )
 
-// ErrNoRegistry is what Explain makes of client.ErrNoRegistry.
+// ErrNoRegistry is the console's wording of client.ErrNoRegistry.
 var ErrNoRegistry = errors.New("the cluster has no schema registry; set `schema.registry.listeners`, or `console.schema.registry.url` to use another registry")
 
-// Explain gives an error of the registry the status and the remedy of a page. Those of the
-// commands name flags.
+// ExplainError gives a registry error an HTTP status and advice that suits the console.
+// The original advice names command-line flags.
 func Explain(err error) error {
 	if err == nil || errors.As(err, new(*page.StatusError)) {
 		return err
@@ -56,7 +56,7 @@ func topicOf(subject string) string {
 	return strings.TrimSuffix(subject, "-value")
 }
 
-// visible drops the subjects that the person may not read. The cluster's own registry does that
+// visible drops the subjects that the user may not read. The cluster's own registry does that
 // by itself. Another one sees only the console's login, so the same rule is applied here:
 // a subject needs Describe on its topic.
 func visible(r *http.Request, subjects []string) ([]string, error) {
@@ -82,7 +82,7 @@ func visible(r *http.Request, subjects []string) ([]string, error) {
 	return slices.DeleteFunc(subjects, func(subject string) bool { return !allowed[topicOf(subject)] }), err
 }
 
-// Open returns the registry, if the person may read a subject.
+// Open returns the registry, if the user may read a subject.
 func Open(r *http.Request, subject string) (*sr.Client, error) {
 	switch left, err := visible(r, []string{subject}); {
 	case err != nil:
@@ -94,7 +94,7 @@ func Open(r *http.Request, subject string) (*sr.Client, error) {
 	return registry, Explain(err)
 }
 
-// Subjects lists the subjects that the person may read.
+// Subjects lists the subjects that the user may read.
 func Subjects(ctx context.Context, r *http.Request) (*sr.Client, []string, error) {
 	registry, err := visit.Registry(r)
 	if err != nil {

@@ -28,7 +28,7 @@ import (
 
 const subjectPath = "/console/subject"
 
-// rowsAtOnce bounds the requests for the latest versions in the list.
+// concurrentLookups bounds the requests for the latest versions in the list.
 const rowsAtOnce = 4
 
 //go:embed *.html
@@ -88,7 +88,7 @@ func list(w http.ResponseWriter, r *http.Request) {
 	views.Render(w, r, "list.html", page.View{Title: "Schemas", Section: page.Schemas, Status: page.StatusOf(err), Data: v})
 }
 
-// showID leads to a version with a schema id, also to one that is soft-deleted.
+// redirectToSchemaID redirects to a subject version with the given schema id, even a soft-deleted one.
 func showID(w http.ResponseWriter, r *http.Request) {
 	link, err := linkOfID(r)
 	if err != nil {
@@ -163,7 +163,7 @@ func showSubject(w http.ResponseWriter, r *http.Request) {
 	views.Render(w, r, "subject.html", page.View{Title: output.Shown(s.Name), Section: page.Schemas, Data: s})
 }
 
-// load reads a version, or the latest for 0. It compares it with against, or with the one before it for 0.
+// load reads a version (0: the latest) and compares it with version against (0: the previous one).
 func (s *subject) load(ctx context.Context, registry *sr.Client, version, against int) (err error) {
 	if s.Versions, err = registry.SubjectVersions(ctx, s.Name); err != nil && (version == 0 || !serde.NotFound(err)) {
 		return err

@@ -32,13 +32,13 @@ type usage struct {
 	Topic                                 string
 	LocalBytes, RemoteBytes, PendingBytes int64
 	PendingSegments                       int
-	PendingSeconds                        float64 // age of the oldest
+	PendingSeconds                        float64 // age of the oldest segment that awaits upload
 	report.Unsaved
-	Dollars float64 // a month, for storage
-	Share   float64 // of all bytes in the store
+	Dollars float64 // monthly storage cost
+	Share   float64 // this topic's fraction of all bytes in the store
 
-	Trouble  string // of the first partition that has any
-	Troubled int    // partitions
+	Trouble  string // the problem of the first partition that has one
+	Troubled int    // number of partitions with a problem
 	Partial  bool   // a leader did not report
 }
 

@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	// confirmField holds the topic's name as the person typed it.
+	// confirmField holds the topic's name as the user typed it.
 	confirmField = "confirm"
 	// actionTimeout is the commands' default. Creating many partitions outlasts a page's limit.
 	actionTimeout = 30 * time.Second
 )
 
-// action is a form before and after it is sent.
+// actionForm is the state of a form that changes a topic, before and after it is submitted.
 type action struct {
 	heading
 	Command string
-	Losses  []string // what it discards
+	Losses  []string // the data that the action would discard
 	Done    bool
 	Err     error
 }
 
-// run acts if the request is a POST. An action with losses needs the topic's name.
+// run calls act if the request is a POST. If data would be lost, the user must have typed the topic's name.
 func (a *action) run(r *http.Request, act func() error) {
 	switch {
 	case r.Method != http.MethodPost:
@@ -56,7 +56,7 @@ func formOf(r *http.Request) (url.Values, error) {
 	return r.Form, nil
 }
 
-// choice is a list in the form of a new topic. Its options are pairs of value and text.
+// configDropdown is a select box in the form for a new topic. Options are pairs of value and label.
 type choice struct {
 	Key, Title string
 	Options    [][2]string
@@ -85,7 +85,7 @@ func create(w http.ResponseWriter, r *http.Request) {
 		if key, value, ok := strings.Cut(line, "="); ok {
 			settings = append(settings, strings.TrimSpace(key)+"="+strings.TrimSpace(value))
 		} else if line = strings.TrimSpace(line); line != "" {
-			settings = append(settings, line) // topic.Create says what is wrong with it
+			settings = append(settings, line) // topic.Create reports a malformed line
 		}
 	}
 	if partitions > 0 {

@@ -20,7 +20,7 @@ import (
 )
 
 // The form of configs has a field for each key, and another with each override as it was
-// shown. So it changes only what the person has edited, whatever others change meanwhile.
+// shown. So it changes only what the user has edited, whatever others change meanwhile.
 const (
 	valueField = "value."
 	shownField = "shown."
@@ -78,7 +78,7 @@ func configRows(settings topic.Settings) (rows []configRow) {
 	return rows
 }
 
-// meaning returns a value in units, or "".
+// valueWithUnits returns a config value in readable units, or "" if it has none.
 func meaning(key, value string) string {
 	printed, text := output.SettingText(key, value)
 	if printed != value {
@@ -112,7 +112,7 @@ func configs(w http.ResponseWriter, r *http.Request, h heading) {
 	}{h, page.List(r, configRows(settings), configListing), partitions, err})
 }
 
-// changeIn reads the form of configs. An emptied field resets its key.
+// parseChange reads the form of configs. An emptied field resets its key.
 func changeIn(form url.Values) (change topic.Change, err error) {
 	for field := range form {
 		key, ok := strings.CutPrefix(field, valueField)
@@ -133,7 +133,7 @@ func changeIn(form url.Values) (change topic.Change, err error) {
 	return change, err
 }
 
-// countIn reads a positive number of so many bits. An empty field gives -1.
+// parseCount reads a form field as a positive integer of the given bit size. An empty field gives -1.
 func countIn(form url.Values, field string, bits int) (int64, error) {
 	text := strings.TrimSpace(form.Get(field))
 	if text == "" {
@@ -146,7 +146,7 @@ func countIn(form url.Values, field string, bits int) (int64, error) {
 	return n, nil
 }
 
-// edit is a line of the review of a change.
+// configEdit is one changed setting, as shown for review before it is applied.
 type edit struct{ Key, Before, After string }
 
 func editsOf(settings topic.Settings, partitions int, change topic.Change) (edits []edit) {

@@ -1,9 +1,9 @@
-// Package topics is the console's list of topics, a topic's page with a strip for each
+// Package topics is the console's list of topics, a topic's page with a chart for each
 // partition, and the forms that create, configure, trim and delete a topic. It reads and acts
 // through admin/topic.
 //
-// A strip's horizontal axis is the partition's offsets, from log start to log end. It has a
-// lane for the store, the disk and compaction, so position and pattern carry the meaning
+// A chart's horizontal axis is the partition's offsets, from log start to log end. It has a
+// row for the store, the disk and compaction, so position and pattern carry the meaning
 // without colour.
 //
 // Goroutines: one for each part of a page, ended before the page is sent.

@@ -14,16 +14,16 @@ import (
 	"strandline/server/console/visit"
 )
 
-// listedGroups is how many groups a row of the list names.
+// listedGroupsMax is how many groups a row of the list names.
 const listedGroups = 2
 
 type listRow struct {
 	topic.Listed
 	Size    output.Known
-	Lag     output.Known // of the group that is furthest behind
+	Lag     output.Known // lag of the group that is furthest behind
 	Partial bool         // the lag of some partitions is unknown
-	Readers []*reader    // those that are furthest behind
-	Others  int          // further readers
+	Readers []*reader    // the groups that are furthest behind
+	Others  int          // number of consuming groups not in Readers
 }
 
 var topicTable = page.Listing[listRow]{
@@ -45,14 +45,14 @@ var topicTable = page.Listing[listRow]{
 	},
 }
 
-// activity is the parts of a page that may fail while the rest shows.
+// activity holds topics' traffic and consumer groups. A page still renders if reading them fails.
 type activity struct {
 	traffic    report.Traffic
 	TrafficErr error
 	Groups     survey
 }
 
-// activityDuring reads the traffic and the groups while main runs.
+// readActivityDuring reads the traffic and the groups while main runs.
 func activityDuring(r *http.Request, main func()) (a activity) {
 	var parts sync.WaitGroup
 	parts.Go(func() { a.traffic, a.TrafficErr = topic.Traffic(r.Context(), visit.Client(r)) })
@@ -62,14 +62,14 @@ func activityDuring(r *http.Request, main func()) (a activity) {
 	return a
 }
 
-// gaps is what a page lacks.
+// missingData lists what a page could not load, for the warnings that it shows.
 type gaps struct {
 	Stale      bool
 	Unanswered []report.Unanswered
 	Parts      []gap
 }
 
-// Live reports whether the page refreshes itself. Each denial would be a line in the audit log.
+// Live reports whether the page refreshes itself. After an ACL denial it does not, to spare the audit log.
 func (g gaps) Live() bool {
 	return !slices.ContainsFunc(g.Parts, func(p gap) bool { return client.Denied(p.Err) })
 }

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// fewPartitions is how many strips can be compared without a filter and a skyline.
+	// fewPartitions is the most partitions that a page shows without a filter and a bar chart.
 	fewPartitions = 12
-	// detailedGroups is how many groups the details of a partition name.
+	// detailedGroupsMax is how many groups the details of a partition name.
 	detailedGroups = 10
 )
 
@@ -33,7 +33,7 @@ type partitionRow struct {
 	Strip     strip
 	Records   int64 // offsets, some of which compaction and markers leave without a record
 	Lag       output.Known
-	Positions []position // of the groups that are furthest behind
+	Positions []position // committed offsets of the groups that are furthest behind
 	Trouble   string     // a word for the badge and the filter
 	// Compactions says what compaction does next, and what goes wrong.
 	Compactions []string
@@ -72,7 +72,7 @@ type topicView struct {
 	WritePath  string // "" if the configs cannot be read
 	Schemas    []schemas.Current
 	SchemasErr error
-	Iceberg    *reader // nil without a table
+	Iceberg    *reader // the group of the topic's Iceberg table, or nil
 	Rate       *report.Rate
 	Total      struct{ Records, Local, Remote int64 }
 	Troubles   map[string]int // partitions by their Trouble
@@ -94,7 +94,7 @@ func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 	a := activityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	err := v.Err
-	if client.Denied(err) { // the status page needs a right on the cluster too
+	if client.Denied(err) { // the status response needs a right on the cluster too
 		_, err = c.FindTopic(r.Context(), h.Name)
 	}
 	if err != nil {
@@ -121,8 +121,8 @@ func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 	render(w, r, "partitions.html", h.Name, nil, v)
 }
 
-// writePath asks for the configs only without the status. With it the page refreshes itself,
-// and each denial would be a line in the audit log.
+// writePath returns the topic's write.path. It sends DescribeConfigs only without the status. With
+// the status the page refreshes itself, and each denial would be a line in the audit log.
 func writePath(r *http.Request, name string, status report.Topic, ask bool) string {
 	if ask {
 		settings, _ := topic.ReadSettings(r.Context(), visit.Client(r), name) // the tab of the configs explains a failure
@@ -130,7 +130,7 @@ func writePath(r *http.Request, name string, status report.Topic, ask bool) stri
 			return settings[i].MaybeValue()
 		}
 	}
-	if len(status.Retention) == 0 { // the person may not describe the configs
+	if len(status.Retention) == 0 { // the user may not describe the configs
 		return ""
 	}
 	if i := slices.IndexFunc(status.Overrides, func(c report.ConfigSource) bool { return c.Key == config.WritePathKey }); i >= 0 {
@@ -173,7 +173,7 @@ func partitionRows(t report.Topic, readers []*reader) []partitionRow {
 	return rows
 }
 
-// summarize sums all partitions. The legend explains the lanes that any of them has.
+// summarize sums all partitions. The legend explains the rows that any of them has.
 func (v *topicView) summarize(rows []partitionRow) {
 	v.Troubles = map[string]int{}
 	lanes := map[string]bool{}

@@ -16,14 +16,14 @@ import (
 type reader struct {
 	Group, State string
 	Table        bool   // the group shows the position of the topic's table
-	Mark         string // stands for the group in the strips
+	Mark         string // the letter that labels the group in the offset charts
 	Lag          output.Known
 	Partial      bool   // the lag of some partitions is unknown
 	LeftOut      string // the partitions that have records and no commit
 	Offsets      []group.Offset
 }
 
-// survey is the readers of each topic, sorted by name. Err says why some may be missing.
+// groupsByTopic holds each topic's consuming groups, sorted by name. Err says why some may be missing.
 type survey struct {
 	readers map[string][]*reader
 	Err     error
@@ -33,7 +33,7 @@ func surveyGroups(r *http.Request) survey {
 	var groups []group.Group
 	var gap error
 	c := visit.Client(r)
-	c.Timeout += group.PageWait // the survey has limits of its own
+	c.Timeout += group.PageWait // reading the groups has timeouts of its own
 	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
 		groups, gap = group.Survey(ctx, conn, group.PageWait)
 		return nil

@@ -36,7 +36,7 @@ type heading struct {
 	ReadOnly  bool
 }
 
-// named serves a page about the topic in the query. Without one it leads to the list.
+// withTopicName passes the topic in the URL to serve. Without a topic it redirects to the list.
 func named(serve func(http.ResponseWriter, *http.Request, heading)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Query().Get("name")

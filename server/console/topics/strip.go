@@ -11,17 +11,17 @@ import (
 	"strandline/admin/report"
 )
 
-// The measures of a strip. Widths are percent of the strip, and heights are pixels.
+// The measures of a chart. Widths are percent of the chart, and heights are pixels.
 const (
 	spanWidthMin = 0.6 // keeps a few records visible among millions
-	tickGap      = 0.4 // groups that are closer share a line
-	markWidth    = 4.0 // of a mark in a label; groups that are closer share a label
-	labelMarks   = 2   // marks in a label; further groups are counted
+	tickGap      = 0.4 // groups closer than this share one marker line
+	markWidth    = 4.0 // width of a group's letter; groups closer than this share a label
+	labelMarks   = 2   // group letters in one label; further groups show as a count
 	labelHeight  = 14
 	laneHeight   = 13
 )
 
-// kind is what a span stands for. It is also the span's class.
+// spanKind is the storage state that a span of the chart shows. It is also the span's CSS class.
 type kind string
 
 const (
@@ -33,7 +33,7 @@ const (
 	unindexed kind = "unindexed"
 )
 
-// legend names the kinds, in the order of the lanes.
+// legend labels each spanKind, in the order of the chart's rows.
 var legend = []legendEntry{
 	{inBucket, "store", "In the store"},
 	{waiting, "store", "Waits for upload"},
@@ -48,12 +48,12 @@ type legendEntry struct {
 	Lane, Text string
 }
 
-// strip is the picture of one partition.
+// offsetChart draws where one partition's offsets are stored, and where its groups read.
 type strip struct {
 	Start, End int64
 	Lanes      []lane
 	Ticks      []tick
-	Top        int // of the first lane
+	Top        int // y coordinate of the first row
 	Height     int
 }
 
@@ -63,7 +63,7 @@ type lane struct {
 	Spans []span
 }
 
-// span is a part of a lane. It stands for the offsets from From to Last, or for Bytes if those are not 0.
+// span is a part of a row. It stands for the offsets from From to Last, or for Bytes if those are not 0.
 type span struct {
 	legendEntry
 	From, Last, Bytes int64
@@ -77,14 +77,14 @@ type position struct {
 	Behind output.Known
 }
 
-// tick is a line for the groups at one place. Label is empty if a nearby tick names them.
+// groupMarker is a vertical line at a group's offset. Label is empty if a nearby marker names the group.
 type tick struct {
 	position
 	X             float64
 	Label, Anchor string
 }
 
-// newStrip draws a partition. uploads says that its sealed segments go to the store.
+// newOffsetChart draws a partition. uploads says that its sealed segments go to the store.
 // It sorts positions by offset.
 func newStrip(p report.PartitionState, tiered, uploads bool, positions []position) strip {
 	s := strip{Start: int64(p.LogStartOffset), End: int64(max(p.LogStartOffset, p.RemoteEndOffset, p.LogEndOffset))}
@@ -117,7 +117,7 @@ func newStrip(p report.PartitionState, tiered, uploads bool, positions []positio
 	return s
 }
 
-// at returns the place of an offset.
+// percentAt returns an offset's horizontal position, in percent of the chart's width.
 func (s *strip) at(offset int64) float64 {
 	return 100 * float64(min(max(offset, s.Start), s.End)-s.Start) / float64(s.End-s.Start)
 }

@@ -13,7 +13,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// drawn returns each lane with the places of its spans.
+// drawn returns each row with the places of its spans.
 func drawn(s strip) string {
 	var words []string
 	for _, l := range s.Lanes {

@@ -15,7 +15,7 @@ import (
 	"strandline/server/console/page"
 )
 
-// trimOf reads the form into the settings of topic trim, and into its flags.
+// parseTrimForm reads the form into the settings of topic trim, and into its flags.
 func trimOf(form url.Values) (t topic.Trim, flags []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(form.Get("partition"), ",", " ")) {
 		n, err := strconv.ParseUint(word, 10, 31)
@@ -47,8 +47,8 @@ func trimOf(form url.Values) (t topic.Trim, flags []string, err error) {
 	return t, append(flags, "--before", t.Before), err
 }
 
-// trim shows the form and, once records are chosen, a preview. A POST deletes the records of
-// the preview that it carries, so there the query only gives the command.
+// serveTrim shows the form that deletes records, and a preview once they are chosen. A POST
+// deletes the previewed records in its body; its URL only feeds the command shown.
 func trim(w http.ResponseWriter, r *http.Request, h heading) {
 	v := struct {
 		action
@@ -70,7 +70,7 @@ func trim(w http.ResponseWriter, r *http.Request, h heading) {
 			v.Plan, err = plan.Apply(r.Context(), actor(r))
 			return err
 		})
-		v.Done = len(v.Plan.Cuts) > 0 // in part, if there is an error too
+		v.Done = len(v.Plan.Cuts) > 0 // with an error too, the trim succeeded only in part
 	case !v.Form.Has("before"):
 		if _, err := actor(r).FindTopic(r.Context(), h.Name); err != nil {
 			page.Fail(w, r, page.Topics, err)

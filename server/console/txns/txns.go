@@ -70,7 +70,7 @@ func show(w http.ResponseWriter, r *http.Request) {
 		var hanging []txn.Hanging
 		err := visit.Client(r).WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
 			hanging, v.HangingErr = txn.FindHanging(ctx, conn)
-			return nil // the page is live, so it does not wait for a failover
+			return nil // the page refreshes itself, so it does not wait for a failover
 		})
 		v.Hanging, v.HangingErr = page.List(r, hanging, hangingListing), cmp.Or(err, v.HangingErr)
 	})
@@ -79,7 +79,7 @@ func show(w http.ResponseWriter, r *http.Request) {
 	searching.Wait()
 	if v.Open.Total+v.Hanging.Total > 0 {
 		var tier report.Tier
-		_ = visit.Client(r).GetPage(r.Context(), report.TierPath, &tier) // the lists need neither a store nor this right
+		_ = visit.Client(r).GetPage(r.Context(), report.TierPath, &tier) // optional: transactions are listed even without the tier's status
 		v.Held = page.HeldUploads(tier.Partitions)
 	}
 	views.Render(w, r, "txns.html", page.View{Title: "Transactions", Section: page.Transactions, Data: v})

@@ -10,14 +10,14 @@ import (
 	"strandline/admin/output"
 )
 
-// OtherRegistry is the schema registry of console.schema.registry.url. All visits share its
+// ExternalRegistry is the schema registry of console.schema.registry.url. All visits share its
 // login and its connections.
 type OtherRegistry struct {
 	settings map[string]string
 	opened   atomic.Pointer[sr.Client]
 }
 
-// NewOtherRegistry takes the settings by Confluent's names. It returns nil if there are none.
+// NewExternalRegistry takes the settings by Confluent's names. It returns nil if there are none.
 // It reads the key stores at the first use, and again after a failure.
 func NewOtherRegistry(settings map[string]string) *OtherRegistry {
 	if len(settings) == 0 {
@@ -26,8 +26,8 @@ func NewOtherRegistry(settings map[string]string) *OtherRegistry {
 	return &OtherRegistry{settings: settings}
 }
 
-// Registry returns a client of the other registry, or else of the cluster's own, which acts
-// as the person.
+// Registry returns a client of the external schema registry if one is set. Otherwise the client
+// uses the cluster's own registry, as the logged-in user.
 func Registry(r *http.Request) (*sr.Client, error) {
 	other := Of(r).OtherRegistry
 	if other == nil {

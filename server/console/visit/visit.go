@@ -1,4 +1,4 @@
-// Package visit gives a page of the console the person behind a request, and connects the page to
+// Package visit gives a page of the console the user behind a request, and connects the page to
 // the cluster as that person. server/httpauth puts a Visit into each request.
 package visit
 
@@ -14,16 +14,16 @@ import (
 // Timeout is how long a page waits for the cluster, unless it sets Flags.Timeout.
 const Timeout = 5 * time.Second
 
-// Visit is the person behind one request.
+// Visit holds the user of one console request, and the means to reach the cluster as that user.
 type Visit struct {
 	Principal string // empty on a cluster without logins
 	CanLogOut bool   // false with a client certificate, which the browser sends every time
 	ReadOnly  bool   // every action is refused
 
-	Bootstrap string        // this broker's address for the person's clients
-	Dial      client.Dialer // connects to a broker as the person, until the request ends
+	Bootstrap string        // this broker's address for the user's clients
+	Dial      client.Dialer // connects to a broker as the user, until the request ends
 
-	OtherRegistry *OtherRegistry // nil: the console uses the cluster's own
+	OtherRegistry *OtherRegistry // nil: the console uses the cluster's own schema registry
 }
 
 type key struct{}
@@ -37,8 +37,8 @@ func Of(r *http.Request) Visit {
 	return v
 }
 
-// Client returns new settings for the commands' functions, which act as the person.
-// Concurrent parts of a page each take their own.
+// Client returns new Kafka client settings that connect as the request's user.
+// Each goroutine of a page needs its own.
 func Client(r *http.Request) *client.Flags {
 	v := Of(r)
 	return client.Through(v.Dial, v.Bootstrap, Timeout)

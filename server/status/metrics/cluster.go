@@ -58,7 +58,7 @@ var clusterGauges = []clusterGauge{
 		func(s *clusterSample) int { return s.Moving }),
 }
 
-// Cluster reads this node's metadata. A scrape asks no other node.
+// Cluster exports cluster-wide gauges from this node's metadata. A scrape asks no other node.
 func Cluster(r *status.Reporter) prometheus.Collector {
 	var descs []*prometheus.Desc
 	for _, g := range clusterGauges {

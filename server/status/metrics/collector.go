@@ -2,8 +2,8 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// collector reads its part at each scrape. Making one reads nothing, so the reference
-// can describe collectors whose parts are nil.
+// collector calls collect at each scrape. Creating one reads nothing, so Reference can
+// list the metrics without running components.
 type collector struct {
 	descs   []*prometheus.Desc
 	collect func(samples)
@@ -21,7 +21,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-// samples takes the values of one scrape.
+// sampleWriter receives the metric values of one scrape.
 type samples chan<- prometheus.Metric
 
 func (s samples) gauge(d *prometheus.Desc, value float64, labels ...string) {

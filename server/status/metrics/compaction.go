@@ -20,7 +20,7 @@ var (
 	keyIndexDisk       = desc("strandline_key_index_disk_bytes", "Bytes on disk of the key index of all compacted partitions together.")
 )
 
-// compaction reads what compaction counts for itself.
+// compactionCollector exports the counters of local log compaction.
 func compaction(r *status.Reporter, index *keyindex.Index) prometheus.Collector {
 	return collector{[]*prometheus.Desc{
 		compactionPasses, compactionFailures, compactionRecords, compactionRead, compactionWritten, compactionFreed,

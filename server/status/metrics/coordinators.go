@@ -19,7 +19,7 @@ var (
 		"Views of an internal topic's partitions that were rebuilt because they no longer matched the log.", "topic")
 )
 
-// Views reads what the coordinators count for themselves.
+// CoordinatorViews exports the size, roles and lag of the coordinators' materialized views.
 func Views(views *coordruntime.Views, runtimes map[string]*coordruntime.Runtime) prometheus.Collector {
 	return collector{[]*prometheus.Desc{viewsDisk, coordinatorPartitions, coordinatorLag, coordinatorRebuilt}, func(out samples) {
 		out.gauge(viewsDisk, float64(views.Stats().DiskBytes))
@@ -46,7 +46,7 @@ var (
 		"Rebalances of classic groups, and new target assignments of the other types.", "type")
 )
 
-// Groups reads what the groups count for themselves.
+// Groups exports the group coordinator's counters.
 func Groups(g *groupcoord.Groups) prometheus.Collector {
 	return collector{[]*prometheus.Desc{groupCount, groupOffsets, groupCommits, groupExpired, groupRebalances}, func(out samples) {
 		s := g.Stats()

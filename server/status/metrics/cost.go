@@ -21,7 +21,7 @@ var (
 		"Cost of keeping the whole cluster's segment objects in the bucket for a month.")
 )
 
-// Cost reports this broker's part of the estimate.
+// Cost exports this broker's part of the object store's estimated bill.
 func Cost(r *status.Reporter) prometheus.Collector {
 	return collector{[]*prometheus.Desc{remoteStored, billedRequests, remotePrice, remoteCost, storageCost}, func(out samples) {
 		if !r.Serving() {

@@ -11,7 +11,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// gatherMax is how long a scrape waits for collectors that may be waiting for a disk.
+// gatherTimeout is how long a scrape waits for collectors that may be waiting for a disk.
 const gatherMax = 2 * time.Second
 
 var diskHung = desc("strandline_disk_hung", "1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0.", "dir")

@@ -15,7 +15,7 @@ var (
 	logTruncations     = desc("strandline_log_truncations_total", "Times that a follower on this broker removed records that its leader does not have.")
 )
 
-// isr reads the replicas' figures about replication.
+// isrCollector exports the ISR and truncation metrics of this broker's replicas.
 func isr(r *status.Reporter) prometheus.Collector {
 	return collector{[]*prometheus.Desc{ledUnderReplicated, ledUnderMinISR, isrShrinks, isrExpands, isrFailures, logTruncations}, func(out samples) {
 		s := r.Replicas.ReplicationStats()

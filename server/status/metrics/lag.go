@@ -35,9 +35,9 @@ var (
 )
 
 const (
-	// lagPatience bounds how long a scrape looks for committed offsets.
+	// lagTimeout bounds how long a scrape looks for committed offsets.
 	lagPatience = 5 * time.Second
-	// LimitSeries is the bound on series per partition.
+	// LimitSeries is the config key that limits the number of per-partition series.
 	LimitSeries = "metrics.partition.series.max"
 )
 
@@ -60,7 +60,7 @@ func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) promet
 		for _, o := range offsets {
 			topic, ok := img.Topic(o.Topic)
 			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {
-				continue // deleted, no position, or not a valid label
+				continue // the topic is deleted, nothing is committed, or the group's name is not a valid label
 			}
 			if active[o.Group] = o.Active; o.Queue != nil {
 				queues = append(queues, *o.Queue)

@@ -45,7 +45,7 @@ var (
 	futureSegments    = desc("strandline_future_timestamp_segments", "Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.")
 )
 
-// FetchSessions reads what the handlers keep for incremental fetches.
+// FetchSessions exports the metrics of the incremental fetch session cache.
 func FetchSessions(h *api.Handler) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_sessions", Help: "Open fetch sessions."},
@@ -73,7 +73,7 @@ func disks(r *status.Reporter) prometheus.Collector {
 			}
 		}
 		for i, d := range r.Replicas.Space.DirStatuses() {
-			dir := b.LogDirs[i] // spelled as in the series above
+			dir := b.LogDirs[i] // the configured spelling, so that all disk metrics share the dir label
 			out.gauge(diskFull, float64(oneIf(d.Full != "")), dir)
 			out.gauge(diskOffline, float64(oneIf(d.Offline != nil)), dir)
 			out.gauge(diskReserved, float64(b.DiskReservedBytes), dir)

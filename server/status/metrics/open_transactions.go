@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// heldSeriesMax bounds the partitions that are named in the metrics.
+	// openTxnSeriesMax bounds the partitions that are named in the metrics.
 	heldSeriesMax = 10
-	// lateMargin is the time that a coordinator gets to abort after the longest timeout.
+	// lateTxnMargin is the time that a coordinator gets to abort after the longest timeout.
 	lateMargin = 5 * time.Minute
 )
 

@@ -47,7 +47,7 @@ func collectLeaders(out samples, r *status.Reporter, img *image.Image, limit int
 	followers := 0
 	for p := range r.Replicas.All() {
 		if _, exists := img.TopicByID(p.TopicPartition().Topic); !exists {
-			continue // a new topic may have its name already
+			continue // the topic is deleted, and a new topic may have its name already
 		}
 		if s := p.LogState(); s.Leading {
 			led = append(led, leader{p, s.HighWatermark})

@@ -36,7 +36,7 @@ var descPattern = regexp.MustCompile(`fqName: "([^"]*)", help: "((?:[^"\\]|\\.)*
 
 var constLabel = regexp.MustCompile(`([a-zA-Z_]+)="`)
 
-// collectorRecorder is a registerer that only remembers.
+// collectorRecorder is a prometheus.Registerer that only lists the collectors given to it.
 type collectorRecorder struct{ collectors []prometheus.Collector }
 
 func (r *collectorRecorder) Register(c prometheus.Collector) error {
@@ -90,7 +90,7 @@ func describeMetrics() ([]metricDesc, error) {
 				labels = append(labels, strings.Split(m[4], ",")...)
 			}
 			one := metricDesc{name: m[1], labels: strings.Join(labels, ", "), help: m[2]}
-			if !slices.Contains(list, one) { // each value of a constant label has its own
+			if !slices.Contains(list, one) { // a metric has one descriptor for each value of a constant label
 				list = append(list, one)
 			}
 		}
@@ -98,7 +98,7 @@ func describeMetrics() ([]metricDesc, error) {
 	return list, nil
 }
 
-// Reference is docs/metrics.md.
+// Reference generates the text of docs/metrics.md.
 func Reference() (string, error) {
 	descs, err := describeMetrics()
 	if err != nil {

@@ -25,7 +25,7 @@ var (
 )
 
 // TierCompaction sums over partitions, so that no limit of series can hide an
-// overdue one. The status pages name the partitions.
+// overdue one. The status responses name the partitions.
 func TierCompaction(compactor *tiercompaction.Compactor) prometheus.Collector {
 	return collector{[]*prometheus.Desc{
 		tierCompactionBytes, tierCompactionPartitions, tierCompactionOverdue, tierCompactionFailing, tierCompactionFailures,

@@ -49,7 +49,7 @@ func batchesOf(answer *kmsg.FetchResponseTopicPartition) (batches []batch, err e
 	}
 }
 
-// take passes over the batches of an answer, as far as the page needs them.
+// scanResponse scans one partition's fetched batches, as far as the page needs them.
 func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchResponseTopicPartition) {
 	batches, err := batchesOf(answer)
 	if r.Err = cmp.Or(kerr.ErrorForCode(answer.ErrorCode), err); r.Err != nil {
@@ -93,7 +93,7 @@ func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchRespons
 		}
 	}
 	if s.Backward && !r.dropped {
-		// A gap may lie before the first batch. Passing it does not count as a move, since
+		// Skip an offset gap before the first batch. That does not count as progress, since
 		// the next page would start with a small window again.
 		r.at = min(r.at, offset)
 	}
@@ -109,7 +109,7 @@ func (r *reader) aim(batches []batch, bytes int) bool {
 	case next < r.at:
 		r.window = min(fitting, r.at-next)
 		return false
-	case first >= r.at: // the whole window is a gap
+	case first >= r.at: // the fetched offset range holds no batch
 		r.window = min(r.window, r.at/4+1) * 4
 	default:
 		r.window = fitting
@@ -117,7 +117,7 @@ func (r *reader) aim(batches []batch, bytes int) bool {
 	return true
 }
 
-// takeBatch offers the matching records of a batch to the page.
+// scanBatch offers the matching records of a batch to the page.
 func (s *scanner) takeBatch(r *reader, b batch) {
 	first, next := max(b.first, r.at), min(b.next, r.End)
 	if s.Backward {

@@ -11,7 +11,7 @@ import (
 // is at its start.
 type Cursor []int64
 
-// unknown is the place of a partition that did not answer the lookup of a time.
+// unknownOffset is the cursor entry of a partition whose lookup by timestamp failed.
 const unknown = -1
 
 func (c Cursor) at(i int) int64 {

@@ -86,7 +86,7 @@ func (c Condition) Numeric() bool { return !c.Quoted && numberOf(c.Operand) != n
 func (c Condition) fits(value any) bool {
 	text, isString := value.(string)
 	if !isString {
-		literal, _ := json.Marshal(value) // it has just been decoded
+		literal, _ := json.Marshal(value) // cannot fail: value was just decoded from JSON
 		text = string(literal)
 	}
 	order, alike := strings.Compare(text, c.Operand), isString || !c.Quoted
@@ -112,7 +112,7 @@ func (c Condition) fits(value any) bool {
 
 var numberSyntax = regexp.MustCompile(`^-?\d{1,100}(\.\d{1,100})?([eE][-+]?\d{1,3})?$`)
 
-// numberOf returns the exact value of a number of a bounded size, or nil.
+// parseNumber returns the exact value of a number of a bounded size, or nil.
 func numberOf(text string) *big.Rat {
 	if !numberSyntax.MatchString(text) {
 		return nil

@@ -11,7 +11,7 @@ import (
 // Field is the beginning of a key, a value or a part of a header.
 type Field struct {
 	Bytes []byte // nil for null
-	Size  int    // of the whole field
+	Size  int    // bytes of the field before truncation
 
 	Decoded *Decoded // nil unless a key or value starts with a schema id
 }
@@ -52,7 +52,7 @@ type Record struct {
 
 // Keep says how much of each record a page holds.
 type Keep struct {
-	Bytes   int // of the key, of the value, and of all headers together
+	Bytes   int // limit for the key, for the value, and for all headers together
 	Headers int
 	Decode  Decoder // optional
 }
@@ -85,7 +85,7 @@ func (k Keep) copyOf(v recordbatch.View) Record {
 	return r
 }
 
-// Filter selects records. It sees them whole.
+// Filter reports whether a record belongs in the result. It sees the record untruncated.
 type Filter func(recordbatch.View) bool
 
 // Search returns the filter for a text in a place: "key", "value", "header", "exact" for
@@ -134,7 +134,7 @@ func Search(place, text string, decode Decoder) (Filter, error) {
 	return nil, fmt.Errorf("in %s: want key, exact, value, header, field or keyfield", place)
 }
 
-// isKey also finds a key that decodes to a string by that string, without its quotes.
+// keyEquals reports whether key is text. A key that decodes to a string matches without its quotes.
 func isKey(key []byte, text string, decode Decoder) bool {
 	if string(key) == text {
 		return true

@@ -23,20 +23,20 @@ const (
 	fetchBytesMax, partBytesMax = 4 << 20, 1 << 20
 )
 
-// turns bounds the responses and decompressed batches that all scans hold together.
+// fetchSlots is a semaphore that bounds the responses and decompressed batches held by all scans.
 var turns = make(chan struct{}, 8)
 
-// Query describes a page.
+// Query says which page of records a scan reads.
 type Query struct {
 	From     Cursor
 	Backward bool
 	Floor    Cursor // if set, offsets below it are not read
-	Ceiling  int64  // unless 0, offsets from it on are not read
+	Ceiling  int64  // exclusive upper bound of the offsets read; 0: none
 	Filter   Filter // nil: every record
-	Count    int    // of records, at least 1
+	Count    int    // records in a page, at least 1
 	Keep     Keep
 
-	// A scan that has moved ends after this many bytes, or after this time unless it is 0.
+	// A scan that has made progress ends after Bytes, or after Time unless that is 0.
 	// Bytes count as they are fetched or as they decompress, whichever is more.
 	Bytes int64
 	Time  time.Duration
@@ -46,7 +46,7 @@ type Query struct {
 type Ending int
 
 const (
-	AtEnd Ending = iota // of all logs that could be read
+	AtEnd Ending = iota // the scan reached the end of every readable partition
 	Full
 	OutOfBytes
 	OutOfTime
@@ -67,16 +67,16 @@ type Page struct {
 type reader struct {
 	Log
 	from, at int64
-	// rank never decreases, and no unread record ranks below it.
+	// rank is a lower bound of the sort keys of this partition's unread records. It never decreases.
 	rank    int64
 	dropped bool // a record did not fit into the page, so no later one will
 
-	bytes   int32     // to ask for
-	window  int64     // how many offsets a backward Fetch starts before at
+	bytes   int32     // size limit of this partition in the next Fetch
+	window  int64     // how many offsets before the current position a backward Fetch starts
 	waiting time.Time // since when the leader has sent nothing
 }
 
-// ranked is a record with its place in the page.
+// rankedRecord is a record with the key by which the page is sorted.
 type ranked struct {
 	Record
 	rank   int64
@@ -99,7 +99,7 @@ type scanner struct {
 func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 	s := &scanner{Query: q, began: time.Now()}
 	if q.Filter == nil {
-		s.Count++ // one more tells whether a record follows, or only gaps and markers
+		s.Count++ // an extra record shows whether another page follows, or only gaps and markers
 	}
 	for i, log := range t.Logs {
 		r := &reader{Log: log, from: q.From.at(i), rank: math.MinInt64, window: int64(s.Count)}
@@ -135,7 +135,7 @@ func (s *scanner) spent() bool {
 	return s.moved && (s.bytes >= s.Bytes || s.Time > 0 && time.Since(s.began) >= s.Time)
 }
 
-// ahead counts the offsets that r has not passed.
+// offsetsLeft counts the offsets that r has yet to scan.
 func (s *scanner) ahead(r *reader) int64 {
 	if s.Backward {
 		return r.at - r.Start
@@ -196,7 +196,7 @@ func (s *scanner) read(ctx context.Context, t *Topic, readers []*reader) {
 		return
 	}
 	s.decoder = recordbatch.NewDecoder(BatchBytesMax)
-	defer func() { s.decoder = nil }() // its buffer belongs to this turn
+	defer func() { s.decoder = nil }() // free the buffer together with the slot in fetchSlots
 	before := s.bytes
 	for i := range answers {
 		if r := asked[answers[i].Partition]; r != nil && (!s.moved || s.bytes < s.Bytes) {
@@ -242,7 +242,7 @@ func (s *scanner) trim(count int) {
 	}
 }
 
-// drop stops r before a range of offsets.
+// stopBefore ends r's part of this page before the offsets first to last.
 func (s *scanner) drop(r *reader, first, last int64) {
 	if r.dropped, r.at = true, first; s.Backward {
 		r.at = last + 1

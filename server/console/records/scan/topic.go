@@ -17,21 +17,21 @@ import (
 	"strandline/admin/consume"
 )
 
-// storeMax is how long a leader may take for a request that can need the object store.
+// remoteReadTimeout is how long a leader may take for a request that can need the object store.
 const storeMax = 10 * time.Second
 
 // Log is the readable range of a partition. End is exclusive.
 type Log struct {
 	Partition, Leader int32
 	Start, End        int64
-	Err               error // the range is unknown
+	Err               error // why Start and End are unknown
 }
 
 // Topic is the partitions that a scan reads.
 type Topic struct {
 	ID         string // differs once the topic is deleted and created again
 	Logs       []Log
-	Partitions int // of the whole topic
+	Partitions int // partition count of the whole topic
 
 	fetch  func(context.Context, []consume.Part) ([]kmsg.FetchResponseTopicPartition, error)
 	lookUp func(ctx context.Context, millis int64) (kadm.ListedOffsets, error)
@@ -92,7 +92,7 @@ func (t *Topic) listed(offsets kadm.ListedOffsets, err error, partition int32) (
 
 var errSilent = client.KafkaErrorf(kerr.BrokerNotAvailable, "no leader answers; try again, or see `strandline cluster status`")
 
-// ofLeader gives one error for the ways in which a leader can be absent.
+// normalizeLeaderError maps all errors that mean an absent leader to errNoLeaderAnswers.
 func ofLeader(err error) error {
 	if err != nil && (client.ConnectionLost(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.LeaderNotAvailable)) {
 		return errSilent
