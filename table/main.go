@@ -48,7 +48,7 @@ func main() {
 	os.Exit(usage.ExitFailed)
 }
 
-// explain names --warehouse where a store's remedy names the server's key.
+// explain formats an error, naming --warehouse where a store's error names the server's config key.
 func explain(err error) string {
 	if e, ok := errors.AsType[*objstore.Error](err); ok && (errors.Is(e, objstore.ErrNoBucket) || errors.Is(e, objstore.ErrInvalidKey)) {
 		own := *e

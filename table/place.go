@@ -48,7 +48,7 @@ func (p *place) addTo(cmd *cobra.Command) {
 	usage.OneValue(f, "warehouse", "catalog", "namespace", "table")
 }
 
-// nameArgs checks --namespace and --table. Both become names of folders.
+// checkNames checks --namespace and --table. Both become names of folders.
 func (p *place) nameArgs(cmd *cobra.Command, topics []string) error {
 	for flag, name := range map[string]string{"namespace": p.namespace, "table": p.name} {
 		if cmd.Flags().Changed(flag) && (!topicName.MatchString(name) || slices.Contains(strings.Split(name, "."), "")) {
@@ -71,7 +71,7 @@ var catalogStoreKeys = map[string]string{
 var catalogKeys = strings.Fields(`uri type warehouse prefix token credential oauth2-server-uri scope audience resource
 	rest.authorization-url rest.sigv4-enabled rest.signing-region rest.signing-name rest.tls.skip-verify`)
 
-// open makes no request. Close the warehouse's store, if it has one.
+// open builds the warehouse from the flags, without a request. The caller closes its store, if it has one.
 func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*warehouse.Warehouse, error) {
 	if p.url == "" && p.catalog == "" {
 		return nil, usage.Errorf("give --warehouse, as in --warehouse s3://lake/tables or --warehouse ./tables")
@@ -134,7 +134,7 @@ func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*ware
 
 func (p *place) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
 	driver, guard := drivers.ConfigOf(p.store, nil, nil), objstore.DefaultGuard()
-	// The copier repeats a step itself, and says that it waits.
+	// Few attempts suffice: the copier retries each step itself, and logs that it waits.
 	driver.URL, driver.RequestTimeout, guard.Attempts = url, min(driver.RequestTimeout, timeout), 2
 	driver.ReadOnly = readOnly
 	store, err := drivers.OpenGuarded(ctx, driver, guard)
@@ -144,8 +144,8 @@ func (p *place) openStore(ctx context.Context, url string, timeout time.Duration
 	return store, nil
 }
 
-// tierAround returns the tier that holds a location, or "". It knows the tier from the settings,
-// or by the object that names a tier's owner. It skips a place that it cannot list.
+// enclosingTier returns the tiered storage that contains a location, or "". It finds that in the settings,
+// or by the object that names a tier's owner. It skips a prefix that it cannot list.
 func (p *place) tierAround(ctx context.Context, where objstore.Location) string {
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -184,7 +184,7 @@ func (p *place) tierAround(ctx context.Context, where objstore.Location) string 
 	return where.String()
 }
 
-// storeSets returns the store settings among a catalog's properties, and warns of unknown keys.
+// storeSettings returns the store settings among a catalog's properties, and warns of unknown keys.
 func storeSets(c *client.Flags, catalog map[string]string) (sets []string) {
 	for _, key := range slices.Sorted(maps.Keys(catalog)) {
 		switch ours := catalogStoreKeys[key]; {

@@ -167,7 +167,7 @@ func (r *runFlags) report(topics []string, stats []*copier.Stats, failures []err
 	return err
 }
 
-// showProgress draws the first copy. It estimates the bytes that are left from the offsets.
+// showProgress draws the progress bar of the initial copy. It estimates the remaining bytes from the offsets.
 func showProgress(ctx context.Context, bar *progress.Bar, stats []*copier.Stats) {
 	for client.Pause(ctx, 100*time.Millisecond) {
 		var records, bytes, offsets, remaining int64

@@ -96,7 +96,7 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 	if rolledBack {
 		s.Stopped = gaps.Error()
 	}
-	// A catalog's table has no hint, so the query names its current metadata.
+	// A table in a REST catalog has no version hint file, so the query names its current metadata.
 	scanned := s.Location
 	if w.Catalog != nil {
 		scanned = s.Metadata
@@ -128,7 +128,7 @@ func (p *place) secret() (comment, statement string) {
 
 func sqlText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// compare sets the lag, and what stops a writer.
+// compareWithTopic fills in the table's lag, and any reason why a writer cannot continue.
 func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Position) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		topic := source.Topic{Conn: conn, Name: s.Topic}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// nice is by how much the threads are nicer than the others: where they compete
-	// for a processor they get about a tenth of it. Not more: a collection of garbage
+	// niceIncrement is added to the nice value of background threads. Under contention they
+	// get about a tenth of a processor. It is no higher because garbage collection
 	// waits for them.
 	nice    = 10
 	niceMax = 19
@@ -21,22 +21,22 @@ const (
 	slice = 100 * time.Millisecond
 )
 
-// usual is the priority of the process's threads as it began, 20 - nice.
+// startPriority is the process's thread priority at startup, as 20 minus the nice value.
 var usual, usualErr = unix.Getpriority(unix.PRIO_PROCESS, 0)
 
 // Enter gives the goroutine a thread of its own with a lower priority, for the rest
-// of its life: the priority cannot be raised again. Once more changes nothing, and
+// of its life: the priority cannot be raised again. A second call changes nothing, and
 // costs a tenth of a microsecond.
 func Enter() {
 	if !enabled.Load() {
 		return
 	}
-	prio, err := unix.Getpriority(unix.PRIO_PROCESS, 0) // of the thread
+	prio, err := unix.Getpriority(unix.PRIO_PROCESS, 0) // the calling thread's priority
 	if err != nil || usualErr != nil || prio < usual {
-		return // or there already: no other goroutine has such a thread
+		return // the priority is unknown, or this goroutine has already lowered it
 	}
 	runtime.LockOSThread()
-	// Where the system refuses, the work has the priority of everything else.
+	// If the system refuses, the work runs at normal priority.
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, min(20-prio+nice, niceMax))
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil || attr.Policy != unix.SCHED_NORMAL && attr.Policy != unix.SCHED_BATCH {

@@ -2,7 +2,7 @@
 
 package background
 
-// Enter does nothing: a priority is that of the whole process here.
+// Enter does nothing: outside Linux, a priority applies to the whole process.
 func Enter() {}
 
 // Yield does nothing.

@@ -8,14 +8,14 @@ import (
 
 const (
 	trimEvery = 10 * time.Second
-	// surplusLeast is the least memory that is worth a collection.
+	// surplusBytesMin is the least surplus memory that is worth a garbage collection.
 	surplusLeast = 64 << 20
 )
 
 // heap is the state of Go's heap, in bytes.
 type heap struct {
-	allocated uint64 // since the start
-	live      uint64 // at the last collection
+	allocated uint64 // bytes allocated since the process started
+	live      uint64 // bytes in use after the last garbage collection
 	held      uint64 // live, garbage, and free memory that the system has not got back
 }
 

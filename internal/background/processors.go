@@ -7,21 +7,21 @@ import (
 )
 
 // spareProcessors are how many more processors the Go scheduler has while logs are
-// compacted: one for a pass, one for the key index's own work.
+// compacted: one for a compaction pass, one for the key index's own work.
 //
 // Where all of the scheduler's processors are busy the runtime does not poll the
 // network for up to ten milliseconds. With some to spare there is always a thread
-// that waits for it, and the system gives a thread that has waited its turn at
+// that polls the network, and the kernel runs such a waking thread at
 // once.
 const spareProcessors = 2
 
-// scheduler is the process's.
+// scheduler adjusts GOMAXPROCS for the whole process.
 var scheduler processors
 
-// Compacting is called with true when a part begins to compact, and with false when it ends.
+// SetCompacting is called with true when a component starts compacting, and with false when it stops.
 func Compacting(busy bool) { scheduler.compacting(busy) }
 
-// processors counts the servers of this process that compact.
+// maxProcsAdjuster raises GOMAXPROCS while any server in this process compacts logs.
 type processors struct {
 	mu struct {
 		sync.Mutex
@@ -30,7 +30,7 @@ type processors struct {
 	}
 }
 
-// compacting is told when a server begins to compact, and when it does no more.
+// setCompacting records that a server has started or stopped compacting.
 func (p *processors) compacting(busy bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,9 +49,9 @@ func (p *processors) compacting(busy bool) {
 	}
 }
 
-// free says that nothing but the machine bounds the number of processors: what the
-// operator has set holds, and what goes past the limit of a cgroup is paid for by
-// a stop of the whole process.
+// mayRaise reports whether only the machine limits GOMAXPROCS. An operator's
+// setting must be kept, and exceeding a cgroup's CPU limit would get
+// the whole process throttled.
 func (p *processors) free() bool {
 	return os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU()
 }

@@ -1,7 +1,7 @@
 package cluster
 
 // Condition says how well a running node can work. Nodes send these numbers to each
-// other, and a release that sends none counts as Fit.
+// other, and a release that sends none counts as Healthy.
 type Condition int8
 
 // Conditions, from best to worst.

@@ -3,8 +3,8 @@ package cluster
 import "math"
 
 // CoordinatorPartition is the partition of an internal topic that keeps the
-// state of a group id or a transactional id: that of Apache Kafka, so that tools
-// which look for it themselves find it. partitions is how many the topic has, at
+// state of a group id or a transactional id. It matches Apache Kafka's choice, for tools
+// that compute it themselves. partitions is the topic's partition count, at
 // least 1.
 func CoordinatorPartition(key string, partitions int32) int32 {
 	h := javaHash(key)

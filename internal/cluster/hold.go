@@ -1,9 +1,9 @@
 package cluster
 
-// Hold is what a recovery from the object store withholds from a topic.
+// RecoveryHold says which operations on a topic are suspended by a recovery from the object store.
 type Hold uint8
 
-// Holds. The numbers are stored.
+// Values of RecoveryHold. The numbers are stored, so they must not change.
 const (
 	NoHold Hold = 0
 	// HoldDeletion suspends retention, compaction and the deletion of objects.

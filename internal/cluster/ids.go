@@ -19,14 +19,14 @@ type Offset int64
 // NoOffset is the protocol's value for an unknown offset.
 const NoOffset Offset = -1
 
-// LeaderEpoch counts the tenures of a partition's leaders; it rises at each
+// LeaderEpoch numbers a partition's successive leaderships; it rises at each
 // election and at each restart of the leader.
 type LeaderEpoch int32
 
 // NoLeaderEpoch is the protocol's value for an unknown leader epoch.
 const NoLeaderEpoch LeaderEpoch = -1
 
-// PartitionEpoch counts the changes of a partition's record in the image.
+// PartitionEpoch counts the changes of a partition's record in the metadata image.
 type PartitionEpoch int32
 
 // BrokerEpoch names one incarnation of a broker: the Raft index at which it was
@@ -36,7 +36,7 @@ type BrokerEpoch int64
 // NoBrokerEpoch is the absent broker epoch.
 const NoBrokerEpoch BrokerEpoch = -1
 
-// ControllerEpoch names one tenure of a controller: its Raft term.
+// ControllerEpoch identifies one leadership of a controller: its Raft term.
 type ControllerEpoch int64
 
 // ProducerID identifies an idempotent or transactional producer.

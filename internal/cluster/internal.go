@@ -7,11 +7,11 @@ const TransactionsTopic = "__transaction_state"
 // like the topics of clients.
 const SchemasTopic = "_strandline_schemas"
 
-// InternalTopic says whether a name is kept for a topic in which brokers have their own state.
+// IsInternalTopic reports whether name is reserved for a topic that holds the brokers' own state.
 func InternalTopic(name string) bool { return CoordinatorTopic(name) || name == SchemasTopic }
 
-// CoordinatorTopic says whether a name is that of one of Apache Kafka's internal topics.
-// They are compacted, and never in the store.
+// IsCoordinatorTopic says whether a name is that of one of Apache Kafka's internal topics.
+// They are compacted, and never tiered to the object store.
 func CoordinatorTopic(name string) bool {
 	switch name {
 	case "__consumer_offsets", TransactionsTopic, "__share_group_state":

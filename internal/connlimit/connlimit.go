@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// List holds such connections. The zero value is ready, and safe for concurrent use.
+// List holds accepted connections that are not served yet. The zero value is ready, and safe for concurrent use.
 type List struct {
 	mu      sync.Mutex
 	entries list.List // oldest first

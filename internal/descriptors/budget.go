@@ -10,7 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// What a node holds at rest besides logs and clients. The measured values were 25 files,
+// Descriptors that an idle node holds besides those of logs and clients. We measured 25 files,
 // and up to 55 sockets with two peers.
 const (
 	coreAlone   = 32
@@ -19,9 +19,9 @@ const (
 
 const (
 	// replicasPerDescriptor keeps the limit of replicas in proportion to the descriptors. At
-	// the limit, about one replica in eleven can be written without syncs that make room.
+	// the limit, about one replica in eleven can be written without syncing and closing another's file.
 	replicasPerDescriptor = 8
-	// passing is kept for files that are open during one call, such as indexes and snapshots.
+	// transientFiles is the descriptors set aside for briefly opened files, such as indexes and snapshots.
 	passing = 64
 )
 
@@ -50,7 +50,7 @@ func Unlimited() *Budget {
 // Total returns the number of descriptors of the process.
 func (b *Budget) Total() int { return b.total }
 
-// ReplicaLimit returns how many replicas of other than internal topics the broker takes.
+// ReplicaLimit returns how many replicas the broker accepts, not counting internal topics.
 func (b *Budget) ReplicaLimit() int {
 	return cmp.Or(b.override, min(b.total, math.MaxInt32/replicasPerDescriptor)*replicasPerDescriptor)
 }
@@ -72,7 +72,7 @@ func (b *Budget) SetPeers(n int) { b.peers.Store(int64(n)) }
 // SetClients records the number of open client connections.
 func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }
 
-// CheckTotal refuses fewer than Least descriptors, and warns of fewer than Few.
+// CheckTotal refuses fewer than RequiredMin descriptors, and warns of fewer than RecommendedMin.
 func (b *Budget) CheckTotal(logger *slog.Logger) error {
 	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)", Few)
 	if b.total < Least {
@@ -88,7 +88,7 @@ func (b *Budget) CheckTotal(logger *slog.Logger) error {
 func (b *Budget) Handles() int { return min(max(b.total/32, 1), 1024) }
 
 // Writers returns how many logs may have a file open for writing. lingering is the number
-// of files that only responses hold. Further clients find the last eighth free.
+// of files that only responses hold open. An eighth of what is left stays free for new clients.
 func (b *Budget) Writers(lingering int) int {
 	reads := b.Handles() + max(lingering, disk.LingeringPerCached*b.Handles())
 	free := b.shared() - int(b.clients.Load()) - reads - passing
@@ -116,7 +116,7 @@ func (b *Budget) Arrivals() int {
 	return max(b.ClientsMax()-int(b.clients.Load()), 2*b.least())
 }
 
-// AdminSockets returns how many connections the admin listener may hold.
+// AdminSocketsMax returns how many connections the admin listener may hold.
 func (b *Budget) AdminSockets() int {
 	arrivals := b.Arrivals()
 	return max(arrivals/4, min(arrivals, 2*b.least()))

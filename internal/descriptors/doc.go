@@ -17,5 +17,5 @@
 // estimate: a process always gets the lowest free descriptor, so logs and clients stop
 // when that number reaches the reserve.
 //
-// Errors: ErrNone.
+// Errors: ErrExhausted.
 package descriptors

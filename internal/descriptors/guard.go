@@ -8,7 +8,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// ErrNone means that only reserved descriptors are left. disk.NoDescriptor is true of it.
+// ErrExhausted means that only reserved descriptors are left. disk.IsOutOfDescriptors is true of it.
 var ErrNone = fmt.Errorf("%w: the remaining descriptors are reserved for metadata and connections", syscall.EMFILE)
 
 // Guard returns a file system that opens no file with a descriptor of the reserve.

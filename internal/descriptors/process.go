@@ -11,13 +11,13 @@ import (
 const (
 	// Few is the number of descriptors below which uploads can fail under load.
 	Few = 512
-	// Least is the number below which a node cannot serve.
+	// RequiredMin is the number of descriptors below which a node cannot serve.
 	Least = 128
-	// assumed stands in for a limit that cannot be read.
+	// fallbackLimit is used if the process's descriptor limit cannot be read.
 	assumed = 4096
 )
 
-// OfProcess returns how many descriptors this process may open. Go has raised the soft
+// ProcessLimit returns how many descriptors this process may open. Go has raised the soft
 // limit to the hard one.
 func OfProcess() int {
 	var limit syscall.Rlimit

@@ -12,30 +12,30 @@ import (
 	"time"
 )
 
-// NoSpace says that an error means a full disk.
+// IsNoSpace says that an error means a full disk.
 func NoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// NoDescriptor reports whether err means that file descriptors ran out. The file
+// IsOutOfDescriptors reports whether err means that file descriptors ran out. The file
 // is then unchanged.
 func NoDescriptor(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// ballastPart is the part of a file system that a ballast takes at most.
+// ballastDivisor limits a ballast file to 1/16 of its file system.
 const ballastPart = 16
 
 // BallastConfig configures a Ballast.
 type BallastConfig struct {
-	// Name is the file, which lies in the folder that it serves.
+	// Name is the path of the ballast file, inside the directory that it reserves space for.
 	Name string
-	// MaxBytes bounds it; it takes a sixteenth of the file system at most.
+	// MaxBytes bounds the ballast file, which also takes at most 1/16 of the file system.
 	MaxBytes int64
 	// Of and Effect are phrases for the log message: the folder's name, and the
 	// consequence of releasing the ballast.
 	Of, Effect string
-	// OnRelease, if set, is called when the room is given up. It must not block.
+	// OnRelease, if set, is called when the reserved space is released. It must not block.
 	// Its owner reports the full disk, so the ballast logs only a warning.
 	OnRelease func(cause error)
 	Logger    *slog.Logger
@@ -48,15 +48,15 @@ type Ballast struct {
 	FS
 	cfg BallastConfig
 
-	mu   Mutex // held over making and removing the file
+	mu   Mutex // held while the ballast file is created or removed
 	held atomic.Bool
 	// made counts the times that the file was made, so that of several writes
 	// that found no room one removes it and the others only try again.
 	made atomic.Int64
 }
 
-// NewBallast returns a ballast on fs, held where its file is there. It does
-// nothing before Tend.
+// NewBallast returns a ballast on fs, which counts as held if its file exists. It creates
+// no file until Reserve is called.
 func NewBallast(fs FS, cfg BallastConfig) *Ballast {
 	b := &Ballast{FS: fs, cfg: cfg}
 	if _, err := fs.Stat(cfg.Name); err == nil {
@@ -66,13 +66,13 @@ func NewBallast(fs FS, cfg BallastConfig) *Ballast {
 	return b
 }
 
-// Held says that there is room left for when the disk is full.
+// Held reports whether the ballast file currently reserves space.
 func (b *Ballast) Held() bool { return b.held.Load() }
 
-// Spent reports whether the room was reserved once and is now in use.
+// Spent reports whether space was reserved earlier and has since been released.
 func (b *Ballast) Spent() bool { return b.made.Load() > 0 && !b.Held() }
 
-// Keep calls Tend every second while wanted returns true, until ctx ends.
+// KeepReserved calls Reserve every second while wanted returns true, until ctx ends.
 func (b *Ballast) Keep(ctx context.Context, othersBytes int64, wanted func() bool) {
 	for tick := time.Tick(time.Second); ; {
 		select {
@@ -110,12 +110,12 @@ func (b *Ballast) Tend(othersBytes int64) error {
 	if err := b.fill(size); err != nil {
 		return errors.Join(err, b.remove())
 	}
-	b.held.Store(true) // first, so that Spent stays false
+	b.held.Store(true) // set before made is raised, so that Spent stays false
 	b.made.Add(1)
 	return nil
 }
 
-// fill makes the file with blocks of its own.
+// createFile creates the ballast file and allocates its disk blocks.
 func (b *Ballast) fill(size int64) error {
 	if err := b.remove(); err != nil {
 		return err
@@ -145,12 +145,12 @@ func (b *Ballast) remove() error {
 	return nil
 }
 
-// release gives the room up, unless another call did since made was read.
+// release removes the ballast file, unless another call has done so since the caller read b.made.
 func (b *Ballast) release(made int64, cause error) (again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.held.Load() {
-		return b.made.Load() == made && made > 0 // another write has just released it
+		return b.made.Load() == made && made > 0 // another write has just released the ballast
 	}
 	b.held.Store(false)
 	if err := b.remove(); err != nil {
@@ -169,7 +169,7 @@ func (b *Ballast) release(made int64, cause error) (again bool) {
 	return true
 }
 
-// retry calls do, and once more where it found no room and there was a ballast.
+// retryIfFull calls do. If the disk is full, it releases the ballast, if any, and calls do again.
 func (b *Ballast) retry(do func() error) error {
 	made := b.made.Load()
 	err := do()

@@ -13,16 +13,16 @@ import (
 const IdleAfter = 10 * time.Second
 
 const (
-	// LingeringPerCached is how many files may linger for each one that a cache may keep.
-	// Beyond that, Lend copies.
+	// LingeringPerCached is how many files only readers may hold open, per slot of a HandleCache.
+	// Beyond that, CopyIfScarce copies regions into memory.
 	LingeringPerCached = 4
-	// copiedBytesMax bounds the memory of Lend's copies.
+	// copiedBytesMax bounds the memory of the copies that CopyIfScarce makes.
 	copiedBytesMax = 256 << 20
 )
 
-// HandleCache keeps up to a number of read-only files open, the least recently
-// used one leaving first. An idle file leaves too. Handles given out stay valid after they
-// left: leaving only drops the cache's own reference.
+// HandleCache keeps a bounded number of read-only files open. It evicts the least recently
+// used file first, and idle files too. Handles given out stay valid after
+// eviction, which only drops the cache's own reference.
 type HandleCache struct {
 	fs    FS
 	limit int
@@ -47,7 +47,7 @@ type HandleKey struct {
 type cachedHandle struct {
 	key    HandleKey
 	handle *Handle
-	used   bool // since the last check
+	used   bool // the file was used since the last check for idle files
 }
 
 // NewHandleCache returns a cache of at most limit (at least 1) open files.
@@ -68,7 +68,7 @@ func (c *HandleCache) Get(key HandleKey) (*Handle, error) {
 		return nil, err
 	}
 	h := NewHandle(f, nil)
-	h.Acquire() // one for the caller, one for the cache
+	h.Acquire() // one reference for the caller, one for the cache
 	c.Disown(c.insert(key, h)...)
 	return h, nil
 }
@@ -82,19 +82,19 @@ func (c *HandleCache) lookup(key HandleKey) *Handle {
 	}
 	entry := e.Value.(*cachedHandle)
 	entry.used = true
-	entry.handle.Acquire() // the cache's own reference keeps it above zero
+	entry.handle.Acquire() // cannot fail: the cache holds a reference
 	c.mu.recent.MoveToFront(e)
 	return entry.handle
 }
 
-// insert returns the handles that have left the cache.
+// insert adds h to the cache and returns the handles that this evicts.
 func (c *HandleCache) insert(key HandleKey, h *Handle) (out []*Handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.closed {
 		return []*Handle{h}
 	}
-	if e, ok := c.mu.byKey[key]; ok { // two opened it at once: the later one stays
+	if e, ok := c.mu.byKey[key]; ok { // two callers opened the file at once: keep the later handle
 		out = append(out, c.removeLocked(e))
 	}
 	c.mu.byKey[key] = c.mu.recent.PushFront(&cachedHandle{key: key, handle: h, used: true})
@@ -146,7 +146,7 @@ func (c *HandleCache) Disown(handles ...*Handle) {
 // Lingering returns the number of files that are open only because readers hold them.
 func (c *HandleCache) Lingering() int { return int(c.lingering.Load()) }
 
-// Lend prepares a region for a reader that may hold it for long. While many files linger, it
+// CopyIfScarce prepares a region for a slow reader. While readers hold many files open, it
 // releases r and returns a copy in memory. One response can thus span more files than the
 // process may open, and no reader waits for a descriptor while it holds others. After an
 // error r is released too.
@@ -182,7 +182,7 @@ func (c *HandleCache) Drop(key HandleKey) {
 	}
 }
 
-// Close drops every file. Later Gets open a file of their own each.
+// Close evicts every file. Each later Get opens its file without caching it.
 func (c *HandleCache) Close() error {
 	c.mu.Lock()
 	c.mu.closed = true

@@ -2,7 +2,7 @@ package disk
 
 import "sync"
 
-// durable is set once, before the first Mutex is used.
+// synctestLocks is set once, by DurableLocksForTesting, before the first Mutex is used.
 var durable bool
 
 // DurableLocksForTesting makes a goroutine that waits for a Mutex or RWMutex durably
@@ -15,7 +15,7 @@ func DurableLocksForTesting() { durable = true }
 // the holder's own or one that the holder waits for.
 type Mutex struct {
 	mu   sync.Mutex
-	held chan struct{} // replaces mu if durable, and mu then guards this field
+	held chan struct{} // with synctestLocks, this channel is the lock, and mu only guards the field
 }
 
 func (m *Mutex) slot() chan struct{} {
@@ -27,7 +27,7 @@ func (m *Mutex) slot() chan struct{} {
 	return m.held
 }
 
-// Lock is that of sync.Mutex, as is Unlock.
+// Lock behaves like sync.Mutex.Lock.
 func (m *Mutex) Lock() {
 	if durable {
 		m.slot() <- struct{}{}
@@ -47,12 +47,12 @@ func (m *Mutex) Unlock() {
 // RWMutex is to sync.RWMutex what Mutex is to sync.Mutex.
 type RWMutex struct {
 	mu sync.RWMutex
-	// These replace mu if durable. A writer holds entry, and a reader passes through it.
+	// With synctestLocks, entry and readers replace mu. A writer holds entry; a reader takes it briefly.
 	entry   Mutex
 	readers sync.WaitGroup
 }
 
-// Lock is that of sync.RWMutex, as are the methods below.
+// Lock behaves like sync.RWMutex.Lock.
 func (m *RWMutex) Lock() {
 	if durable {
 		m.entry.Lock()

@@ -45,13 +45,13 @@ func (osFS) Link(oldName, newName string) error       { return os.Link(oldName, 
 func (osFS) RemoveAll(name string) error              { return os.RemoveAll(name) }
 
 func (o osFS) MkdirAll(dir string) error {
-	if filepath.Clean(dir)+"/" == o.private { // its parents may hold the logs too
+	if filepath.Clean(dir)+"/" == o.private { // parents keep the usual permissions, since they may hold the logs too
 		_ = os.MkdirAll(filepath.Dir(filepath.Clean(dir)), 0o755)
 	}
 	return os.MkdirAll(dir, o.mode(dir, 0o755))
 }
 
-// Remove lets a large file's memory go first, a piece at a time: with the file the
+// Remove first evicts a large file from the page cache, in chunks. Otherwise the
 // kernel would free all of it in one go, milliseconds in which the processor does
 // nothing else.
 func (osFS) Remove(name string) error {
@@ -127,8 +127,8 @@ func (o osFS) open(name string, flag int) (File, error) {
 }
 
 // osFile adds the calls that os.File lacks. The embedded file's methods hold a
-// reference of the descriptor, and so does raw: none can meet a descriptor that
-// Close has given back.
+// reference to the descriptor, and so does raw, so no call can use a descriptor that
+// Close has released.
 type osFile struct {
 	*os.File
 	raw syscall.RawConn
@@ -152,7 +152,7 @@ func (f *osFile) Size() (int64, error) {
 
 func (f *osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 
-// WriteEach is WriteV by one call per buffer.
+// WriteEach implements File.WriteV with one WriteAt per buffer.
 func WriteEach(f io.WriterAt, bufs [][]byte, off int64) (int, error) {
 	total := 0
 	for _, b := range bufs {

@@ -13,12 +13,12 @@ import (
 // iovMax is the kernel's limit of buffers in one pwritev.
 const iovMax = 1024
 
-// uncachePiece is how much of a file is let go of at once: a hundred microseconds.
+// uncacheChunkBytes is how much page cache one call evicts, which takes about 100 microseconds.
 const uncachePiece = 1 << 20
 
-// uncache gives back the memory that holds a file's data; not that of a file that has
-// other names, and not where some of it is not on disk yet, which would be written. It
-// is no error if it cannot (Linux before 6.5).
+// uncache evicts a file from the page cache. It skips a file with other hard links,
+// and one with dirty pages, which eviction would write out. It silently
+// does nothing on Linux before 6.5.
 func uncache(name string) {
 	fd, err := unix.Open(name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -40,7 +40,7 @@ func Probe(fs FS, dir string, files int, bytes int64) (err error) {
 	return nil
 }
 
-// writeNoise writes bytes that a file system cannot compress. It syncs them,
+// writeRandom writes bytes that a file system cannot compress. It syncs them,
 // because NFS reports a quota only then.
 func writeNoise(f File, bytes int64) error {
 	chunk := make([]byte, min(bytes, 256<<10))

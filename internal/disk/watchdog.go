@@ -13,25 +13,25 @@ import (
 	"strandline/internal/cluster"
 )
 
-// The watchdog counts time in its own ticks, so a pause of the process is no hang.
+// The watchdog counts time in its own ticks, so a paused process does not look like a hung disk.
 const (
-	hungTicks   = 20 // WatchdogConfig.Limit
-	slowTicks   = 4  // a call of this age is slow
-	idleTicks   = 4  // without a sync, before a probe
-	mendedTicks = 7  // without a slow call, which end a hang; more than the next probe needs to become slow
-	fitTicks    = 12 // without a slow call, which end cluster.Ailing
+	hungTicks   = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
+	slowTicks   = 4  // a call that has run for this many ticks is slow
+	idleTicks   = 4  // ticks without a sync before a directory is probed
+	mendedTicks = 7  // ticks without a slow call that end a hang; more than the next probe needs to become slow
+	fitTicks    = 12 // ticks without a slow call that end cluster.Degraded
 )
 
 // WatchdogConfig configures a Watchdog.
 type WatchdogConfig struct {
 	// Dirs are the directories to watch. Each has a file named .lock.
 	Dirs []string
-	// Limit is how long a call may take before its directory hangs.
+	// Limit is how long a call may take before its directory counts as hung.
 	Limit time.Duration
 	// Probing says whether to write to an idle directory, so that a hang is found
 	// before a client meets it.
 	Probing func() bool
-	// Changed is called when a directory begins or ends to hang.
+	// Changed is called when a directory starts or stops hanging.
 	Changed func(dir string, hung bool)
 }
 
@@ -40,21 +40,21 @@ type WatchdogConfig struct {
 type Watchdog struct {
 	FS
 	cfg    WatchdogConfig
-	dirs   []*watched // a nested one comes before its parent
+	dirs   []*watched // a nested directory comes before its parent
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// watched is one directory.
+// watchedDir is the watchdog's state for one directory.
 type watched struct {
-	name, dir string // as configured, and cleaned
+	name, dir string // the path as configured, and its cleaned form
 	current   atomic.Pointer[cohort]
 	synced    atomic.Bool   // a sync has returned since the last tick
 	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
 	condition atomic.Int32
 	blocks    atomic.Bool // see Watchdog.Blocks
 
-	// The ticking goroutine owns these.
+	// Only the ticking goroutine uses the fields below.
 	earlier []*cohort // oldest first
 	vitals  vitals
 }
@@ -62,17 +62,17 @@ type watched struct {
 // cohort counts the running calls that began between two ticks.
 type cohort struct {
 	running atomic.Int64
-	syncing atomic.Int64 // of those
+	syncing atomic.Int64 // how many of the running calls are syncs
 	age     int          // in ticks
 }
 
-// vitals holds the rules for one directory. It is pure.
+// dirHealth derives a directory's condition from the ages of its calls. It does no I/O.
 type vitals struct {
 	hung        bool
 	calm, quiet int // ticks since a slow call was running, and since a sync returned
 }
 
-// tick takes the age of the oldest running call, and whether a sync has returned.
+// tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
 func (v *vitals) tick(oldest int, synced bool) cluster.Condition {
 	if v.calm++; oldest > slowTicks {
 		v.calm = 0
@@ -89,7 +89,7 @@ func (v *vitals) tick(oldest int, synced bool) cluster.Condition {
 	return cluster.Fit
 }
 
-// StartWatchdog begins to watch the calls that go through its result.
+// StartWatchdog wraps fs and starts watching its calls for hangs.
 func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watchdog{FS: fs, cfg: cfg, cancel: cancel}
@@ -127,7 +127,7 @@ func (w *Watchdog) run(ctx context.Context) {
 }
 
 func (w *Watchdog) tick(d *watched) {
-	// A new cohort is kept even if it is empty: a call may be about to join it.
+	// The newest callGroup is kept even if it is empty: a call may be about to join it.
 	d.earlier = slices.DeleteFunc(d.earlier, func(c *cohort) bool { return c.running.Load() == 0 })
 	d.earlier = append(d.earlier, d.current.Swap(&cohort{}))
 	for _, c := range d.earlier {
@@ -163,7 +163,7 @@ func (w *Watchdog) runProbes(d *watched) {
 	}
 }
 
-// Condition returns that of the worst directory.
+// Condition returns the worst condition among the watched directories.
 func (w *Watchdog) Condition() (worst cluster.Condition) {
 	for _, d := range w.dirs {
 		worst = max(worst, cluster.Condition(d.condition.Load()))
@@ -205,7 +205,7 @@ func (w *Watchdog) holder(name string) *watched {
 	return nil
 }
 
-// enter counts a call until leave. d may be nil.
+// beginCall counts a call as running until endCall. d may be nil.
 func (d *watched) enter() *cohort {
 	if d == nil {
 		return nil
@@ -215,7 +215,7 @@ func (d *watched) enter() *cohort {
 	return c
 }
 
-// enterSync is enter for a sync, which ends with leaveSync.
+// beginSync counts a sync as running until endSync.
 func (d *watched) enterSync() *cohort {
 	c := d.enter()
 	if c != nil {

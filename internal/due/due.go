@@ -2,9 +2,9 @@
 // cost nothing.
 //
 // Each task has a Queue. A partition is in it once it has changed, or once the time has
-// come that the task named at its last look. So a look must name every time at which its
-// outcome may differ although the partition has not changed. A look that has failed, or
-// waits for something that reports no change, names the present.
+// come that the task returned from its last check. So a check must return every time at which its
+// outcome may differ although the partition has not changed. A check that has failed, or
+// waits for something that reports no change, returns the current time.
 //
 // Goroutines: none.
 package due
@@ -28,11 +28,11 @@ import (
 // Board passes each change of a partition on to all queues. The zero value is ready.
 // Report a change after it has become visible.
 type Board struct {
-	mu      sync.Mutex // appends take it, so it is held only briefly
+	mu      sync.Mutex // log appends take this lock, so it is held only briefly
 	changes []change
 
 	spreading sync.Mutex // taken before mu
-	queues    []*Queue   // written under both locks
+	queues    []*Queue   // written with both mu and spreading held
 }
 
 type change struct {
@@ -40,7 +40,7 @@ type change struct {
 	listed *atomic.Bool // may be nil
 }
 
-// Touch reports a change. It does not block.
+// Touch reports that a partition has changed. It does not block.
 func (b *Board) Touch(tp cluster.TopicPartition) { b.list(change{tp: tp}) }
 
 // Toucher returns Touch for one partition. Between two visits, all calls but the first
@@ -96,18 +96,18 @@ func (b *Board) spread() {
 // Queue holds the partitions that one task has to look at, now or later.
 type Queue struct {
 	board   *Board
-	changed chan struct{} // the board has had a change since the last visit began
+	changed chan struct{} // signalled if a partition has changed since the last Visit began
 
 	mu    sync.Mutex
 	ready map[cluster.TopicPartition]struct{}
 
-	// These belong to Visit. Times are Unix milliseconds, because records' timestamps are.
+	// Only Visit uses the fields below. Times are Unix milliseconds, like record timestamps.
 	timers  timers
 	timerOf map[cluster.TopicPartition]*timer
 	visited int64
 }
 
-// Add puts a partition into the next visit. Any goroutine may call it.
+// Add makes a partition due at the next Visit. Any goroutine may call it.
 func (q *Queue) Add(tp cluster.TopicPartition) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,8 +117,8 @@ func (q *Queue) Add(tp cluster.TopicPartition) {
 	q.ready[tp] = struct{}{}
 }
 
-// Visit calls look once for each partition that is due, in no order. The partition may
-// have been deleted. look returns when it is due again, or Never. A time that has passed
+// Visit calls check once for each partition that is due, in no order. The partition may
+// have been deleted. check returns when it is due again, or Never. A time that has passed
 // means the next visit. Visits come one at a time.
 func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time) {
 	select {
@@ -126,7 +126,7 @@ func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time
 	default:
 	}
 	q.board.spread()
-	// A clock that was set back would delay the timers that count from a moment of this process.
+	// Setting the wall clock back would delay timers that were computed from monotonic times.
 	setBack := now.UnixMilli() < q.visited
 	q.visited = now.UnixMilli()
 	for len(q.timers) > 0 && (setBack || q.timers[0].at <= q.visited) {
@@ -141,7 +141,7 @@ func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time
 	for _, tp := range grouped(ready) {
 		at := look(tp)
 		if !at.IsZero() {
-			at = now.Add(at.Sub(now)) // a time of this process keeps the wall clock's reading from before a step
+			at = now.Add(at.Sub(now)) // rebase a monotonic time on now, in case the wall clock has jumped
 		}
 		q.set(tp, at)
 	}
@@ -175,7 +175,7 @@ func (q *Queue) Rest(ctx context.Context, now time.Time, most time.Duration) {
 	}
 	select {
 	case <-q.changed:
-		q.signal() // only a visit takes it
+		q.signal() // put the signal back: only Visit may consume it
 	case <-time.After(most):
 	case <-ctx.Done():
 	}

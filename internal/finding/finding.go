@@ -50,7 +50,7 @@ func (hides Filter) Show(f Finding) Finding {
 	return f
 }
 
-// ShowAll is Show for a list. Neighbours that then read alike become one.
+// RedactAll redacts each finding, and merges adjacent findings that become identical.
 func (hides Filter) ShowAll(all []Finding) (shown []Finding) {
 	for _, f := range all {
 		shown = append(shown, hides.Show(f))
@@ -58,7 +58,7 @@ func (hides Filter) ShowAll(all []Finding) (shown []Finding) {
 	return slices.CompactFunc(shown, func(a, b Finding) bool { return a.Text == b.Text })
 }
 
-// Text is Show for a field of free text. An empty field stays empty.
+// RedactText returns free text as the caller may see it. An empty text stays empty.
 func (hides Filter) Text(code Code, text string) string {
 	if text == "" {
 		return ""

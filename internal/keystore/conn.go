@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// gatherBytes is the most plaintext that goes into one write to the socket.
+// writeBatchBytes is the most plaintext that goes into one write to the socket.
 const gatherBytes = 256 << 10
 
-// buffers hold gatherBytes with the overhead of their records. An idle connection has none.
+// buffers pools space for writeBatchBytes plus TLS record overhead. An idle connection holds no buffer.
 var buffers = sync.Pool{New: func() any { return new([gatherBytes + gatherBytes/64]byte) }}
 
 type buffer = *[gatherBytes + gatherBytes/64]byte
@@ -33,7 +33,7 @@ func (c *Conn) Principal() string { return c.principal }
 // NetConn returns the socket.
 func (c *Conn) NetConn() net.Conn { return c.socket.Conn }
 
-// Read explains an alert from the peer.
+// Read reads plaintext, and turns a TLS alert from the peer into a *Failure.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil {
@@ -80,10 +80,10 @@ type socket struct {
 
 	// mu orders writes, since a Read may write too.
 	mu       sync.Mutex
-	gathered []byte // nil: write at once
-	failed   error  // part of a record may have been sent, so nothing may follow
+	gathered []byte // TLS records buffered until flush; nil if writes are not buffered
+	failed   error  // the first write error; part of a record may have been sent, so nothing may follow
 
-	// The read side, which crypto/tls locks.
+	// The read state below is guarded by the read lock of crypto/tls.
 	streaming bool // the last read filled its buffer
 	space     buffer
 	ahead     []byte

@@ -21,7 +21,7 @@ const (
 	WrongName     Cause = "name"
 	WrongUsage    Cause = "usage"
 	Untrusted     Cause = "untrusted"
-	Refused       Cause = "refused" // by the peer
+	Refused       Cause = "refused" // the peer refused the handshake
 	Unmapped      Cause = "unmapped"
 	Closed        Cause = "closed"
 	TimedOut      Cause = "timeout"

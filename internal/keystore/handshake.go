@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// The bounds of K3.
+// Bounds on the time and number of unfinished handshakes (K3).
 const (
 	handshakeTimeout = 10 * time.Second
-	handshakesMax    = 1024 // unfinished, per Store
+	handshakesMax    = 1024 // unfinished handshakes per Store
 	// handshakeGrace is how long a handshake is safe from being closed for a newer one.
 	handshakeGrace = time.Second
 )
@@ -65,7 +65,7 @@ func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, e
 	return c, nil
 }
 
-// shake returns the cause of ctx if that ends first, and otherwise a *Failure or nil.
+// runHandshake runs the TLS handshake. It returns ctx's cause if ctx ends first, else a *Failure or nil.
 func (c *Conn) shake(ctx context.Context, ifClosed string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, fail(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
 	defer cancel()

@@ -19,10 +19,10 @@ const storeBytesMax = 16 << 20
 // material is one loaded version of a key store and a trust store. It is immutable.
 type material struct {
 	settings Settings
-	digest   [2][sha256.Size]byte // of both stores' bytes
+	digest   [2][sha256.Size]byte // hashes of the key store and the trust store
 	pair     *tls.Certificate     // nil without a key store
 	trusted  []*x509.Certificate
-	roots    *x509.CertPool // nil: the system's
+	roots    *x509.CertPool // nil selects the system's CAs
 	rules    []rule
 	base     *tls.Config
 	server   *tls.Config
@@ -106,11 +106,11 @@ func load(settings Settings, old *material) (*material, error) {
 	return m, nil
 }
 
-// chain returns the own certificate and its issuers.
+// chain returns the key store's certificate and its issuers.
 func (m *material) chain() []*x509.Certificate {
 	var chain []*x509.Certificate
 	for _, der := range m.pair.Certificate {
-		cert, _ := x509.ParseCertificate(der) // it was parsed before
+		cert, _ := x509.ParseCertificate(der) // cannot fail: the certificate was parsed when it was loaded
 		chain = append(chain, cert)
 	}
 	return chain
@@ -125,14 +125,14 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 	return err
 }
 
-// usable checks the dates and the key usage of the own certificate, whatever its CA is.
+// checkOwnCert checks the dates and key usage of the key store's certificate, but not its CA.
 func (m *material) usable(now time.Time) error {
 	itself := x509.NewCertPool()
 	itself.AddCert(m.pair.Leaf)
 	return Explain(verify([]*x509.Certificate{m.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
 }
 
-// mayReplace refuses a renewal that peers would refuse. Nodes check each other with like
+// checkRenewal refuses a renewal that peers would refuse. Nodes check each other with similar
 // trust stores, so a store that dials must go on trusting its own certificate.
 func (m *material) mayReplace(old *material, dials bool, now time.Time) error {
 	if m.pair == nil || old.pair == nil {

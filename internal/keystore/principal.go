@@ -19,7 +19,7 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
 
-// attributeSET is one part of a name. encoding/asn1 reads the suffix as its type.
+// attributeSET is one part of a distinguished name. The suffix SET tells encoding/asn1 its type.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue

@@ -83,7 +83,7 @@ func (s *Set) Close(ctx context.Context) error {
 
 func (s *Set) poll(ctx context.Context) {
 	defer close(s.stopped)
-	logged := map[string]string{} // the last refusal, by listener
+	logged := map[string]string{} // the last logged reload error, by listener
 	for chans.Sleep(ctx, pollEvery) {
 		for name, store := range s.stores {
 			changed, err := store.Reload()
@@ -102,7 +102,7 @@ func (s *Set) poll(ctx context.Context) {
 	}
 }
 
-// loaded reports the contents that a listener now uses.
+// reportLoaded reports the certificates that a listener now uses.
 func (s *Set) loaded(name string) {
 	m := s.stores[name].current.Load()
 	s.failing.WithLabelValues(name).Set(0)

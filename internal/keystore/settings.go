@@ -11,11 +11,11 @@ const (
 type Settings struct {
 	KeyStore, TrustStore Source
 	ClientAuth           string
-	Protocols            []string // Java's names; empty: all
-	CipherSuites         []string // likewise
-	VerifyHost           bool     // when dialing
+	Protocols            []string // TLS versions by their Java names; empty allows all
+	CipherSuites         []string // cipher suites by their Java names; empty allows all
+	VerifyHost           bool     // check the server's host name when dialing
 	PrincipalRules       string
-	// What a key store that is set at run time may change.
+	// Whether a key store that is set at run time may change the certificate's subject or alternative names.
 	AllowDNChanges, AllowSANChanges bool
 }
 

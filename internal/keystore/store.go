@@ -16,7 +16,7 @@ type Store struct {
 	current    atomic.Pointer[material]
 	replacing  sync.Mutex
 	dials      atomic.Bool
-	unfinished connlimit.List // TLS handshakes
+	unfinished connlimit.List // TLS handshakes in progress
 	failed     func(Cause)    // counts a failed Accept; may be nil
 }
 
@@ -62,11 +62,11 @@ func (s *Store) Client(host string) *tls.Config {
 	c := m.base.Clone()
 	c.ServerName, c.RootCAs = host, m.roots
 	if m.pair != nil {
-		// Send it even if the server lists other CAs, so that the refusal names the cause.
+		// Send the certificate even if the server lists other CAs, so that the refusal names the cause.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return m.pair, nil }
 	}
 	if !m.settings.VerifyHost {
-		c.InsecureSkipVerify = true // only the name goes unchecked
+		c.InsecureSkipVerify = true // only the host name goes unchecked; the chain is still verified
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			return verify(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth, time.Now())
 		}

@@ -71,7 +71,7 @@ func Call[Reply any](ctx context.Context, m *Mesh, to Endpoint, name string, req
 // close while it is idle or while a handler runs.
 type line struct {
 	conn   net.Conn
-	self   Identity // as presented, for an outgoing line
+	self   Identity // the identity that this node presented, on an outgoing connection
 	frames chan message
 	ctx    context.Context // ends with the connection, and its cause says why
 	end    context.CancelCauseFunc

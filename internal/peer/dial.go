@@ -35,7 +35,7 @@ func (m *Mesh) open(ctx context.Context, to Endpoint, kind string) (net.Conn, Id
 		if err != nil {
 			return nil, Identity{}, err
 		}
-		// An offer that is closed may be that of an earlier process.
+		// A closed reverse connection may be left over from the node's earlier process.
 		if c, found, err := m.introduce(ctx, raw, Credentials{}, to, kind); !isHangUp(err) {
 			return c, found, err
 		}
@@ -75,7 +75,7 @@ func (m *Mesh) introduce(ctx context.Context, raw net.Conn, creds Credentials, t
 
 func (m *Mesh) shakeHands(ctx context.Context, c net.Conn, creds Credentials, to Endpoint, kind string) (_ net.Conn, found Identity, err error) {
 	if creds.TLS != nil {
-		host, _, _ := net.SplitHostPort(to.Address) // it has been dialled, so it is valid
+		host, _, _ := net.SplitHostPort(to.Address) // cannot fail: the address has been dialled
 		if c, err = creds.TLS(ctx, c, host); err != nil {
 			return nil, found, m.failedTLS(err)
 		}
@@ -108,7 +108,7 @@ func isHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// whyHungUp tells a node that broke off a handshake from a proxy before a dead one. A live
+// diagnoseHangUp tells a node that broke off a handshake from a proxy before a dead one. A live
 // node of any release answers a plaintext greeting, if only to refuse it. The greeting
 // names no cluster and no stream.
 func (m *Mesh) whyHungUp(ctx context.Context, to Endpoint, creds Credentials) error {
@@ -150,7 +150,7 @@ func (m *Mesh) greet(d *dialogue, to Endpoint, kind string) (Identity, error) {
 // dialogue is the dialling end's exchange of frames before a stream starts.
 type dialogue struct {
 	conn   net.Conn
-	prefix []byte // goes before the next frame
+	prefix []byte // bytes to send before the next frame
 }
 
 func (d *dialogue) ask(g greeting) (answer greeting, err error) {
@@ -178,7 +178,7 @@ func (d *dialogue) logIn(ctx context.Context, mechanism sasl.Mechanism, address 
 		if answer, err = d.ask(greeting{Login: &login{Mechanism: mechanism.Name(), Token: token}}); err != nil {
 			return err
 		}
-		if answer.Login == nil { // a release without logins
+		if answer.Login == nil { // the other node runs a release without SASL between nodes
 			return &HandshakeError{errNoLogin.Error()}
 		}
 		// With SCRAM, the last challenge proves that the other end knows the password too.

@@ -13,7 +13,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// greetingMax bounds the connect, TLS, the login and the exchange of greetings.
+// greetingTimeout bounds the connect, TLS, the login and the exchange of greetings.
 const greetingMax = 5 * time.Second
 
 // Causes of a DialError, besides those of the network.
@@ -38,7 +38,7 @@ func (e *DialError) Unwrap() error { return e.Err }
 type Identity struct {
 	ClusterID string              `json:"clusterId"` // "" before the node has a cluster
 	Node      cluster.BrokerID    `json:"node"`
-	Directory cluster.DirectoryID `json:"directory"` // of metadata.log.dir
+	Directory cluster.DirectoryID `json:"directory"` // the id of the node's metadata.log.dir
 	Version   string              `json:"version"`
 }
 
@@ -73,7 +73,7 @@ type greeting struct {
 	Login *login `json:"login,omitempty"`
 	// Refusal says why the dialling end may not act as a node.
 	Refusal string `json:"refusal,omitempty"`
-	// Reverse is the address of the dialling node, if it offers connections.
+	// Reverse is the address of the dialling node, if it offers reverse connections (see reverse.go).
 	Reverse string `json:"reverse,omitempty"`
 }
 
@@ -94,7 +94,7 @@ type Mesh struct {
 	resolve            func(cluster.BrokerID) (Endpoint, bool)
 	strangersMax       func() int
 	dialLog, acceptLog *rate.Limiter
-	offering           sync.Map // the Endpoints that this node offers connections to
+	offering           sync.Map // the Endpoints that this node offers reverse connections to
 
 	mu      sync.Mutex
 	self    Identity

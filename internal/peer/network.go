@@ -24,8 +24,8 @@ func (TCP) Listen(address string) (net.Listener, error) { return net.Listen("tcp
 
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
-	// A firewall may reset only the other end. The next probe then ends this one too, where
-	// a waiting reader would sit out its timeout.
+	// A firewall may reset only the remote end. The next keepalive probe then closes this end too,
+	// so a blocked reader need not wait for its timeout.
 	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120}}
 	return d.DialContext(ctx, "tcp", address)
 }

@@ -60,7 +60,7 @@ func (p *pool) exchange(ctx context.Context, msg message) (message, error) {
 		}
 		return answer, nil
 	case <-l.ctx.Done():
-		// A cut link leaves the idle connections dead too, without a sign.
+		// A network failure silently breaks the idle connections too.
 		for idle := p.next(); idle != nil; idle = p.next() {
 			idle.end(net.ErrClosed)
 		}

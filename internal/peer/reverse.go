@@ -17,14 +17,14 @@ import (
 const reverseStream = "reverse"
 
 const (
-	// offerMax is how long an offered connection waits to be taken.
+	// offerTimeout is how long a reverse connection waits for the controller to use it.
 	offerMax = 30 * time.Second
-	// offerPause follows an offer that failed, and offerTries bounds such offers in a row.
+	// offerPause is the wait after a reverse connection fails, and offerTries bounds such failures in a row.
 	offerPause = 250 * time.Millisecond
 	offerTries = 240
 )
 
-// keepOffering offers connections to a controller until that has failed for a while. The
+// runReverseConns offers reverse connections to a controller until that has failed for a while. The
 // next stream that this node opens to the controller starts it again.
 func (m *Mesh) keepOffering(to Endpoint) {
 	if _, running := m.offering.LoadOrStore(to, true); running {
@@ -65,7 +65,7 @@ func (m *Mesh) offer(to Endpoint) bool {
 	return true
 }
 
-// expectOffers notes whether a node offers connections, as its latest greeting says. Without
+// expectReverseConns records whether a node offers reverse connections, as its latest greeting says. Without
 // an address it offers none.
 func (m *Mesh) expectOffers(from Endpoint) {
 	m.mu.Lock()
@@ -77,7 +77,7 @@ func (m *Mesh) expectOffers(from Endpoint) {
 	}
 }
 
-// offersOf returns the connections that are offered for an endpoint, or nil if it has to be dialled.
+// reverseConnsOf returns the connections that are offered for an endpoint, or nil if it has to be dialled.
 func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,8 +91,8 @@ func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
 	return m.offers[to]
 }
 
-// holdOffer keeps an offered connection until it is taken. It closes one that has waited
-// for offerMax, so that a broken link does not leave a dead one behind.
+// holdReverseConn keeps an offered connection until it is taken. It closes one that has waited
+// for offerTimeout, so that a network failure does not leave a dead connection behind.
 func (m *Mesh) holdOffer(c net.Conn, from Endpoint) {
 	select {
 	case m.offersOf(from) <- c:
@@ -103,7 +103,7 @@ func (m *Mesh) holdOffer(c net.Conn, from Endpoint) {
 	_ = c.Close()
 }
 
-// takeOffer waits for an offered connection. If none is ready, it first dials the node's port,
+// takeReverseConn waits for an offered connection. If none is ready, it first dials the node's port,
 // so that the end of its process shows at once.
 func (m *Mesh) takeOffer(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
 	select {

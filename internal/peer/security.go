@@ -16,7 +16,7 @@ const Anonymous = "User:ANONYMOUS"
 
 // Guard is what a listener demands of other nodes. The zero value admits every node.
 type Guard struct {
-	Listener string // its name, for the log
+	Listener string // the listener's name, for log messages
 	// TLS runs the server's side of a handshake and returns the certificate's principal.
 	// nil: the listener has no TLS.
 	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
@@ -36,12 +36,12 @@ type Guard struct {
 	NodesOnly bool
 }
 
-// Attempt is a caller's try to act as a node.
+// AuthAttempt is one attempt of a caller to authenticate as a node.
 type Attempt struct {
 	Remote    string
 	Principal string // empty if the caller has shown none
-	Mechanism string // that of SASL, "SSL" for a certificate, or "none"
-	Err       error  // nil: admitted
+	Mechanism string // the SASL mechanism, "SSL" for a certificate, or "none"
+	Err       error  // nil if the caller was admitted
 }
 
 // Exchange takes each token of a SASL login. The login is complete once it returns a principal
@@ -61,7 +61,7 @@ func (c Credentials) plaintext() bool { return c.TLS == nil && c.Login == nil }
 
 // Security is how a mesh connects to other nodes.
 type Security struct {
-	// Credentials returns those for an endpoint, and whether that is a controller listener.
+	// Credentials returns the credentials for an endpoint, and whether it is a controller listener.
 	// nil: plaintext.
 	Credentials func(Endpoint) (c Credentials, controller bool)
 	// Reverse returns this node's address, for which it offers connections to the
@@ -90,7 +90,7 @@ type login struct {
 	Done      bool   `json:"done,omitempty"`
 }
 
-// Causes that both ends log.
+// Handshake failures that both ends log.
 var (
 	errNeedsTLS = errors.New("the listener requires TLS, but the connection is plaintext: " +
 		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// crowdedSilence is how long a new connection may be silent on a crowded listener.
+	// crowdedFirstByteTimeout is how long a new connection may be silent on a crowded listener.
 	crowdedSilence = 500 * time.Millisecond
-	// unservedMax is how long a Kafka client waits for a node that is starting. It is
+	// startupWaitMax is how long a Kafka client waits for a node that is starting. It is
 	// then disconnected, so that it tries another broker.
 	unservedMax = time.Second
-	// unsortedMax bounds a listener's connections that no server has taken yet. More
+	// unroutedMax bounds a listener's connections that no server has taken yet. More
 	// wait in the listen queue.
 	unsortedMax = 256
-	// handshakeMax bounds a TLS handshake, from the connect on.
+	// handshakeTimeout bounds a TLS handshake, from the connect on.
 	handshakeMax = 10 * time.Second
 	// tlsHandshake is the first byte that a TLS client sends.
 	tlsHandshake = 0x16
@@ -29,7 +29,7 @@ const (
 )
 
 // Split serves the nodes that g admits on l at once, and returns a listener of the
-// remaining connections. The mesh owns l: closing the result turns away only those.
+// remaining (client) connections. The mesh owns l: closing the result turns away only clients.
 // With TLS, they have finished their handshake, and have the methods Principal and NetConn.
 func (m *Mesh) Split(l net.Listener, scope Scope, g Guard) net.Listener {
 	s := &split{mesh: m, guard: g, socket: l, scope: scope, others: make(chan net.Conn), unsorted: make(chan struct{}, unsortedMax)}
@@ -104,7 +104,7 @@ func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	limit := greetingMax
 	if s.guard.TLS != nil || s.guard.NodesOnly {
-		limit = crowdedSilence // identify goes on waiting
+		limit = crowdedSilence // after this timeout, identify continues to wait for the first byte
 	}
 	c, first, err := s.firstByte(raw, limit)
 	kept := stop()
@@ -116,7 +116,7 @@ func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 		<-s.unsorted
 		return s.identify(ctx, c)
 	case first == tlsHandshake && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
-		// A starting or stopping broker hangs up on clients. The commands then test for TLS,
+		// A starting or stopping broker hangs up on clients. The command line then probes for TLS,
 		// which is no sign of a wrong setting.
 		_ = c.Close()
 	default:
@@ -139,7 +139,7 @@ func (s *split) identify(ctx context.Context, raw net.Conn) (serve func()) {
 	switch {
 	case !stop():
 	case err != nil:
-		if !errors.Is(err, io.EOF) { // a check of the port
+		if !errors.Is(err, io.EOF) { // EOF is only a port check, such as a health probe
 			s.mesh.logRefusal(raw, &s.guard, err)
 		}
 	case first == magic:
@@ -166,7 +166,7 @@ func (s *split) decrypt(ctx context.Context, raw net.Conn) (caller, byte, error)
 	defer cancel()
 	inner, principal, err := s.guard.TLS(ctx, c)
 	if err != nil {
-		if s.guard.NodesOnly { // elsewhere the caller may be a client
+		if s.guard.NodesOnly { // on other listeners the caller may be a Kafka client
 			s.guard.audit(raw, "", certificate, err)
 		}
 		return caller{}, 0, err
@@ -184,15 +184,15 @@ type encrypted struct {
 	principal string
 }
 
-// Principal is that of the other end's certificate.
+// Principal returns the principal of the other end's certificate.
 func (e encrypted) Principal() string { return e.principal }
 
 // NetConn returns the socket under TLS.
 func (e encrypted) NetConn() net.Conn { return e.socket }
 
-// firstByte waits for a connection's first byte. A node gives up after greetingMax, so only
+// firstByte waits for a connection's first byte. A node gives up after greetingTimeout, so only
 // a Kafka client is silent for longer. On a crowded listener the wait ends early, so
-// that silent clients neither delay other connections nor lose their place.
+// that silent clients neither delay other connections nor get evicted.
 func (s *split) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
 	for range limit / crowdedSilence {
 		c, first, err = peekWithin(raw, crowdedSilence)
@@ -216,7 +216,7 @@ func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
 }
 
 // pass waits for Accept to take c. A server at its connection limit may take long.
-// A full queue would then lock the other nodes out, so c gives up its place.
+// A full queue would then lock the other nodes out, so c is dropped in that case.
 func (s *split) pass(ctx context.Context, c net.Conn) bool {
 	for {
 		select {
@@ -248,7 +248,7 @@ func peek(c net.Conn) (net.Conn, byte, error) {
 	closed := false
 	raw, err := socket.SyscallConn()
 	if err == nil {
-		// The next read meets any error other than "not yet" again.
+		// Errors other than "would block" can be ignored here: the next read returns them again.
 		err = raw.Read(func(fd uintptr) bool {
 			n, _, err := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
 			closed = n == 0 && err == nil

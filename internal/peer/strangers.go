@@ -7,10 +7,10 @@ import (
 	"strandline/internal/connlimit"
 )
 
-// strangersMax bounds a listener's connections that are not served yet.
+// pendingLimit bounds a listener's connections that are not served yet.
 const strangersMax = 1024
 
-// LimitStrangers lowers the number of connections that a listener holds before they are
+// LimitPendingConns lowers the number of connections that a listener holds before they are
 // served, for want of descriptors. limit must return at least 1. Call it before Split.
 func (m *Mesh) LimitStrangers(limit func() int) {
 	m.strangersMax = func() int { return min(strangersMax, limit()) }
@@ -20,8 +20,8 @@ func (m *Mesh) LimitStrangers(limit func() int) {
 // At the limit the oldest ends, so connections that stall cannot lock the nodes out.
 type strangers struct{ connlimit.List }
 
-// enter returns a context that ends when the connection has lost its place. The
-// connections that give way are closed when it returns, so their descriptors are free.
+// track adds c, and returns a context that ends when c is evicted. Older connections
+// that c evicts are closed before track returns, so their descriptors are free.
 func (s *strangers) enter(parent context.Context, c io.Closer, limit int) (ctx context.Context, leave func()) {
 	ctx, end := context.WithCancel(parent)
 	remove, _ := s.Add(limit, 0, func() {

@@ -48,7 +48,7 @@ func (m *Mesh) welcome(ctx context.Context, c caller, scope Scope, g *Guard) (se
 		m.expectOffers(origin)
 	}
 	if writeFrame(c.conn, answer) != nil || answer.Stream == "" || !stop() {
-		_ = c.conn.Close() // ends its watch
+		_ = c.conn.Close() // also stops the Guard.Watch of the connection's login
 		return nil
 	}
 	return func() { h.serve(c.conn, hello.Identity) }
@@ -95,7 +95,7 @@ func (g *Guard) admit(ctx context.Context, c *caller, hello *greeting) error {
 	return err
 }
 
-// certificate stands for the mechanism of a caller that TLS identifies.
+// certificateMechanism is the mechanism name for a caller that a TLS certificate identifies.
 const certificate = "SSL"
 
 func (g *Guard) audit(c net.Conn, principal, mechanism string, err error) {

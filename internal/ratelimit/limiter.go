@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// sliceSeconds is how much of the rate one slice gets, and how much an idle limiter saves up.
+	// sliceSeconds is how many seconds' worth of bytes a Slice has, and an idle limiter may save up.
 	sliceSeconds = 0.1
 	// timerMaxSeconds keeps a huge debt from overflowing a time.Duration.
 	timerMaxSeconds = 3600
@@ -19,8 +19,8 @@ const (
 type Limiter struct {
 	mu     sync.Mutex
 	rate   float64   // bytes per second; 0: no limit
-	debt   float64   // bytes that time has not paid for; negative after an idle time
-	waited float64   // seconds, summed over all turns
+	debt   float64   // bytes granted ahead of the rate; negative after an idle time
+	waited float64   // seconds spent waiting, summed over all turns
 	at     time.Time // when debt and waited were last brought up to date
 	queue  []*Turn
 	timer  *time.Timer
@@ -144,7 +144,7 @@ func (t *Turn) Wait(ctx context.Context) error {
 
 // Settle charges the bytes that were moved instead of those that the turn was taken
 // for. A turn that still waits leaves the queue. Only the first call counts, and a turn
-// that moved just its bytes needs none.
+// that moved exactly its requested bytes needs no call.
 func (t *Turn) Settle(moved int64) {
 	l := t.limiter
 	l.update(func() {

@@ -38,7 +38,7 @@ func Read(name string) (string, error) {
 	return Decode(data)
 }
 
-// Decode is Text for settings and secrets. It reads what is not UTF-8 as Windows-1252,
+// Decode is like Text, for settings and secrets. It reads what is not UTF-8 as Windows-1252,
 // which covers Latin-1, the encoding of Kafka's files.
 func Decode(data []byte) (string, error) {
 	text, err := Text(data)

@@ -166,7 +166,7 @@ func (r *Reader) String() string {
 
 // Count reads the length of a list of which every element takes at least
 // elementBytes (at least 1) bytes, so that no length asks for more memory than
-// the input pays for.
+// the size of the input justifies.
 func (r *Reader) Count(elementBytes int) int {
 	n := r.Uint()
 	if n > uint64(r.Rest()/elementBytes) {

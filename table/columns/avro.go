@@ -16,7 +16,7 @@ import (
 	"strandline/schema/format"
 )
 
-// ofAvro returns the shape of an Avro schema.
+// avroShape returns the shape of an Avro schema.
 func ofAvro(schema *avro.Schema) *Shape {
 	names := &avroNames{map[string]*node{}, shapeBudget()}
 	root := names.node(schema.Root(), "")
@@ -67,7 +67,7 @@ func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
 		if t := names.nodes[s.Type]; t != nil {
 			return t
 		}
-		return leaf(kindString) // its values fail as a conflict
+		return leaf(kindString) // values of this type then fail to convert
 	}
 	t := &node{kind: k, name: s.Type, avro: unnamed, precision: s.Precision, scale: s.Scale}
 	if logical, known := avroLogicalKinds[s.LogicalType]; known && s.OkLogicalType() {
@@ -110,7 +110,7 @@ func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
 	return t
 }
 
-// avro converts what the library has decoded.
+// avroValue converts a value that the Avro library has decoded.
 func (d *decoding) avro(t *node, decoded any) (value, error) {
 	switch x := decoded.(type) {
 	case nil:

@@ -11,13 +11,13 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// What a row's budget pays for a place in a column, also a null one, and for a converted value.
+// Bytes charged to a row's budget for each cell, even a null one, and for each converted value.
 const cellBytes, convertedBytes = 8, 32
 
 var errNoColumn = fmt.Errorf("no column holds the value: %w", errTooWide)
 
 // conversion gives decoded values the form of their columns. Arrow cannot take back half a row, so
-// that happens before anything is written. A converted struct has only the kids that are not null.
+// that happens before anything is written. A converted struct has only the children that are not null.
 type conversion struct {
 	decoding
 	routes  map[route][][]*column // the columns to try for each field of a struct, or for a branch
@@ -79,7 +79,7 @@ func (x *conversion) converted(n int) (value, bool) {
 	return x.room(n), true
 }
 
-// record leaves out a field that has no column, and notes the loss.
+// convertRecord converts a struct. It omits a field that has no column, and records the loss.
 func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
 	holders, known := x.routes[route{c, t}]
 	if !known {
@@ -94,7 +94,7 @@ func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
 		if !ok || !v.kids[i].set {
 			continue
 		}
-		if h, of := holders[i], f.plain(); h != nil && h[0].holdsAll(of) && h[0].admits(of, of) { // most fields
+		if h, of := holders[i], f.plain(); h != nil && h[0].holdsAll(of) && h[0].admits(of, of) { // the fast path, which most fields take
 			v.kids[i].at = h[0].at
 			out.kids = append(out.kids, v.kids[i])
 		} else if kid, held := x.first(holders[i], f.node, f.node, &v.kids[i]); held {
@@ -104,7 +104,7 @@ func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
 		}
 	}
 	if v.more && t.json && len(x.reader(c).index) > len(t.fields) {
-		// Other versions of the schema may have given those properties columns.
+		// Properties that this schema lacks may have columns from other versions of the schema.
 		all, _ := x.reread(c, v.bytes)
 		for _, kid := range all.kids {
 			if _, known := t.index[c.kids[kid.at].Field]; !known {

@@ -27,7 +27,7 @@ const (
 
 var errTooWide = errors.New("the schema needs too many columns, or their names are too long")
 
-// Initial returns the schema to create a table with. It needs no labels, because a catalog chooses new field ids.
+// InitialSchema returns the schema of a new table. It has no column labels, because a catalog chooses new field ids.
 func Initial() *iceberg.Schema {
 	l := Open(iceberg.NewSchema(0), 0, "", nil)
 	l.extension(math.MaxInt).fields(l.root, firstOwn, true)
@@ -35,8 +35,8 @@ func Initial() *iceberg.Schema {
 	return schema
 }
 
-// Extend adds the table's own columns, and a column for every value that the shapes allow. It
-// widens columns as Iceberg allows, and never drops or narrows one. A shape that passes its
+// Extend adds the built-in columns, and a column for every value that the shapes allow. It
+// widens columns as Iceberg allows, and never drops or narrows one. A shape that exceeds its
 // budget changes nothing, so it leaves room for others.
 func (l *Layout) Extend(shapes ...*Shape) {
 	l.extension(math.MaxInt).fields(l.root, own, true)
@@ -59,7 +59,7 @@ func (l *Layout) Extend(shapes ...*Shape) {
 type extension struct {
 	*Layout
 	budget    format.Budget
-	before    map[*column]column // of the columns that may have changed
+	before    map[*column]column // the earlier state of each column that may have changed
 	path      []*node
 	pathBytes int
 }
@@ -123,7 +123,7 @@ func (e *extension) cover(columns []*column, t, among *node) bool {
 	}
 	columns = candidates(columns, t)
 	for i, c := range columns {
-		// A column must not begin to take the values that a further one has taken so far.
+		// A column must not begin to take values that a later column of its field has taken so far.
 		fixed := (c.kind.numeric() || c.kind >= kindList) && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], func(later *column) bool {
 			return later.Further && (later.kind == c.kind || later.kind.numeric() && c.kind.numeric())
 		})
@@ -168,8 +168,8 @@ func (e *extension) adapt(c *column, t, among *node, fixed bool) bool {
 	return true
 }
 
-// learn completes a label that is older than its column's type name or kind of text. If several
-// branches of a union may be the column's type, none gets it.
+// completeLabel fills in the Avro type name or kind of text that an older label lacks. If several
+// branches of a union may be the column's type, it records none of them.
 func (e *extension) learn(c *column, t, among *node, fixed bool) {
 	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.asJSON(c, t)) {
 		if t.kind != kindString {

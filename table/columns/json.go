@@ -18,7 +18,7 @@ import (
 	"strandline/schema/format"
 )
 
-// ofJSON returns the shape of a JSON Schema. Its compact text gives the order of the properties.
+// jsonShape returns the shape of a JSON Schema. Its compact text gives the order of the properties.
 // The decoder checks types and additionalProperties, and no other constraint.
 func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
 	j := &jsonNodes{places(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
@@ -42,7 +42,7 @@ func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
 	return shape.within(&j.budget)
 }
 
-// places returns where each name first has an object as its value.
+// namePositions returns the position in the JSON text at which each key first has an object as its value.
 func places(compactText string) map[string]int {
 	first, in := map[string]int{}, jsontext.NewDecoder(strings.NewReader(compactText), jsontext.AllowDuplicateNames(true))
 	for token, err := in.ReadToken(); err == nil; token, err = in.ReadToken() {

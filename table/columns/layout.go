@@ -22,11 +22,11 @@ type label struct {
 	Avro []string `json:"avro,omitempty"`
 	// Text is the kind of the values in a string column: string, JSON or time.
 	Text string `json:"text,omitempty"`
-	// Spread is for the whole table, at id 0. It says that a record's fields have become columns.
+	// Spread says that a record's fields have become top-level columns. Only the table's label, at id 0, has it.
 	Spread bool `json:"spread,omitempty"`
 }
 
-// source is a field of a schema, or one of the table's own.
+// source identifies what fills a column: a field of a schema, or a built-in field.
 type source struct {
 	Field string `json:"field,omitempty"`
 	Own   bool   `json:"own,omitempty"`
@@ -34,17 +34,17 @@ type source struct {
 
 const unnamed, anyName = "-", "*"
 
-// column is a column at any level. Its kids are like the fields of a node.
+// column is a column at any level. Its children are like the fields of a node.
 type column struct {
 	iceberg.NestedField
 	label
 	kind  kind
-	at    int32 // among its parent's kids
+	at    int32 // the column's index among its parent's children
 	kids  []*column
-	cells int // the columns within it, at all levels
+	cells int // the number of nested columns, at all levels
 
-	holders map[source][]*column // the kids of each field, the oldest first
-	taken   map[string]*column   // the kids by their names in lower case
+	holders map[source][]*column // the child columns of each field, the oldest first
+	taken   map[string]*column   // the children by their names in lower case
 }
 
 func (c *column) adopt(kid *column) {
@@ -52,7 +52,7 @@ func (c *column) adopt(kid *column) {
 		c.holders, c.taken = map[source][]*column{}, map[string]*column{}
 	}
 	if !kid.Further && !kid.Own {
-		delete(c.holders, kid.source) // a writer without labels has replaced a renamed column
+		delete(c.holders, kid.source) // an earlier release, which kept no labels, has replaced a renamed column
 	}
 	kid.at, c.kids = int32(len(c.kids)), append(c.kids, kid)
 	c.holders[kid.source], c.taken[strings.ToLower(kid.Name)] = append(c.holders[kid.source], kid), kid
@@ -69,7 +69,7 @@ type Layout struct {
 // its schemas. A column without a label gets one from its first name and comment.
 func Open(schema *iceberg.Schema, lastID int, labels string, history []*iceberg.Schema) *Layout {
 	var stored map[int]label
-	_ = json.Unmarshal([]byte(labels), &stored) // a table may have none
+	_ = json.Unmarshal([]byte(labels), &stored) // a table may have no labels
 	history = slices.SortedFunc(slices.Values(history), func(a, b *iceberg.Schema) int { return cmp.Compare(a.ID, b.ID) })
 	var read func(f iceberg.NestedField, depth int) *column
 	read = func(f iceberg.NestedField, depth int) *column {
@@ -146,7 +146,7 @@ func (c *column) save(labels map[int]label) iceberg.NestedField {
 	return f
 }
 
-// Own returns one of the table's own columns, such as Timestamp, as it is now. It is zero if it was dropped.
+// BuiltinColumn returns the current state of a built-in column, such as Timestamp. It is zero if it was dropped.
 func (l *Layout) Own(name string) iceberg.NestedField {
 	if found := l.root.holders[source{name, true}]; found != nil {
 		return found[0].NestedField

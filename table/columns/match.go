@@ -19,7 +19,7 @@ func (l *Layout) spreads(t, root *node) bool {
 	return t.kind == kindStruct && l.root.Spread && !wrapped
 }
 
-// holdersOf returns the columns of a field. A field without any takes the column that a user has renamed for it.
+// columnsOf returns the columns of a field. A field without any takes the column that a user has renamed for it.
 func (c *column) holdersOf(s source, record *node) []*column {
 	kid := c.taken[strings.ToLower(s.Field)]
 	if c.holders[s] == nil && !s.Own && kid != nil && kid.Name == s.Field && !kid.Own && !kid.Further &&
@@ -40,7 +40,7 @@ func candidates(columns []*column, t *node) []*column {
 	return slices.Concat(columns[i:i+1], columns[:i], columns[i+1:])
 }
 
-// admits keeps Avro's named types apart. t is among, or a branch of it.
+// acceptsAvroName reports whether t's Avro name suits the column. among is t itself, or the union that contains t.
 func (c *column) admits(t, among *node) bool {
 	if t.avro == "" || c.kind == kindUnion || c.Avro == nil && !t.named() {
 		return true
@@ -80,7 +80,7 @@ func (c *column) holdsAll(t *node) bool {
 		c.kind == kindLong && t.kind == kindInt || c.kind == kindDouble && t.kind == kindFloat || c.kind == kindBinary && t.kind == kindString
 }
 
-// widensTo follows Iceberg's rules.
+// widensTo reports whether Iceberg allows promoting the column's type to t.
 func (c *column) widensTo(t *node) bool {
 	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
 		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() < t.precision

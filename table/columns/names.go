@@ -11,7 +11,7 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// The first names of the columns that other packages read. Layout.Own follows a rename.
+// The initial names of the built-in columns that other packages read. Layout.BuiltinColumn follows a rename.
 const (
 	Partition = "_kafka_partition"
 	Timestamp = "_timestamp"
@@ -38,7 +38,7 @@ var own = &node{kind: kindStruct, fields: []field{
 	{"_message_type", leaf(kindString)},
 }}
 
-// firstOwn has those that need no label. In a table without labels, a later name may belong to a schema's field.
+// originalBuiltins has the built-in columns that predate labels. Without labels, a newer one's name may be a schema's field.
 var firstOwn = &node{kind: kindStruct, fields: own.fields[:10]}
 
 // whole is the field for a value that is not a record.
@@ -64,7 +64,7 @@ func isReserved(name string) bool {
 
 func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
-// printable replaces dots too, because Iceberg joins nested names with them.
+// sanitizeName makes a name fit for a column. It replaces dots too, because Iceberg joins nested names with them.
 func printable(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '.' || !unicode.IsPrint(r) {
@@ -74,7 +74,7 @@ func printable(name string) string {
 	}, cmp.Or(name, "_"))
 }
 
-// CheckPartitionName refuses a name that the partition's column can have in no table.
+// CheckPartitionName refuses a name that is never valid for the Kafka partition column.
 func CheckPartitionName(name string) error {
 	switch {
 	case name != printable(name):
@@ -87,7 +87,7 @@ func CheckPartitionName(name string) error {
 
 // NamePartition renames the partition's column, after the last Extend. With "" it keeps its name.
 func (l *Layout) NamePartition(name string) error {
-	// A writer without labels adds a second column after a rename.
+	// An earlier release, which kept no labels, adds a second column after a rename.
 	found := l.root.holders[source{Partition, true}]
 	c := found[len(found)-1]
 	if l.root.taken[strings.ToLower(name)] != nil && !strings.EqualFold(c.Name, name) {

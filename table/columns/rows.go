@@ -17,22 +17,22 @@ import (
 	"strandline/schema/format"
 )
 
-// Reading says how to read a record's value. With neither Shape nor Err, the value has no schema.
+// EncodedValue is a record's value with the schema to decode it. With neither Shape nor Err, it has no schema.
 type Reading struct {
-	SchemaID int32 // 0 if the value is not framed
+	SchemaID int32 // 0 if the value has no schema registry header
 	Shape    *Shape
-	Payload  []byte // the value without its frame
-	Err      error  // why the value has no shape
+	Payload  []byte // the value without its schema registry header
+	Err      error  // why the value's schema is unusable
 }
 
 // Rows collects rows for one schema of a table.
 type Rows struct {
 	layout  *Layout
 	builder *array.RecordBuilder
-	count   int         // since the last Take
-	own     [][]*column // for each field of own
+	count   int         // rows added since the last TakeBatch
+	own     [][]*column // the columns for each field of builtinColumns
 	conversion
-	// Bytes estimates the memory of the rows since the last Take.
+	// Bytes estimates the memory of the rows added since the last TakeBatch.
 	Bytes int
 }
 
@@ -56,7 +56,7 @@ func (r *Rows) Take() arrow.RecordBatch {
 	return r.builder.NewRecordBatch()
 }
 
-// errorBytesMax bounds a reason, which may quote the record.
+// errorBytesMax bounds the text of the _error column, which may quote the record.
 const errorBytesMax = 500
 
 // Add appends the row of a record, and reports whether the record is bad.
@@ -89,7 +89,7 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 		{set: name != "", bytes: []byte(name)},
 	})
 	r.count++
-	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // these values do not expand
+	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // built-in values need no limit, since they do not expand
 	for i, f := range own.fields {
 		for _, c := range r.own[i] {
 			if c.holdsAll(f.node) {
@@ -145,7 +145,7 @@ func (r *Rows) decode(reading Reading) (_ []value, name string, err error) {
 	return append([]value{v}, fields.kids...), name, nil
 }
 
-// writeFields brings each of the columns to a length, with its first value among fields or with a null.
+// writeFields fills each column up to length, with the column's first value in fields or with a null.
 func writeFields(builder func(int) array.Builder, columns, length int, fields []value) {
 	for i := range fields {
 		if b := builder(int(fields[i].at)); b.Len() < length {

@@ -52,22 +52,22 @@ func (k kind) numeric() bool { return k >= kindInt && k <= kindDecimal }
 // node is a type of a writer's schema. A recursive schema makes a cycle of nodes.
 type node struct {
 	kind             kind
-	name             string // as a branch of a union
+	name             string // the type's name when it is a branch of a union
 	precision, scale int
 	// fields are those of a struct, the branches of a union, the element of a list, or the key
 	// and value of a map.
 	fields []field
 
 	avro    string         // for Avro, the name of a record, an enum or a fixed, and else unnamed
-	aliases []string       // of that name, without namespaces
+	aliases []string       // aliases of the Avro name, without namespaces
 	json    bool           // the type is from a JSON Schema
-	index   map[string]int // of the fields, for JSON objects and Avro unions
+	index   map[string]int // positions in fields by name, for JSON objects and Avro unions
 	closed  bool           // a JSON object that allows no other properties
 	// optional is the one branch of an Avro union beside null. Only the decoder sees the union.
 	optional *node
 }
 
-// plain looks through an optional type.
+// unwrapOptional returns the non-null branch of an optional type, or else t.
 func (t *node) plain() *node { return cmp.Or(t.optional, t) }
 
 func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
@@ -75,7 +75,7 @@ func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
 // keepsText reports whether a value has its JSON text in bytes.
 func (t *node) keepsText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
 
-// branches returns those of a union, or else the type itself.
+// branches returns the branches of a union, or else the type itself.
 func (t *node) branches() []field {
 	if t.kind == kindUnion {
 		return t.fields
@@ -90,11 +90,11 @@ type field struct {
 
 func leaf(k kind) *node { return &node{kind: k, name: k.String()} }
 
-// value is a decoded value. Its node says which fields count.
+// value is a decoded value. The kind of its type decides which fields are used.
 type value struct {
 	set  bool
 	more bool  // a JSON object has properties that its schema lacks
-	at   int32 // after conversion, its column within a struct
+	at   int32 // after conversion, the index of the value's column within its struct
 	// n holds a boolean, an integer, days, microseconds, the low half of a decimal, or the index
 	// of a union's branch.
 	n, high int64
@@ -106,7 +106,7 @@ type value struct {
 func integer(n int64) value { return value{set: true, n: n} }
 func text(s string) value   { return value{set: true, bytes: []byte(s)} }
 
-// blob is null for nil.
+// bytesValue wraps b as a value, which is null if b is nil.
 func blob(b []byte) value { return value{set: b != nil, bytes: b} }
 
 func boolean(b bool) value {
@@ -141,7 +141,7 @@ type Shape struct {
 	decode   func(d *decoding, payload []byte) (value, error)
 }
 
-// Of returns the shape of a schema. Its decoder takes what Schema.Body returns, as message does.
+// ShapeOf returns the shape of a schema. message, and the payloads to decode, come from Schema.Body.
 func Of(schema *format.Schema, message protoreflect.MessageDescriptor) *Shape {
 	switch schema.Type() {
 	case format.Avro:
@@ -170,12 +170,12 @@ func Messages(schema *format.Schema, most int) (shapes []*Shape) {
 	return shapes
 }
 
-// shapeBudget is for reading one schema as nodes.
+// shapeBudget returns the limits on converting one schema to nodes.
 func shapeBudget() format.Budget {
 	return format.NewBudget(format.MaxValueItems, format.MaxValueBytes, errTooWide)
 }
 
-// within returns the shape, or one that refuses every value if reading the schema has passed its budget.
+// rejectIfOverBudget returns s, or a shape that refuses every value if reading the schema exceeded its budget.
 func (s *Shape) within(budget *format.Budget) *Shape {
 	if err := budget.Spend(0, 0); err != nil {
 		return &Shape{root: leaf(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
@@ -191,7 +191,7 @@ type shapeKey struct {
 	message protoreflect.MessageDescriptor
 }
 
-// Read prepares the payload of a framed value.
+// Read pairs the payload that follows a schema id with the shape of its schema.
 func (known Shapes) Read(id int32, schema *format.Schema, payload []byte) Reading {
 	message, body, err := schema.Body(payload)
 	if err != nil {
@@ -231,7 +231,7 @@ func (d *decoding) spend(values, bytes int) error {
 	return d.budget.Spend(values, bytes)
 }
 
-// orNull pays for a scalar. One that is outside its type's range becomes null, so the row's other fields stay.
+// orNull charges a scalar to the budget. An out-of-range value becomes null, so the row keeps its other fields.
 func (d *decoding) orNull(v value, err error) (value, error) {
 	if d.lost == nil {
 		d.lost = err
@@ -239,7 +239,7 @@ func (d *decoding) orNull(v value, err error) (value, error) {
 	return v, d.spend(0, len(v.bytes))
 }
 
-// in names the field that has just been decoded, in its failure or its loss.
+// attributeToField adds the name of the field just decoded to err, or to d.lost.
 func (d *decoding) in(name string, err error) error {
 	if err == nil && d.lost == nil {
 		return nil
@@ -248,7 +248,7 @@ func (d *decoding) in(name string, err error) error {
 	return inField(name, err)
 }
 
-// nested returns a value with n null kids.
+// nested returns a value with n null children.
 func (d *decoding) nested(n int) (value, error) {
 	if err := d.spend(n, n*cellBytes); err != nil {
 		return value{}, err
@@ -256,7 +256,7 @@ func (d *decoding) nested(n int) (value, error) {
 	return d.room(n), nil
 }
 
-// room is nested without the limit.
+// allocNested returns a value with n null children, without charging the budget.
 func (d *decoding) room(n int) value {
 	if len(d.arena)+n > cap(d.arena) {
 		d.arena = make([]value, 0, max(n, 4096))
@@ -328,11 +328,11 @@ func comma(out []byte, i int) []byte {
 }
 
 func quote(out []byte, s string) []byte {
-	out, _ = jsontext.AppendQuote(out, s) // it replaces what is not UTF-8
+	out, _ = jsontext.AppendQuote(out, s) // AppendQuote replaces invalid UTF-8, so its error does not matter
 	return out
 }
 
-// scalarText also reports whether JSON takes the text without quotes.
+// scalarText formats a scalar, and reports whether JSON takes the text without quotes.
 func scalarText(t *node, v *value) (_ string, bare bool) {
 	switch t.kind {
 	case kindBool:

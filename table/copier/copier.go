@@ -23,9 +23,9 @@ type Config struct {
 	Flags     *client.Flags
 	Warehouse *warehouse.Warehouse
 	Codec     *serde.Codec
-	// Plain, if set, replaces the schema that a table remembers.
+	// Plain, if set, replaces the table's stored JSON Schema for values without a schema id.
 	Plain Plain
-	// PartitionColumn, if set, renames the column with the partition. A Copier does that once, so two never take turns.
+	// PartitionColumn, if set, renames the partition column. A Copier does that once, so two cannot keep undoing each other.
 	PartitionColumn string
 
 	Interval                          time.Duration
@@ -48,7 +48,7 @@ type Copier struct {
 	signal context.Context
 	// started says that the topic and the table have answered once.
 	started bool
-	// goal holds the ends that an overtaken session was to reach.
+	// goal holds the end offsets that a session was to reach when another writer committed first.
 	goal  *rules.Log
 	waits map[step]*wait
 	// abandoned counts the steps that never returned.
@@ -98,7 +98,7 @@ func endsSession(err error) bool {
 	return errors.Is(err, errOvertaken) || errors.Is(err, errStuck) || errors.Is(err, warehouse.ErrReplaced)
 }
 
-// step is a kind of work that can wait. Its text completes "waiting to".
+// step is a kind of work that is retried. Its text completes the log message "waiting to".
 type step string
 
 const (
@@ -115,7 +115,7 @@ type wait struct {
 	failures      int
 }
 
-// quietConflicts is how often a commit follows a conflict at once, before that counts as waiting.
+// immediateConflictRetries is how often a conflicting commit is retried without a pause.
 const quietConflicts = 5
 
 // patiently repeats do until it succeeds or the table must stop.
@@ -132,8 +132,8 @@ func (c *Copier) patiently(s step, do func() error) error {
 	}
 }
 
-// stuckMinutes is how long the first step that is abandoned may take. Each one doubles the limit,
-// so that work that is only slow ends at last.
+// stuckMinutes is how long a step may run before it is abandoned. Each abandoned step doubles the limit,
+// so that work that is merely slow finishes eventually.
 const stuckMinutes = 5
 
 // bounded runs one attempt, which counts as waiting after a minute. It also covers calls that ignore
@@ -166,7 +166,7 @@ func (c *Copier) pause(s step) {
 	client.Pause(c.signal, backoff.Pause(c.waits[s].failures-1, 100*time.Millisecond, 3*time.Second))
 }
 
-// note records the result of an attempt. It returns an error if waiting is no longer the answer.
+// recordAttempt records the result of an attempt. It returns an error if the step must not be retried.
 func (c *Copier) note(s step, began time.Time, err error) error {
 	switch failure := c.topic.Conn.Failure(); {
 	case err == nil:
@@ -189,7 +189,7 @@ func (c *Copier) note(s step, began time.Time, err error) error {
 	return nil
 }
 
-// track keeps the log and the metric of waiting. It returns nil after a success.
+// trackWaiting logs a failing step and updates the waiting metric. It returns nil after a success.
 func (c *Copier) track(s step, began time.Time, err error) *wait {
 	w := c.waits[s]
 	switch {
@@ -214,7 +214,7 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 	if err == nil {
 		return nil
 	}
-	// A change of leader passes within moments, and is not worth a line.
+	// A leader change is over within moments, and is not worth a log line.
 	if w.failures++; time.Since(w.logged) >= time.Minute && (s != reading || time.Since(w.since) > 2*time.Second) {
 		c.log.Warn("waiting to "+string(s), "error", client.Explain(err))
 		w.logged = time.Now()
@@ -222,7 +222,7 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 	return w
 }
 
-// isMistake reports an error that points at the command line or at missing rights.
+// isUserError reports an error that points at the command line or at missing rights.
 func isMistake(err error) bool {
 	for _, class := range []error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrInvalidKey} {
 		if errors.Is(err, class) {

@@ -10,8 +10,8 @@ import (
 	"strandline/table/source"
 )
 
-// pass stops the table at gaps, or records them (T7). The commit before that keeps what was read.
-// It also shows whether another process is past the gaps, having read those records in time.
+// handleGaps stops the table at gaps, or records them (T7). It first commits what was read.
+// That commit also shows whether another process is past the gaps, having read those records in time.
 func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.commit(ctx); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
 	return errAgain
 }
 
-// findCut lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
+// findTruncation lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
 // tell that offset, because they repeat after disks were restored. It reports whether it met such a record.
 func (s *session) findCut(ctx context.Context, gap *rules.Gap, log rules.Log) (lacks bool, err error) {
 	i, reader := gap.Partition, s.topic.Read(s.pending.from)
@@ -78,7 +78,7 @@ func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error
 	return rules.Gaps{gap}
 }
 
-// checkHoles decides about the offsets that a chunk passes without a record.
+// checkHoles decides whether offsets without a record in a chunk are harmless, or a gap in the table.
 func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
 	p, hole := &s.pending, chunk.Hole
 	if hole == nil {
@@ -88,7 +88,7 @@ func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
 		err := s.patiently(reading, func() error {
 			cleanup, err := s.topic.Cleanup(ctx)
 			if p.cleanup = &cleanup; client.Denied(err) {
-				return nil // each hole is then a gap
+				return nil // without the cleanup settings, every missing offset counts as a gap
 			}
 			return err
 		})

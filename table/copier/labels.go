@@ -10,7 +10,7 @@ import (
 	"strandline/table/columns"
 )
 
-// label shows a table without labels the schemas of its rows, before any new one. Its columns
+// backfillLabels derives missing column labels from the schemas of a table's existing rows. The columns
 // alone do not say which Avro record they hold, or whether their text is JSON.
 func (s *session) label(ctx context.Context) error {
 	if s.table.Labelled() {

@@ -21,16 +21,16 @@ import (
 
 // These bound the memory. The tables of a process share heldBytes and openBytes.
 const (
-	heldBytes   = 32 << 20  // records that are not in a file yet
-	openBytes   = 128 << 20 // files that are not uploaded yet
-	batchBytes  = 2 << 20   // one Arrow batch
-	recordBytes = 300       // a record's structures
+	heldBytes   = 32 << 20  // limit on records that are not in a file yet
+	openBytes   = 128 << 20 // limit on files that are not uploaded yet
+	batchBytes  = 2 << 20   // limit on one Arrow batch
+	recordBytes = 300       // estimated memory overhead of one record
 	headerBytes = 48
 	heldDays    = 5000
 	openFiles   = 4
 	shapesMax   = 1000
 
-	// So many bytes of records, or so many files, are committed before the interval ends.
+	// Reaching either of these limits triggers a commit before the interval ends.
 	commitBytes = 512 << 20
 	commitFiles = 2000
 )
@@ -39,7 +39,7 @@ const (
 type pending struct {
 	from, to rules.Position
 	gaps     rules.Gaps
-	cleanup  *rules.Cleanup // nil until a hole needs it
+	cleanup  *rules.Cleanup // the topic's cleanup settings; nil until offsets without a record are met
 
 	held      map[rules.Day][]heldRecord
 	heldBytes int
@@ -62,7 +62,7 @@ func newPending(from rules.Position) pending {
 
 func (p *pending) full() bool { return p.bytes >= commitBytes || len(p.uploaded) >= commitFiles }
 
-// share returns one table's part of a bound.
+// perTableLimit returns one table's share of a memory limit of the process.
 func (s *session) share(bytes int) int { return bytes / min(s.Tables, 16) }
 
 func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
@@ -110,13 +110,13 @@ func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
 	return nil
 }
 
-// resolve fails only if the registry cannot answer now. A bad record is a Reading with Err.
+// resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's Err.
 func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, error) {
 	id, payload, framed := serde.Split(value)
 	if value == nil {
 		return columns.Reading{}, nil
 	}
-	// No registry gives the id 0, but most small numbers of 8 bytes look as if they had it.
+	// No registry assigns the id 0, but most small 8-byte numbers look like a header with that id.
 	if !framed || id == 0 {
 		return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
 	}
@@ -162,7 +162,7 @@ func (s *session) flush(ctx context.Context) error {
 	if p.heldBytes = 0; len(p.held) == 0 {
 		return nil
 	}
-	// In the order of their ids, so that the columns do not depend on the order of the records.
+	// Add schemas in the order of their ids, so that the columns do not depend on the order of the records.
 	ids := map[*columns.Shape]int32{}
 	for _, records := range p.held {
 		for i, r := range records {
@@ -230,7 +230,7 @@ func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Da
 	return nil
 }
 
-// closeFiles uploads open files until the rest are within the bounds.
+// closeFiles uploads open files until those still open are within the given limits.
 func (s *session) closeFiles(ctx context.Context, files int, bytes int64) error {
 	p := &s.pending
 	for _, f := range p.open {

@@ -13,14 +13,14 @@ import (
 // Each metadata file repeats the table's schema, so the table holds tooLarge in place of a long one.
 const plainBytesMax, tooLarge = 64 << 10, "too large"
 
-// Plain is a JSON Schema for values without a frame. The zero value is none.
+// PlainSchema is a JSON Schema for values without a schema id. The zero value means no schema.
 type Plain struct {
 	shape *columns.Shape
-	// stored is the text that a table remembers.
+	// stored is the schema text that is kept in the table's properties.
 	stored string
 }
 
-// ParsePlain refuses a schema that gives no columns.
+// ParsePlainSchema refuses a schema that gives no columns.
 func ParsePlain(text string) (Plain, error) {
 	schema, err := format.Parse(format.Source{Type: format.JSON, Text: text})
 	if err != nil {
@@ -36,7 +36,7 @@ func ParsePlain(text string) (Plain, error) {
 	return p, nil
 }
 
-// choosePlain stores the command's schema in the table, or else takes the table's.
+// choosePlainSchema stores the command's schema in the table, or else takes the table's.
 func (s *session) choosePlain(ctx context.Context) (err error) {
 	s.plain = s.Plain
 	switch stored := s.table.PlainSchema(); {

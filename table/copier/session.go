@@ -18,11 +18,11 @@ type session struct {
 	*Copier
 	table  *warehouse.Table
 	reader *source.Reader
-	// first is the topic as the session found it. Its ends are the goal of the first copy.
+	// first is the topic's state when the session began. The initial copy runs up to its end offsets.
 	first    rules.Log
 	caughtUp bool
-	hadRead  []bool // by partition: the table may have had rows of it before the session
-	// The position is complete as of endsMs once it has reached ends.
+	hadRead  []bool // by partition: whether the table may have had rows before this session
+	// ends are the topic's end offsets at the Unix time endsMs. A position that reaches them is complete as of then.
 	ends   []int64
 	endsMs int64
 
@@ -31,7 +31,7 @@ type session struct {
 	plain   Plain
 
 	committed      time.Time
-	stalled        time.Duration // spent asking in vain for records that the topic has
+	stalled        time.Duration // time spent fetching without getting records that the topic has
 	shown          rules.Position
 	usesRegistry   bool
 	warnedOfFrames bool
@@ -46,7 +46,7 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	// Beside a faster writer, this one might never be the first to commit.
+	// Stop if the table has reached the goal: a faster writer might win every commit.
 	if goal, stored := c.goal, s.pending.from; c.ExitAtEnd && goal != nil && goal.TopicID == stored.TopicID && stored.Lag(goal.Ends) == 0 {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (s *session) openTable(ctx context.Context) error {
 // checkCleanup refuses a compacted topic, or notes its settings in the position.
 func (s *session) checkCleanup(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
-	if p := &s.pending; s.KeepHistory { // it needs no right to describe the configs
+	if p := &s.pending; s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
 		p.to = p.to.Under(cleanup, p.from)
 		return nil
 	}
@@ -203,7 +203,7 @@ func (s *session) read(ctx context.Context) error {
 	return nil
 }
 
-// noteEnds advances the position's CompleteMs, also for a writer that always lags a little.
+// recordEndOffsets advances the position's CompleteMs, also for a writer that always lags a little.
 func (s *session) noteEnds(ends []int64, millis int64) {
 	to := &s.pending.to
 	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
@@ -211,7 +211,7 @@ func (s *session) noteEnds(ends []int64, millis int64) {
 	}
 }
 
-// sideTimeout bounds a request to the cluster that a commit can do without.
+// optionalRequestTimeout bounds a request to the cluster that a commit can do without.
 const sideTimeout = 5 * time.Second
 
 // commit brings all that was read into the table. With nothing read, it seldom does more than load the table.
@@ -263,7 +263,7 @@ func (s *session) commit(ctx context.Context) error {
 	return s.showPosition(ctx)
 }
 
-// showPosition returns only errStuck. After another failure, the next commit tries again.
+// publishPosition copies the position to the consumer group. It returns only errStuck; the next commit retries other failures.
 func (s *session) showPosition(ctx context.Context) error {
 	if position := s.pending.from; !s.shown.Equal(position) && s.waits[reading] == nil && s.reader.Checked() {
 		ctx, cancel := context.WithTimeout(ctx, sideTimeout)
@@ -279,8 +279,8 @@ func (s *session) showPosition(ctx context.Context) error {
 	return nil
 }
 
-// maintain runs for about an interval at most, and to its end before the process exits at the
-// end. A failure never holds records back: the next commit tries again. Its errors end the session.
+// maintain runs table maintenance for about one interval, or to completion before an ExitAtEnd
+// exit. A failed step is retried after the next commit. A returned error ends the session.
 func (s *session) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

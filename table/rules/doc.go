@@ -10,7 +10,7 @@
 //   - T2 The position is in each of the writer's snapshots and in a table property. It comes from
 //     the current snapshot or its nearest ancestor, if need be in earlier metadata files. Otherwise
 //     the property counts if the number of rows is unchanged, and else there is a Gap.
-//   - T3 A commit names its parent snapshot. The table is loaded before each attempt, and Judge
+//   - T3 A commit names its parent snapshot. The table is loaded before each attempt, and DecideCommit
 //     compares its position. Two processes on one table are thus safe without a coordinator.
 //   - T4 No library repeats a commit. It would add the files again on the new parent.
 //   - T5 Without a REST catalog, a commit creates the next version if that is absent. The highest

@@ -70,10 +70,10 @@ type Log struct {
 	TopicID string
 	Starts  []int64
 	Ends    []int64 // the last stable offsets
-	Epochs  []int32 // of the current leaders
+	Epochs  []int32 // the current leader epochs
 }
 
-// Gaps returns the gaps that the ends of the log show. Only a leader can tell of a cut in a log
+// Gaps returns the gaps that the log's start and end offsets show. Only a leader can detect a truncated log
 // that has grown past the position again.
 func (p Position) Gaps(log Log) (gaps Gaps) {
 	if p.TopicID != log.TopicID {
@@ -103,7 +103,7 @@ func (p Position) Past(gaps Gaps, log Log) Position {
 	return p
 }
 
-// FindCut returns the offset in [start, end] from which a log has records that the table lacks.
+// FindTruncation returns the offset in [start, end] from which a log has records that the table lacks.
 // has says whether [from, to) has a record, and the table has the first. The search begins at the
 // end, because old rows may have been deleted. Deleted rows can only make the result too low.
 func FindCut(start, end int64, has func(from, to int64) (bool, error)) (int64, error) {
@@ -127,13 +127,13 @@ type Cleanup struct {
 	TombstoneMs int64
 }
 
-// HasEveryTombstone reports whether a hole after the position can only be of records that later
+// HasEveryTombstone reports whether offsets missing after the position can only be records that later
 // ones have replaced. A tombstone there was written after CompleteMs, and is too young to be removed.
 func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
 	return c.Compacted && now.UnixMilli()-p.CompleteMs < min(c.TombstoneMs, cmp.Or(p.TombstoneMs, c.TombstoneMs))
 }
 
-// Under returns the position with the topic's delete.retention.ms. A higher one counts only if
+// WithCleanup returns the position with the topic's delete.retention.ms. A higher value counts only if
 // the table has been complete since the last commit, because it brings no tombstone back.
 func (p Position) Under(c Cleanup, committed Position) Position {
 	if c.Compacted && (p.TombstoneMs == 0 || c.TombstoneMs < p.TombstoneMs || p.CompleteMs > committed.CompleteMs) {
@@ -142,7 +142,7 @@ func (p Position) Under(c Cleanup, committed Position) Position {
 	return p
 }
 
-// StopError is a failure that waiting does not mend. Its text names the remedy.
+// StopError is a failure that retrying cannot fix. Its text names the remedy.
 type StopError struct{ Err error }
 
 func (e *StopError) Error() string { return e.Err.Error() }

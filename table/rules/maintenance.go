@@ -9,7 +9,7 @@ import (
 const (
 	// FileBytes is the size that data files are merged towards.
 	FileBytes = 128 << 20
-	// OrphanAge is how old a file must be before it is deleted for want of a snapshot.
+	// OrphanAge is how old a file that no snapshot refers to must be before it is deleted.
 	OrphanAge = 3 * 24 * time.Hour
 	// PendingAge is how long files may wait for their commit. It is far below OrphanAge.
 	PendingAge = 24 * time.Hour
@@ -17,9 +17,9 @@ const (
 	Versions = 50
 
 	manifestBytes = 2 << 20
-	smallMax      = 8   // files of a day, or manifests, below half their target size
-	finishedMax   = 4   // files of a finished day, as far as merging them is cheap
-	mergedMax     = 500 // inputs of one merge
+	smallMax      = 8   // limit on a day's files, or on manifests, below half their target size
+	finishedMax   = 4   // limit on the files of a past day, as far as merging them is cheap
+	mergedMax     = 500 // limit on the input files of one merge
 
 	snapshotsKept    = 100
 	snapshotsMin     = 10
@@ -60,7 +60,7 @@ func MergeDay(files []File, day Day, now time.Time) []File {
 	return merge(files, FileBytes, day < DayOf(now.UnixMilli()) && len(files) > finishedMax)
 }
 
-// MergeManifests chooses the manifests that the next commit includes in its own.
+// MergeManifests chooses the manifests that the next commit merges into its new manifest.
 func MergeManifests(manifests []File) []File { return merge(manifests, manifestBytes, false) }
 
 // merge takes the smallest files, while each is at most twice as large as those before it
@@ -85,11 +85,11 @@ func merge(files []File, target int64, eager bool) []File {
 	return small[:n]
 }
 
-// Snapshot is what expiry needs to know of one.
+// Snapshot holds what Expire needs to know about an Iceberg snapshot.
 type Snapshot struct {
 	ID, Parent int64
 	Time       time.Time
-	Bytes      int // in the table's metadata
+	Bytes      int // the snapshot's size in the table's metadata
 }
 
 // Keep holds Iceberg's min-snapshots-to-keep, max-snapshot-age-ms and max-ref-age-ms. 0 is not set.
@@ -103,13 +103,13 @@ type Ref struct {
 	Keep
 }
 
-// Expire chooses among snapshots, which are sorted newest first, and among refs.
+// Expire returns the snapshots and refs to remove. snapshots must be sorted newest first.
 //
 // Where an age is set, it follows Iceberg's specification. Otherwise branches other than main stay
-// whole. Of the rest, 100 and those of the last hour stay, as far as they fit 512 KiB. One that was
+// whole. Of the other snapshots, 100 and those of the last hour stay, as far as they fit 512 KiB. One that was
 // replaced five days ago goes, so that an idle table frees its files too.
 func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (ids []int64, names []string) {
-	refs = slices.Clone(refs) // each Head walks down its branch
+	refs = slices.Clone(refs) // copied, because the loop moves each Head down its branch
 	depths := make([]int64, len(refs))
 	bytes, replaced := 0, now
 	for i, s := range snapshots {

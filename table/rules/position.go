@@ -14,11 +14,11 @@ const NoEpoch = -1
 type Position struct {
 	TopicID string   `json:"topic_id"`
 	Offsets []int64  `json:"offsets"` // the next offset to read
-	Epochs  []int32  `json:"epochs"`  // the leader epoch of the batch before that offset
-	Sums    []uint32 `json:"sums"`    // the checksum of the record before that offset, or 0
+	Epochs  []int32  `json:"epochs"`  // the leader epoch of the last batch read
+	Sums    []uint32 `json:"sums"`    // the checksum of the last record read, or 0
 	// CompleteMs is a Unix time at which the topic had no committed record beyond the position.
 	CompleteMs int64 `json:"complete_ms,omitempty"`
-	// TombstoneMs is the lowest delete.retention.ms that the writer has seen since then, or 0.
+	// TombstoneMs is the lowest delete.retention.ms that the writer has seen since CompleteMs, or 0.
 	TombstoneMs int64 `json:"tombstone_ms,omitempty"`
 }
 
@@ -35,7 +35,7 @@ func ParsePosition(text string) (p Position, err error) {
 	if err != nil {
 		return Position{}, fmt.Errorf("the position in the table cannot be read: %w", err)
 	}
-	if len(p.Sums) != len(p.Offsets) { // earlier releases stored none
+	if len(p.Sums) != len(p.Offsets) { // earlier releases stored no checksums
 		p.Sums = make([]uint32, len(p.Offsets))
 	}
 	return p, nil
@@ -46,7 +46,7 @@ func (p Position) String() string {
 	return string(text)
 }
 
-// Equal compares the places in the log, and not what was seen there.
+// Equal reports whether two positions have the same topic id, offsets and leader epochs.
 func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
@@ -84,12 +84,12 @@ func (p Position) Lag(ends []int64) (lag int64) {
 type Verdict int
 
 const (
-	Commit    Verdict = iota // the table is where the files begin
-	Committed                // the table has their records, from this process or another
+	Commit    Verdict = iota // commit the files: the table's position is where they begin
+	Committed                // the table already has the files' records, from this process or another
 	Overtaken                // drop the files, and read on from the table's position
 )
 
-// Judge decides about files that hold the records between two positions (T3).
+// DecideCommit decides whether to commit files with the records between from and to, given the stored position (T3).
 func Judge(stored, from, to Position) Verdict {
 	switch {
 	case stored.Equal(to):

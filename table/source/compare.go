@@ -19,7 +19,7 @@ func Sum(r *kgo.Record) uint32 {
 	return max(1, crc32.Update(crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Key), crc32.IEEETable, r.Value))
 }
 
-// sumAt also covers markers and aborted records. It returns 0 if the answer has no record at the offset.
+// checksumAt returns the checksum of the record at offset, even a marker or an aborted one, or 0 if u has none.
 func sumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
 	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u, new(unpacker), nil)
 	if len(read.Records) == 0 || read.Records[0].Offset != offset {
@@ -35,7 +35,7 @@ func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.Fetc
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, offset, 1, r.layout.epochs[i]
 	req := r.request([]kmsg.FetchRequestTopicPartition{p})
-	// The batch may come from the tier. If that is down, the other partitions wait for it only once.
+	// The batch may be in tiered storage. If that is down, the other partitions wait for it only once.
 	if req.MaxWaitMillis = 20; r.Trouble() == nil {
 		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
 	}
@@ -57,7 +57,7 @@ func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.Fetc
 	}
 }
 
-// lastSum returns the checksum of the log's record before the position. It is 0 if retention or
+// lastChecksum returns the checksum of the log's record before the position. It is 0 if retention or
 // compaction has removed that record.
 func (r *Reader) lastSum(ctx context.Context, i int32) (uint32, error) {
 	last := r.position.Offsets[i] - 1

@@ -9,5 +9,5 @@
 //
 // Goroutines: one for each request in flight, at most one for each leader. Reader.Close cancels them.
 //
-// Errors: rules.Gaps where the log does not continue. Any other error of a read may pass.
+// Errors: rules.Gaps where the log does not continue. Any other error of a read may be transient.
 package source

@@ -19,15 +19,15 @@ import (
 const (
 	readCommitted = 1
 	fetchWait     = 250 * time.Millisecond
-	// layoutAge is how long an added partition may go unnoticed.
+	// metadataMaxAge is how long an added partition may go unnoticed.
 	layoutAge = 2 * time.Second
-	// troublePause is the rest of a partition after an error.
+	// errorBackoff is how long a partition is not fetched after an error.
 	troublePause = 500 * time.Millisecond
 
-	// After a pause of watchPause, a broker may have restarted without a request having failed.
+	// After recheckAfter without a fetch, a broker may have restarted without a request having failed.
 	watchPause = 2 * time.Second
 
-	// These bound the memory of an answer and of a chunk. One batch may exceed them.
+	// These bound the memory of a Fetch response and of a chunk. One batch may exceed them.
 	fetchBytes        = 4 << 20
 	partitionBytes    = 2 << 20
 	decompressedBytes = 16 << 20
@@ -53,12 +53,12 @@ type Chunk struct {
 // Reader reads a topic. It is for one goroutine.
 type Reader struct {
 	topic    Topic
-	position rules.Position // after the chunks that were returned
+	position rules.Position // the position after the chunks returned so far
 	parts    []part
 	layout   layout
 	laidOut  time.Time
 
-	busy    map[int32]bool // by broker
+	busy    map[int32]bool // the brokers with a Fetch request in flight
 	answers chan answer
 	unread  []*kmsg.FetchResponseTopicPartition
 	turn    int
@@ -68,13 +68,13 @@ type Reader struct {
 }
 
 type part struct {
-	asked          bool  // it is in a request, or in an answer that is unread
-	checked        bool  // the leader has accepted its position
-	end            int64 // the last stable offset of its latest answer
-	compared       bool  // its last record was compared, and no error or pause has followed
-	askedMs, endMs int64 // the Unix times of the latest request, and of the one that told the end
+	asked          bool  // the partition is in a pending request, or in an unread response
+	checked        bool  // the leader has accepted the partition's position
+	end            int64 // the last stable offset in the latest response
+	compared       bool  // the last record's checksum was compared, and no error or pause has followed
+	askedMs, endMs int64 // the Unix times of the latest request, and of the request that returned end
 	trouble        error
-	since          time.Time // of the trouble
+	since          time.Time // when lastErr occurred
 }
 
 type answer struct {
@@ -84,7 +84,7 @@ type answer struct {
 	err        error
 }
 
-// Read begins at a position. Close the reader after use.
+// NewReader returns a reader that starts at a position. Close it after use.
 func (t Topic) Read(from rules.Position) *Reader {
 	r := &Reader{topic: t, position: from.Grown(0), parts: make([]part, len(from.Offsets)), busy: map[int32]bool{}, answers: make(chan answer)}
 	r.life, r.end = context.WithCancel(t.Conn.Life)
@@ -132,7 +132,7 @@ func (r *Reader) Next(ctx context.Context) (*Chunk, error) {
 		r.parts[next.Partition].asked = false
 		if chunk, err := r.take(ctx, next); chunk != nil || err != nil {
 			if len(r.unread) == 0 && err == nil {
-				r.ask() // the brokers work while the caller does
+				r.ask() // prefetch while the caller processes the chunk
 			}
 			return chunk, err
 		}
@@ -163,8 +163,8 @@ func (r *Reader) receive(ctx context.Context) error {
 	return nil
 }
 
-// ask sends a request to each leader that has none. The first partition takes turns, because an
-// answer may have room for only a few.
+// sendFetches sends a Fetch to each leader with none in flight. It rotates the partitions, because a
+// response may have room for only a few.
 func (r *Reader) ask() {
 	byLeader := map[int32][]int32{}
 	now := time.Now().UnixMilli()
@@ -205,7 +205,7 @@ func (r *Reader) request(partitions []kmsg.FetchRequestTopicPartition) *kmsg.Fet
 	return req
 }
 
-// fetch delivers one answer, even if the client library misses its own deadlines.
+// fetch sends req and always delivers one result, even if the client library misses its own deadlines.
 func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32) {
 	deliver := func(resp *kmsg.FetchResponse, err error) {
 		select {
@@ -248,7 +248,7 @@ func (r *Reader) accept(a answer) {
 	}
 }
 
-// take reads one partition's answer. It returns no chunk if it has made no progress.
+// readPartition reads one partition of a Fetch response. It returns no chunk if it has made no progress.
 func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) (*Chunk, error) {
 	i := u.Partition
 	offset, err := r.position.Offsets[i], kerr.ErrorForCode(u.ErrorCode)
@@ -267,7 +267,7 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 		return nil, nil //nolint:nilnil // see the comment
 	}
 	p, hasRead := &r.parts[i], r.position.Epochs[i] != rules.NoEpoch
-	// An idle partition is compared only once, because its last record may be in the tier.
+	// An idle partition's last record is compared only once, because it may be in tiered storage.
 	compare := !p.compared && hasRead && (!p.checked || len(u.RecordBatches) > 0)
 	var sum uint32
 	if compare {
@@ -275,7 +275,7 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 		case err != nil:
 			r.troubled(i, err)
 			return nil, nil //nolint:nilnil // see the comment
-		case r.position.Sums[i] == 0: // earlier releases stored none
+		case r.position.Sums[i] == 0: // earlier releases stored no checksums
 			r.position.Sums[i] = sum
 		case sum != 0 && sum != r.position.Sums[i]:
 			return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: offset - 1}}
@@ -303,7 +303,7 @@ func (r *Reader) unpack(u *kmsg.FetchResponseTopicPartition) *Chunk {
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.topic.Name, Partition: i,
 	}, u, &unpacker, nil)
 	if read.Err != nil && !errors.Is(read.Err, errEnough) {
-		// The library may have stepped over a damaged batch, so nothing of the answer counts.
+		// The library may have skipped a damaged batch, so the partition's whole response is discarded.
 		r.troubled(i, fmt.Errorf("the records from offset %d on cannot be read: %w", offset, read.Err))
 		next = offset
 	}
@@ -338,7 +338,7 @@ func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
 	if err != nil {
 		return err
 	}
-	// Only the leader's refusal proves a cut. The end that a new leader lists may lag.
+	// Only the leader's refusal proves a truncation. The end offset that a new leader lists may lag.
 	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool { return g.Cause == rules.Cut && g.Partition != partition })
 	if len(gaps) == 0 {
 		return nil
@@ -351,7 +351,7 @@ type batch struct {
 	epoch               int32
 }
 
-// firstBatches cuts an answer after chunkRecords, and returns the headers of what is left.
+// firstBatches truncates fetched batches after chunkRecords records, and returns the kept headers and bytes.
 func firstBatches(in []byte) (batches []batch, _ []byte) {
 	const lengthAt, epochAt, magicAt, lastDeltaAt, countAt, headerBytes = 8, 12, 16, 23, 57, 61
 	at, records := 0, 0
@@ -374,7 +374,7 @@ var (
 	decompressor   = kgo.DefaultDecompressor()
 )
 
-// unpacker ends a chunk after decompressedBytes. The next request gets the rest again.
+// limitedDecompressor ends a chunk after decompressedBytes. The next request fetches the remaining batches again.
 type unpacker struct{ bytes int }
 
 func (u *unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {

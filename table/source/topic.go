@@ -130,7 +130,7 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	return cleanup, nil
 }
 
-// ShowPosition copies a table's position to its group, where tools that watch lag find it (T8).
+// PublishPosition copies a table's position to its group, where tools that watch lag find it (T8).
 func (t Topic) ShowPosition(ctx context.Context, p rules.Position) error {
 	offsets := kadm.Offsets{}
 	for i, offset := range p.Offsets {

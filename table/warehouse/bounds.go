@@ -20,7 +20,7 @@ import (
 // rollbacks and other engines' rewrites of manifests, which a mark on the table would not.
 const dataSuffix = "-v2.parquet"
 
-// countNaNs leaves out lists and maps, on whose contents no engine skips files.
+// countNaNs counts NaN values by field id. It omits lists and maps, whose contents no engine uses to skip files.
 func countNaNs(field arrow.Field, column arrow.Array, counts map[int]int64) {
 	var value func(int) float64
 	switch column := column.(type) {
@@ -115,8 +115,8 @@ func (t *Table) redescribe(f iceberg.DataFile, nans map[int]int64, unbounded []i
 		LowerBoundValues(lower).UpperBoundValues(upper).SplitOffsets(f.SplitOffsets()).Build(), nil
 }
 
-// MendBounds replaces some manifests that have doubtful bounds. It returns the number of files
-// that it has mended, which is 0 once none is left.
+// RepairBounds replaces some manifests whose column bounds may be wrong. It returns the number of files
+// that it has repaired, which is 0 once none is left.
 func (t *Table) MendBounds(ctx context.Context) (files int, _ error) {
 	if _, err := t.inventory(ctx); err != nil {
 		return 0, err

@@ -19,11 +19,11 @@ import (
 // and Polaris answers 400 if it has none to give.
 const delegationHeader = "X-Iceberg-Access-Delegation"
 
-// connect repeats as options what the first request needs. The library reads the properties only after that.
+// connect creates the REST client. It passes what the first request needs as options, since the library reads properties later.
 func (r *restCatalog) connect(ctx context.Context) (err error) {
 	p := maps.Clone(r.properties)
 	p["snapshot-loading-mode"] = "all"
-	delete(p, "uri") // it would hide the one that the catalog's defaults name
+	delete(p, "uri") // this uri would override the one in the catalog's defaults
 	options := []rest.Option{
 		rest.WithAdditionalProps(p), rest.WithHeaders(map[string]string{delegationHeader: ""}), rest.WithWarehouseLocation(p["warehouse"]),
 		rest.WithOAuthToken(p["token"]), rest.WithCredential(p["credential"]), rest.WithScope(p["scope"]), rest.WithAudience(p["audience"]), rest.WithResource(p["resource"]),
@@ -56,7 +56,7 @@ type transport struct {
 }
 
 func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	// An AWS signature covers the empty header, so it stays there.
+	// Drop the empty delegation header, unless an AWS signature covers it.
 	if req.Header.Get(delegationHeader) == "" && req.Header.Get("X-Amz-Date") == "" {
 		req = req.Clone(req.Context())
 		req.Header.Del(delegationHeader)

@@ -6,5 +6,5 @@
 //
 // A Table is for one goroutine. Goroutines: none that outlive a call.
 //
-// Errors: ErrNoTable, ErrReplaced, ErrConflict, rules.Gaps and *rules.StopError. Any other error may pass.
+// Errors: ErrNoTable, ErrReplaced, ErrConflict, rules.Gaps and *rules.StopError. Any other error may be transient.
 package warehouse

@@ -14,7 +14,7 @@ import (
 )
 
 // Expire removes old snapshots, tags and branches from the table as it was loaded. Their files stay
-// until a sweep. It makes a commit of its own, so that its failure holds no records back.
+// until deleteOrphans runs. It makes a commit of its own, so that its failure holds no records back.
 func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	if !t.collects() {
 		return nil
@@ -63,12 +63,12 @@ func (t *Table) keep() (keep rules.Keep, _ error) {
 	return keep, nil
 }
 
-// snapshots returns the newest first.
+// snapshots returns the table's snapshots, the newest first.
 func (t *Table) snapshots() (snapshots []rules.Snapshot) {
 	all := t.meta.Snapshots()
 	slices.SortFunc(all, func(a, b table.Snapshot) int { return cmp.Compare(b.SequenceNumber, a.SequenceNumber) })
 	for _, s := range all {
-		bytes := 300 + len(s.ManifestList) // its other fields, and its entry in the snapshot log
+		bytes := 300 + len(s.ManifestList) // 300 estimates the snapshot's other fields and its entry in the snapshot log
 		for key, value := range orZero(s.Summary).Properties {
 			bytes += len(key) + len(value) + 8
 		}

@@ -18,13 +18,13 @@ import (
 // files translates between the URLs in a table and the keys of a store.
 type files struct{ objstore.Store }
 
-// url does not escape the key, because engines read a table's URLs as they are.
+// url returns a key's URL. It does not escape the key, because engines read a table's URLs as they are.
 func (f files) url(key string) string {
 	where := f.Location()
 	return where.Scheme + "://" + where.Bucket + "/" + key
 }
 
-// key also takes the spellings of other engines: file:/DIR, /DIR and s3a://.
+// key returns a URL's key in the store. It accepts other engines' spellings too: file:/DIR, /DIR and s3a://.
 func (f files) key(url string) (string, error) {
 	scheme, rest := splitURL(url)
 	where := f.Location()
@@ -52,7 +52,7 @@ func (f files) put(ctx context.Context, url string, body objstore.Body) error {
 	return err
 }
 
-// reader is the library's interface to the store. The library only reads.
+// reader returns the Iceberg library's read-only interface to the store.
 func (f files) reader(ctx context.Context) (iceio.IO, error) { return reader{ctx, f}, nil }
 
 type reader struct {
@@ -60,7 +60,7 @@ type reader struct {
 	files files
 }
 
-// wholeBytes is the size up to which one request reads a data file.
+// singleReadBytesMax is the size up to which one request reads a data file.
 const wholeBytes = 4 << 20
 
 func (r reader) Open(url string) (iceio.File, error) {

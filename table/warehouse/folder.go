@@ -24,13 +24,13 @@ import (
 type folder struct {
 	files files
 	root  string // the key of the table's folder
-	// writes says that load may repair the hint, and prunes that it deletes old versions.
+	// writes lets load repair the version hint file, and prunes lets it delete old metadata versions.
 	writes, prunes bool
 	probed         bool
 
 	older  []version
 	newest version
-	meta   table.Metadata // of newest
+	meta   table.Metadata // the content of the newest version
 }
 
 type version struct {
@@ -57,8 +57,8 @@ func (f *folder) versions(ctx context.Context) (all []version, _ error) {
 	return all, nil
 }
 
-// published lists the versions until the hint names the newest. A writer that was paused may
-// have put an old hint, and one that was killed none.
+// listAndRepairHint lists the metadata versions until the version hint names the newest. A paused writer may
+// have written an old hint, and a killed writer none.
 func (f *folder) published(ctx context.Context) ([]version, error) {
 	key := f.root + "/metadata/version-hint.text"
 	for wrote := ""; ; {
@@ -104,7 +104,7 @@ func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
 	if key, _ := f.files.key(f.meta.Location()); strings.TrimSuffix(key, "/") != f.root {
 		return nil, "", rules.Stopf("the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then", f.files.url(f.root), f.meta.Location())
 	}
-	// A few versions more save a request at most commits.
+	// Prune old versions in batches, so that most commits need no delete request.
 	if f.prunes && len(all) > rules.Versions+rules.Versions/5 {
 		var old []string
 		for _, v := range all[:len(all)-rules.Versions] {
@@ -134,7 +134,7 @@ func (f *folder) probe(ctx context.Context) error {
 			return err
 		}
 		err := guard.InspectWith(ctx, key)
-		_ = guard.Delete(ctx, key) // else maintenance deletes it
+		_ = guard.Delete(ctx, key) // if this fails, maintenance deletes the probe object
 		if f.probed = err == nil; err != nil {
 			return err
 		}

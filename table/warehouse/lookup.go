@@ -50,7 +50,7 @@ func (t *Table) Has(ctx context.Context, r *kgo.Record) (bool, error) {
 	return found, ctx.Err()
 }
 
-// matches knows each of the columns that Has reads by its type.
+// matches compares one cell with the record. The column's type tells which field of the record it holds.
 func matches(column arrow.Array, row int, r *kgo.Record) bool {
 	switch c := column.(type) {
 	case *array.Int32:

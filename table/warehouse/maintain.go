@@ -29,7 +29,7 @@ const (
 // merging lets one table of the process merge at a time, because the new file is in memory.
 var merging = semaphore.NewWeighted(1)
 
-// Maintain does one step of T9 on the table as it was loaded. It reports whether nothing was left to do.
+// Maintain does one maintenance step (T9) on the table as it was loaded. It reports whether nothing was left to do.
 func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
 	if t.warehouse.NoMaintenance {
 		return true, nil
@@ -137,7 +137,7 @@ func (t *Table) merge(ctx context.Context, inputs map[string]entry) (outputs []i
 	return outputs, nil
 }
 
-// mergeDay returns no file if all rows were deleted.
+// mergeDay merges one day's files. It returns no file if all rows were deleted.
 func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.Day, tasks []table.FileScanTask) ([]iceberg.DataFile, error) {
 	slices.SortStableFunc(tasks, func(a, b table.FileScanTask) int {
 		return cmp.Compare(orZero(a.DataSequenceNumber), orZero(b.DataSequenceNumber))
@@ -213,7 +213,7 @@ func (t *Table) sweep(ctx context.Context, now time.Time) error {
 	if len(old) == 0 {
 		return nil
 	}
-	// The state must be newer than the listing.
+	// Reload the table, so that its snapshots are newer than the file listing.
 	if err := t.Load(ctx); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type DataFile struct {
 	out    buffer
 	writer *pqarrow.FileWriter    // nil before the first batch
 	group  int64                  // the Arrow bytes in the current row group
-	nans   map[int]int64          // by field id
+	nans   map[int]int64          // counts of NaN values, by field id
 	footer *metadata.FileMetaData // nil until the file has ended
 }
 

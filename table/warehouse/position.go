@@ -26,7 +26,7 @@ type stamp struct {
 
 func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
 
-// findPosition follows T2. With rules.Gaps, it returns the position of the writer's last commit.
+// findPosition finds the table's position in its topic (T2). With rules.Gaps, it returns that of the writer's last commit.
 func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
 	parse := func(text string, millis int64) (rules.Position, error) {
 		p, err := rules.ParsePosition(text)
@@ -41,7 +41,7 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 	}
 	var last stamp
 	property := meta.Properties()[positionKey]
-	_ = json.Unmarshal([]byte(property), &last) // parse reports that
+	_ = json.Unmarshal([]byte(property), &last) // parse reports a malformed property
 	oldest := orZero(meta.CurrentSnapshot())
 	next := oldest.SnapshotID
 	for version, err := range t.history(ctx, meta) {
@@ -52,7 +52,7 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 			if text := summaryOf(&oldest)[positionKey]; text != "" {
 				return parse(text, oldest.TimestampMs)
 			}
-			// Some engines forget a parent when it expires. An earlier version still names it.
+			// Some engines drop a snapshot's parent id when the parent expires. Earlier metadata still has it.
 			next = cmp.Or(orZero(oldest.ParentSnapshotID), oldest.SnapshotID)
 			if oldest.SnapshotID == t.positionAt || next == t.positionAt {
 				return t.position, nil

@@ -21,14 +21,14 @@ import (
 type restCatalog struct {
 	properties iceberg.Properties
 	name       table.Identifier
-	location   string // of a new table; empty leaves it to the catalog
+	location   string // where to create the table; empty lets the catalog choose
 	timeout    time.Duration
 	client     *rest.Catalog // nil until the catalog has answered
 	refused    atomic.Bool   // the latest answer was a 400
 	loaded     string        // the URL of the metadata at the last load
 }
 
-// call bounds a request, and connects first if need be.
+// call runs a catalog request with a timeout, and connects first if need be.
 func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()

@@ -23,13 +23,13 @@ import (
 type entry struct {
 	rules.File
 	rows, bad int64
-	schemaID  int32 // the lowest of its rows, or 0
+	schemaID  int32 // the lowest schema id among the file's rows, or 0
 	day       rules.Day
 	byDay     bool // false if another engine has partitioned the file in its own way
-	doubtful  bool // it has doubtfulBounds
+	doubtful  bool // an earlier release may have written wrong column bounds for the file
 }
 
-// currentManifests leaves out those without a live file.
+// currentManifests returns the current snapshot's manifests that have a live file.
 func (t *Table) currentManifests(ctx context.Context) ([]iceberg.ManifestFile, error) {
 	current := t.meta.CurrentSnapshot()
 	if current == nil {
@@ -90,10 +90,10 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 type change struct {
 	operation  table.Operation
 	added      []iceberg.DataFile
-	removed    map[string]entry // by path, from the latest inventory
-	mended     map[string]bool  // the manifests with doubtful bounds
+	removed    map[string]entry // the files to remove, by path, from the latest call of liveFiles
+	mended     map[string]bool  // the manifests to rewrite because their column bounds may be wrong
 	position   rules.Position
-	properties iceberg.Properties // of the table
+	properties iceberg.Properties // the table properties to set
 }
 
 // newName returns a file name that no other commit has. It begins with the table's id.
@@ -196,7 +196,7 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) ma
 	return replaced
 }
 
-// copyEntries drops doubtful bounds on the way.
+// copyEntries copies a manifest's entries to a new manifest, dropping column bounds that may be wrong.
 func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]entry) error {
 	schema := t.Schema()
 	for e, err := range from.Entries(r, true) {

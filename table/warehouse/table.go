@@ -78,14 +78,14 @@ type Table struct {
 	meta       table.Metadata
 	layout     *columns.Layout
 	metaURL    string
-	spec       iceberg.PartitionSpec // by day
+	spec       iceberg.PartitionSpec // partitions the table by day
 	position   rules.Position
 	positionAt int64              // the snapshot that is known to have the position, or 0
 	manifests  map[string][]entry // the live files of the manifests that were read
 	swept      time.Time
 }
 
-// Table makes no request.
+// Table returns a handle for a topic's table. It makes no request.
 func (w *Warehouse) Table(topic string) *Table {
 	t := &Table{warehouse: w, topic: topic, files: files{w.Store}}
 	namespace, name := cmp.Or(w.Namespace, DefaultNamespace), cmp.Or(w.Name, topic)
@@ -111,8 +111,8 @@ func (t *Table) Close() {
 	}
 }
 
-// Create makes the table with its own columns. The position makes retention before the first
-// commit a gap too.
+// Create makes the table with the built-in columns. It stores start, so records that expire before the first
+// commit count as a gap too.
 func (t *Table) Create(ctx context.Context, start rules.Position) error {
 	schema := columns.Initial()
 	timestamp, _ := schema.FindFieldByName(columns.Timestamp)
@@ -204,7 +204,7 @@ func (t *Table) UsesRegistry() bool { return t.meta.Properties()[registryKey] ==
 // PlainSchema returns the text of the last SetPlainSchema, or "".
 func (t *Table) PlainSchema() string { return t.meta.Properties()[schemaKey] }
 
-// SetPlainSchema commits a text for later runs. It loads the table before and after.
+// SetPlainSchema stores the JSON Schema for values without a schema id. It loads the table before and after.
 func (t *Table) SetPlainSchema(ctx context.Context, text string) error {
 	if err := t.Load(ctx); err != nil || t.PlainSchema() == text {
 		return err

@@ -35,7 +35,7 @@ type Crash struct {
 		pending []change
 		locks   map[string]bool
 		rng     *rand.Rand
-		// usage is zero after a change. On a fake clock, it is polled thousands of times.
+		// usage caches the result of Usage, which tests poll very often. A change resets it to zero.
 		usage disk.Usage
 	}
 }
@@ -44,7 +44,7 @@ type Crash struct {
 type node struct {
 	dir      bool
 	modified time.Time
-	// entries and durableEntries are a folder's, now and after a power loss.
+	// entries is a folder's current content, and durableEntries what survives a power loss.
 	entries, durableEntries map[string]*node
 	file                    fileData
 }
@@ -55,7 +55,7 @@ type change []entryChange
 type entryChange struct {
 	dir      *node
 	name     string
-	from, to *node // nil: absent
+	from, to *node // the entry before and after the change; nil if absent
 }
 
 // NewCrash returns an empty file system. The seed drives Clone(nil).
@@ -95,7 +95,7 @@ func syncTree(n *node) {
 }
 
 // Clone returns the disk as it would be found after a power loss now. The
-// receiver goes on unharmed. A nil rng means the file system's own.
+// receiver is unchanged. A nil rng selects the file system's own generator.
 func (c *Crash) Clone(rng *rand.Rand) *Crash {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -565,7 +565,7 @@ func (l *crashLock) Close() error {
 	return err
 }
 
-// crashCapacity is the size of the disk that Usage speaks of.
+// crashCapacity is the disk size that Usage reports.
 const crashCapacity = 1 << 40
 
 func (c *Crash) Usage(dir string) (disk.Usage, error) {

@@ -45,7 +45,7 @@ func (k OpKind) Mutates() bool {
 	return true
 }
 
-// Op is one call. Name is the first name of a call with two.
+// Op is one file system call. For Rename and Link, Name is the old name.
 type Op struct {
 	Kind OpKind
 	Name string

@@ -8,8 +8,8 @@ import (
 	"strandline/internal/varint"
 )
 
-// A link with unanswered calls sends a ping after each silent beat. It ends after
-// silentMax such beats. So a slow call needs no timeout of its own.
+// A stream with unanswered calls sends a ping after each silent pingInterval. It ends after
+// silentIntervalsMax of them, so a slow call needs no timeout of its own.
 const (
 	beat      = time.Second
 	silentMax = 4
@@ -20,11 +20,11 @@ type link struct {
 	*stream
 	lastID uint64
 	calls  map[uint64]Caller
-	silent int // beats since the last frame
+	silent int // ping intervals since the last frame arrived
 }
 
-// Caller takes the outcome of a call. Its functions must not block. They run without a
-// lock of this package, and never within Call. The zero Caller expects no reply.
+// Callbacks receives the outcome of a call. Its functions must not block. They run without a
+// lock of this package, and never within Call. The zero value expects no reply.
 type Caller struct {
 	// Reply takes a reply, and returns false if another one follows.
 	Reply func(in *varint.Reader) (last bool)
@@ -57,7 +57,7 @@ func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Calle
 	return nil
 }
 
-// connect opens a link and reads its replies until it ends.
+// connect opens an outgoing stream and reads its replies until it ends.
 func (s *Streams) connect(l *link, to cluster.BrokerID) {
 	defer s.disconnect(l)
 	conn, err := s.cfg.Mesh.OpenBroker(l.ctx, to, s.cfg.Kind)
@@ -88,7 +88,7 @@ func (s *Streams) replied(l *link, id uint64, in *varint.Reader) {
 	}
 }
 
-// disconnect ends a link and fails its calls.
+// disconnect ends an outgoing stream and fails its calls.
 func (s *Streams) disconnect(l *link) {
 	l.end()
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func (s *Streams) disconnect(l *link) {
 	}
 }
 
-// watch closes a link when the other broker stops responding.
+// watchLiveness closes an outgoing stream when the other broker stops responding.
 func (s *Streams) watch(l *link) {
 	tick := time.NewTicker(beat)
 	defer tick.Stop()

@@ -19,12 +19,12 @@ const (
 	keptBytesMax = 64 << 10
 )
 
-// stream is one end of a connection. Frames that are sent during a write share the
-// next one.
+// stream is one end of a connection. Frames that are queued during a write are batched into the
+// next write.
 type stream struct {
 	ctx      context.Context
 	end      context.CancelFunc
-	filled   chan struct{} // cap 1
+	filled   chan struct{} // wakes the writer when frames are queued; capacity 1
 	bytesMax int
 
 	mu  sync.Mutex
