@@ -97,7 +97,7 @@ func (l *Lifecycle) renew(sent time.Time, session time.Duration) {
 	}
 }
 
-// DisksChanged must be called when Config.Disks has become Unfit, or no longer is.
+// DisksChanged must be called when Config.Disks has become Unhealthy, or no longer is.
 func (l *Lifecycle) DisksChanged() {
 	l.forfeitIfHung()
 	l.Poke()

@@ -45,7 +45,7 @@ func (c *Controller) sidelineUnfit() {
 	}
 }
 
-// conditionOf returns the health that a broker with a session has reported, or Unfit if most other
+// conditionOf returns the health that a broker with a session has reported, or Unhealthy if most other
 // brokers cannot reach it. One broker's complaint is not enough, since the fault may be its own.
 func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
 	others, cutOff := 0, 0
