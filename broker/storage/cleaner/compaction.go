@@ -8,8 +8,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// CompactionLimits are a compacted topic's effective settings. Lags and retention
-// of the highest Duration are without a limit.
+// CompactionLimits are a compacted topic's effective settings. The maximum Duration as
+// a lag or retention means no limit.
 type CompactionLimits struct {
 	DirtyRatio      float64 // min.cleanable.dirty.ratio
 	MinLag, MaxLag  time.Duration
@@ -20,13 +20,12 @@ type CompactionLimits struct {
 // forever is a duration without a limit.
 const forever = time.Duration(math.MaxInt64)
 
-// payShare is the fraction of DirtyRatio at which a segment's garbage justifies a
-// rewrite. The garbage left behind stays small beside the amount that the ratio
-// allows.
+// rewriteThresholdFactor times DirtyRatio is the fraction of dead bytes that justifies rewriting a
+// segment. The garbage left behind stays small compared with what the ratio allows.
 const payShare = 0.2
 
-// pays is the share of dead bytes from which on a segment is rewritten. With a
-// longest lag every dead record goes in time.
+// pays is the fraction of dead bytes at which a segment is rewritten. With
+// max.compaction.lag.ms set, any dead record is enough.
 func (l CompactionLimits) pays() float64 {
 	if l.MaxLag < forever {
 		return 0
@@ -41,26 +40,26 @@ type CompactionSegment struct {
 	MaxTimestamp   int64 // ms; negative: none
 	FirstTimestamp int64 // ms, of the first batch; 0 or negative: not known
 	Sealed         bool
-	// Known says that Counts, of records below CompactionState.Indexed, are those
-	// of this file.
+	// Known is true if Counts matches this segment file. Counts covers only the records
+	// below CompactionState.Indexed.
 	Known  bool
 	Counts keyindex.Segment
 }
 
-// CompactionState is a replica at the time of a pass.
+// CompactionState is a snapshot of a replica's log for planning a compaction pass.
 type CompactionState struct {
 	Now time.Time
 	// Decided is the lower of the last stable offset and the flushed offset.
 	Decided cluster.Offset
-	// Indexed is the position of the key index, NoOffset where it is new.
+	// Indexed is the offset that the key index has reached; NoOffset for a new index.
 	Indexed  cluster.Offset
-	Segments []CompactionSegment // from the first on that reaches past the log start
+	Segments []CompactionSegment // excludes segments wholly below the log start offset
 }
 
 // DueReason says why a compaction pass is due, "" where none is.
 type DueReason string
 
-// Reasons.
+// The reasons for a compaction pass.
 const (
 	DueDirty   DueReason = "min.cleanable.dirty.ratio is exceeded"
 	DueLag     DueReason = "a record is older than max.compaction.lag.ms"
@@ -69,11 +68,11 @@ const (
 
 // Dirt describes the uncompacted part of a log.
 type Dirt struct {
-	// Bound is up to where it may be (exclusive): the end of a sealed segment, or
-	// the start of the first one.
+	// Bound is the exclusive end of the offsets that may be compacted: the end of a sealed
+	// segment, or the start of the first segment.
 	Bound cluster.Offset
-	// DirtyBytes are those of the segments that the index does not have yet,
-	// CleanBytes those below, of which DeadBytes are known to be dead.
+	// DirtyBytes is the size of the segments not yet in the key index, and CleanBytes of
+	// the indexed segments. DeadBytes is the part of CleanBytes known to be removable.
 	DirtyBytes, CleanBytes, DeadBytes int64
 	// Ratio is the share of the bytes up to Bound that is dirty, or dead.
 	Ratio float64
@@ -81,15 +80,15 @@ type Dirt struct {
 	// OverdueAt is when a record outlives max.compaction.lag.ms in a segment that is
 	// dirty or has dead records; zero: never.
 	OverdueAt time.Time
-	// Next is when time alone may next change the measurement; zero: never.
+	// Next is the next time at which a compaction lag or delete horizon ends; zero: never.
 	Next time.Time
 }
 
 // Overdue reports whether max.compaction.lag.ms is exceeded.
 func (d Dirt) Overdue(now time.Time) bool { return !d.OverdueAt.IsZero() && now.After(d.OverdueAt) }
 
-// Before reports whether a log's pass goes before another's: the one that is overdue
-// longer, or else the dirtier one.
+// Before reports whether d's log should be compacted before other's. The log that is
+// overdue longer goes first, then the dirtier log.
 func (d Dirt) Before(other Dirt, now time.Time) bool {
 	if other.Overdue(now) {
 		return d.Overdue(now) && d.OverdueAt.Before(other.OverdueAt)
@@ -97,7 +96,7 @@ func (d Dirt) Before(other Dirt, now time.Time) bool {
 	return d.Overdue(now) || d.Ratio > other.Ratio
 }
 
-// Dirtiness measures the uncompacted part of a log and decides whether a pass is
+// MeasureBacklog measures the uncompacted part of a log and decides whether a pass is
 // due.
 func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	d := Dirt{Bound: s.bound(l)}
@@ -138,8 +137,8 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	return d
 }
 
-// next returns the first time from now on at which the longest lag, a horizon or the
-// shortest lag of a segment ends.
+// next returns the next time at which a segment's maximum lag, minimum lag or delete
+// horizon ends.
 func (s CompactionState) next(l CompactionLimits, d Dirt) (next time.Time) {
 	consider := func(at time.Time) {
 		if !at.Before(s.Now.Truncate(time.Millisecond)) && (next.IsZero() || at.Before(next)) {
@@ -158,8 +157,8 @@ func (s CompactionState) next(l CompactionLimits, d Dirt) (next time.Time) {
 	return next
 }
 
-// bound is the end of the last segment that may be compacted: sealed, decided,
-// durable, and past the shortest lag, as all before it.
+// bound returns the end of the leading segments that may be compacted: sealed,
+// flushed, below the last stable offset and older than min.compaction.lag.ms.
 func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
 	bound := cluster.Offset(0)
 	if len(s.Segments) > 0 {
@@ -175,7 +174,7 @@ func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
 	return bound
 }
 
-// awaitsPass reports whether the segment may hold dead records. A pass that was cut short
+// mayHoldDeadRecords reports whether the segment may hold dead records. A pass that was cut short
 // leaves them in indexed segments too.
 func (c CompactionSegment) awaitsPass(indexed cluster.Offset) bool {
 	return c.Next > indexed || c.Known && c.Counts.DeadRecords > 0
@@ -189,9 +188,9 @@ func (c CompactionSegment) expired(now time.Time) bool {
 }
 
 const (
-	// huskBytes is about the size of a batch without records, or of a marker.
+	// emptyBatchBytes is about the size of a batch without records, or of a marker.
 	huskBytes = 70
-	// husksEvery is how often a segment is rewritten because of those.
+	// emptyBatchRetryInterval is how often a segment is rewritten to drop empty batches and markers.
 	husksEvery = time.Hour
 )
 
@@ -215,9 +214,8 @@ func (c CompactionSegment) removableShare() float64 {
 	return float64(c.Counts.DeadRecords+c.Counts.Tombstones+c.Counts.Markers) / float64(all)
 }
 
-// CleanThrough is the offset up to which the segment holds nothing that an earlier
-// offset made dead: everything below it that is dead because of a record below it
-// is gone.
+// CleanThrough returns the offset up to which the segment is fully compacted: the
+// segment holds no record that was superseded by a record below that offset.
 func (c CompactionSegment) CleanThrough(indexed cluster.Offset) cluster.Offset {
 	switch {
 	case !c.Known:
@@ -242,31 +240,31 @@ func (s CompactionState) cleanThrough(run Run) cluster.Offset {
 // Run is a run of adjacent segments that one rewrite joins.
 type Run struct {
 	First, Next cluster.Offset // Next is exclusive
-	// Tombstones below it may go once their horizon has passed, and get one where
-	// they have none: every earlier segment has been filtered with them, once the
-	// runs before are rewritten.
+	// Tombstones bounds the tombstones that may get a delete horizon, or be removed after
+	// it. Once the preceding runs are rewritten, earlier segments hold no record that
+	// these tombstones delete.
 	TombstonesBelow cluster.Offset
 	// LiveBytes estimates the size after the rewrite.
 	LiveBytes int64
 }
 
-// mergeFactor is by how much a segment that has no need of it may be larger than
-// one that is rewritten, to be joined with it.
+// mergeSizeRatioMax limits merging: a segment that needs no rewrite joins a rewritten
+// neighbour only if it is at most this many times larger.
 const mergeFactor = 4
 
-// rawFactor is how many times segment.bytes one rewrite reads at most.
+// rewriteInputFactor is how many times segment.bytes one rewrite reads at most.
 const rawFactor = 8
 
-// group is segments that may become a run.
+// group is a range of adjacent segments that may be rewritten as one.
 type group struct {
 	first, last int // inclusive
 	needed      bool
-	unknown     bool // its dead records are unknown, so it is not rewritten
+	unknown     bool // its dead records are not counted, so the group is not rewritten
 	raw, live   int64
 }
 
-// Runs plans the rewrites of a pass, after the index has come to d.Bound; s is the
-// state with it. They are to be done in order.
+// Runs plans the rewrites of a compaction pass, in the order to run them. s is the
+// state after the key index has reached bound.
 func Runs(s CompactionState, l CompactionLimits, bound cluster.Offset) []Run {
 	n := 0
 	for n < len(s.Segments) && s.Segments[n].Sealed && s.Segments[n].Next <= min(bound, s.Indexed) {
@@ -295,15 +293,15 @@ func runs(s CompactionState, segments []CompactionSegment, groups []group) []Run
 	for _, g := range groups {
 		if g.needed || g.last > g.first {
 			out = append(out, Run{First: segments[g.first].Base, Next: segments[g.last].Next, TombstonesBelow: clean, LiveBytes: g.live})
-			continue // filtered with the whole index then
+			continue // the rewrite removes all of this group's dead records
 		}
 		clean = min(clean, segments[g.first].CleanThrough(s.Indexed))
 	}
 	return out
 }
 
-// joins says whether one segment may be made of two groups: within segment.bytes
-// and the 31 bits of relative offsets, and where that is worth the copying.
+// joins reports whether two groups fit one segment (segment.bytes, 31-bit relative
+// offsets) and merging them is worth the copying.
 func joins(segments []CompactionSegment, a, b group, l CompactionLimits) bool {
 	span := segments[b.last].Next - segments[a.first].Base
 	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rawFactor*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
@@ -337,14 +335,14 @@ func need(s CompactionState, l CompactionLimits, segments []CompactionSegment) [
 		case c.DeadRecords > 0 && c.DeadShare() >= l.pays():
 			needed[i] = true
 		case c.Unstamped > 0 && c.FilteredAt == 0:
-			needed[i] = true // its first time
+			needed[i] = true // the segment has never been compacted
 		case seg.husks(s.Now, l):
 			needed[i] = true
 		case expired, stamps && clear[i] >= seg.Next:
 			needed[i] = true
 		}
 		if (stamps || expired) && c.Tombstones > 0 && clear[i] < seg.Next {
-			// Its tombstones wait for the segments before it.
+			// This segment's tombstones can go only after the earlier segments are compacted.
 			needed[i], forcedBelow = true, i
 		}
 	}
@@ -354,8 +352,8 @@ func need(s CompactionState, l CompactionLimits, segments []CompactionSegment) [
 	return needed
 }
 
-// clearances are, for each segment, the offset below which its tombstones have
-// nothing left to hide in the segments before it.
+// clearances returns an offset for each segment. Tombstones below that offset have no
+// older record of their key left in earlier segments.
 func clearances(s CompactionState, segments []CompactionSegment) []cluster.Offset {
 	out := make([]cluster.Offset, len(segments))
 	clean := s.Indexed

@@ -18,7 +18,7 @@ import (
 // Source is a replica whose log is compacted.
 type Source interface {
 	TopicPartition() cluster.TopicPartition
-	// Decided returns the end of the records that are both decided and durable.
+	// Decided returns the lower of the last stable offset and the flushed offset.
 	Decided() cluster.Offset
 	// Step runs fn while the log cannot move to another directory. changes counts
 	// the log's truncations and resets.
@@ -29,11 +29,11 @@ type Source interface {
 	LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error)
 }
 
-// ErrInterrupted: the log changed under a pass; the next one begins again.
+// ErrInterrupted: the log changed during a compaction pass. The next pass starts over.
 var ErrInterrupted = errors.New("log changed during compaction")
 
-// Compactor compacts logs. Its methods may be called for several partitions at
-// once, for one by one goroutine at a time.
+// Compactor compacts logs. It may work on several partitions concurrently, but only
+// one goroutine at a time may work on a given partition.
 type Compactor struct {
 	Index *keyindex.Index
 	// MemoryBytes bounds the memory of a pass (log.cleaner.dedupe.buffer.size).
@@ -43,8 +43,8 @@ type Compactor struct {
 	// Pace is called with the bytes read or written since its last call, and may
 	// wait. Its error ends the pass.
 	Pace func(ctx context.Context, bytes int) error
-	// Room says whether there is room on the disk for so many more bytes for a
-	// while. Nil: always.
+	// Room reports whether the disk can temporarily hold that many more bytes. Nil means
+	// that it always can.
 	Room func(bytes int64) bool
 	// IndexRoom says whether there is room on the disk for the key index to grow. Nil:
 	// always.
@@ -53,19 +53,19 @@ type Compactor struct {
 	Logger    *slog.Logger
 }
 
-// errNoIndexRoom ends a pass that has no room for the key index any more.
+// errNoIndexSpace ends a pass that has no room for the key index any more.
 var errNoIndexRoom = errors.New("no room for the key index")
 
-// roomEvery is after how many bytes read it is looked whether there is.
+// spaceCheckIntervalBytes is how many bytes are read between checks of free disk space.
 const roomEvery = 4 << 20
 
-// syncEvery is after how many bytes written a rewrite is synced, so that no sync
-// of others waits for much of it.
+// syncIntervalBytes is how many bytes a rewrite writes between syncs. Frequent syncs keep it
+// from delaying the syncs of other logs.
 const syncEvery = 8 << 20
 
-// Result summarises a pass.
+// Result summarises a compaction pass.
 type Result struct {
-	Due                     DueReason // "": none was due, and nothing was done
+	Due                     DueReason // empty if no pass was due
 	Indexed                 cluster.Offset
 	Records                 int64 // newly indexed
 	RecordsRemoved          int64
@@ -73,12 +73,12 @@ type Result struct {
 	BytesBefore, BytesAfter int64 // of the segments that were rewritten
 	SegmentsBefore          int
 	SegmentsAfter           int
-	KeysMax                 int // of a merge into the index
-	// NoRoom is how many rewrites had to wait for room on the disk, or the key index.
+	KeysMax                 int // the most keys in one merge into the index
+	// NoRoom counts the rewrites and key index updates postponed for lack of disk space.
 	NoRoom int
 }
 
-// pass is one pass over one log.
+// pass is the state of one compaction pass over one log.
 type pass struct {
 	c       *Compactor
 	ctx     context.Context
@@ -86,13 +86,13 @@ type pass struct {
 	limits  CompactionLimits
 	now     time.Time
 	index   *keyindex.Partition
-	log     *locallog.Log // as of the beginning, to tell that it is another
+	log     *locallog.Log // the log at the start of the pass, to detect its replacement
 	changes int64
 	buf     []byte
 	result  Result
 }
 
-// Examine measures the uncompacted part of a log.
+// MeasureBacklog measures the uncompacted part of a log.
 func (c *Compactor) Examine(src Source, limits CompactionLimits) (Dirt, error) {
 	release, ok := c.Index.Claim(src.TopicPartition())
 	if !ok {
@@ -132,7 +132,7 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 	return p.result, err
 }
 
-// begin opens the index and holds it against the log (I10).
+// begin opens the partition's key index and checks that it matches the log (I10).
 func (c *Compactor) begin(ctx context.Context, src Source, limits CompactionLimits) (*pass, error) {
 	p := &pass{c: c, ctx: ctx, src: src, limits: limits, now: c.Now(), buf: make([]byte, 0, c.StepBytes)}
 	var start, end cluster.Offset
@@ -189,7 +189,7 @@ func interrupted(err error) error {
 	return err
 }
 
-// state is the replica as the policy sees it.
+// state collects the replica's current state for the compaction policy.
 func (p *pass) state() (CompactionState, error) {
 	s := CompactionState{Now: p.now, Decided: p.src.Decided(), Indexed: p.index.Position().Offset}
 	err := p.step(func(l *locallog.Log) error {
@@ -201,7 +201,7 @@ func (p *pass) state() (CompactionState, error) {
 		start := l.StartOffset()
 		for _, seg := range l.Segments() {
 			if seg.Sealed && seg.Next <= start {
-				continue // retention removes it
+				continue // retention will remove this segment
 			}
 			c := CompactionSegment{Base: seg.Base, Next: seg.Next, Bytes: seg.Bytes, MaxTimestamp: seg.MaxTimestamp, Sealed: seg.Sealed}
 			c.Counts, c.Known = p.index.Segment(seg.Base)
@@ -251,8 +251,8 @@ func (p *pass) run(bound cluster.Offset) error {
 	return nil
 }
 
-// tryRewrite rewrites a run, unless there is no room for it, or it is not as it was:
-// the next pass sees to it then.
+// tryRewrite rewrites a run of segments. If disk space is short or the segments have
+// changed, it leaves them to the next pass.
 func (p *pass) tryRewrite(run Run, bound cluster.Offset, txns *transactions) (done bool, err error) {
 	if p.c.Room != nil && !p.c.Room(run.LiveBytes) {
 		p.result.NoRoom++
@@ -300,7 +300,7 @@ func (p *pass) tidy(s CompactionState) error {
 	return nil
 }
 
-// feed takes the segments from the index's position to bound in.
+// feed adds the records from the key index's position up to bound to the index.
 func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 	from := p.index.Position().Offset
 	if from >= bound {
@@ -309,7 +309,7 @@ func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 	room := func() bool { return p.c.IndexRoom == nil || p.c.IndexRoom() }
 	if !room() {
 		p.result.NoRoom++
-		return nil // what is in it already is compacted
+		return nil // the pass compacts what is indexed so far
 	}
 	feed := p.index.Feed(p.c.MemoryBytes)
 	looked := p.result.BytesRead
@@ -347,8 +347,8 @@ func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 	return err
 }
 
-// read gives the batches of a part of one segment to fn, and whether their
-// transaction was aborted.
+// read calls fn with each batch in [from, to) of one segment, and with whether the
+// batch's transaction was aborted.
 func (p *pass) read(from, to cluster.Offset, fn func(b recordbatch.Batch, aborted bool) error) error {
 	var aborted abortedTxns
 	err := p.step(func(l *locallog.Log) error {
@@ -363,8 +363,8 @@ func (p *pass) read(from, to cluster.Offset, fn func(b recordbatch.Batch, aborte
 	return p.batches(from, to, func(b recordbatch.Batch) error { return fn(b, aborted.has(b)) })
 }
 
-// batches gives the batches from the one that reaches past from to fn, as long as
-// they lie below to. Each is checked.
+// batches verifies each batch that overlaps or follows from and lies below to, and
+// passes it to fn.
 func (p *pass) batches(from, to cluster.Offset, fn func(b recordbatch.Batch) error) error {
 	for from < to {
 		next := to
@@ -419,7 +419,7 @@ func (p *pass) load(l *locallog.Log, from, to cluster.Offset) (next cluster.Offs
 		}
 	}
 	if slice.Bytes == 0 {
-		return to, nil // a hole
+		return to, nil // an offset gap
 	}
 	return slice.NextOffset, nil
 }

@@ -292,7 +292,7 @@ func TestDeadRecordsOfALogThatWasCut(t *testing.T) {
 	require.Contains(t, values(recordsOf(t, b.batches(0))), "0 b=old")
 }
 
-// TestIndexIsLost: a database that is gone is made anew, with the same outcome.
+// TestIndexIsLost: a database that is gone is rebuilt, with the same outcome.
 func TestIndexIsLost(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	b := newBench(t, fs)

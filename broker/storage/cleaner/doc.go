@@ -1,6 +1,6 @@
 // Package cleaner applies local retention to a replica's log and compacts it.
 //
-// Owns: the retention policy (Pass) and the compaction policy (Dirtiness, Runs),
+// Owns: the retention policy (PlanRetention) and the compaction policy (MeasureBacklog, PlanRewrites),
 // pure functions of a replica's state, the topic's limits and the time; the
 // Compactor, which adds decided records to the key index and rewrites the
 // segments that the policy chooses.
@@ -28,7 +28,7 @@
 //   - R5 The active segment is sealed first where R1, R2 or R4 removes it.
 //   - R6 A segment whose largest timestamp is in the future ages from its last
 //     write or with the next segment, whichever is earlier. Otherwise one bad
-//     clock would keep every later segment forever. Plan counts these segments.
+//     clock would keep every later segment forever. RetentionPlan counts these segments.
 //   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the
 //     high watermark. Followers may need that room to copy the end.
 //

@@ -26,7 +26,7 @@ type Segment struct {
 	Sealed       bool
 }
 
-// State is a replica at the time of a pass.
+// State is a snapshot of a replica's log for planning a retention pass.
 type State struct {
 	Now           time.Time
 	Leading       bool
@@ -40,10 +40,10 @@ type State struct {
 	Segments     []Segment
 }
 
-// Reason says why a segment goes.
+// Reason says why a local segment is removed.
 type Reason string
 
-// Reasons.
+// The reasons for removing a local segment.
 const (
 	ReasonLogStart     Reason = "below the log start offset"
 	ReasonAge          Reason = "older than retention.ms"
@@ -55,7 +55,7 @@ const (
 	ReasonFloor        Reason = "compacted in the remote tier"
 )
 
-// Removal is one segment that goes.
+// Removal is a segment to remove, with the reason.
 type Removal struct {
 	Segment Segment
 	Reason  Reason
@@ -65,8 +65,8 @@ type Removal struct {
 // LogStartOffset, remove sealed segments that end at or below TrimBelow.
 type Plan struct {
 	Roll      bool
-	LogStart  cluster.Offset // State.LogStart where it does not move
-	TrimBelow cluster.Offset // exclusive; NoOffset where nothing goes
+	LogStart  cluster.Offset // equals RetentionState.LogStart if unchanged
+	TrimBelow cluster.Offset // exclusive; NoOffset if nothing is removed
 	Removals  []Removal
 	// FutureStamped counts the segments whose largest timestamp lies in the
 	// future (R6).
@@ -98,7 +98,7 @@ func Pass(s State, limits Limits) Plan {
 			break
 		}
 		if moves && segment.Next > s.HighWatermark {
-			plan.LogStart = max(plan.LogStart, s.HighWatermark) // R7
+			plan.LogStart = max(plan.LogStart, s.HighWatermark) // frees space for followers to copy the uncommitted end (R7)
 			break
 		}
 		plan.Removals = append(plan.Removals, Removal{Segment: segment, Reason: reason})
@@ -133,7 +133,7 @@ func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duratio
 		return "", false
 	}
 	if s.Tiered && logStart < s.RemoteEnd {
-		return "", false // the tier expires its part first
+		return "", false // the older, remote segments must expire first
 	}
 	switch {
 	case limits.Age >= 0 && age > limits.Age:

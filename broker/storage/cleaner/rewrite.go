@@ -13,11 +13,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// rewriter makes the new segments of one run.
+// rewriter writes the compacted replacement of a run of adjacent segments.
 type rewriter struct {
 	*pass
 	run   Run
-	bound cluster.Offset // of the pass: the batch that ends there stays, even empty
+	bound cluster.Offset // where the pass ends; the batch that ends there is kept even if empty
 	rw    *locallog.Rewrite
 
 	dead      *keyindex.DeadCursor
@@ -33,9 +33,9 @@ type rewriter struct {
 	pending []recordbatch.Filtered
 	aborts  []producerstate.AbortedTxn
 
-	tallies  []*keyindex.Tally // of the new segments
+	tallies  []*keyindex.Tally // one for each new segment
 	removed  cluster.Offset    // one past the highest tombstone or marker that is left out
-	dropped  int64             // records
+	dropped  int64             // number of records removed
 	changed  bool
 	unsynced int
 }
@@ -72,7 +72,7 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 		err = r.fill()
 	}
 	if txns.at = run.Next; err != nil {
-		txns.begin() // some of the run was not seen
+		txns.begin() // the tracker missed some batches of these segments
 	}
 	if err == nil && (r.changed || len(before) > 1) {
 		if err = interrupted(p.src.Install(r.rw, r.removed)); err == nil {
@@ -159,8 +159,8 @@ func (r *rewriter) takeData(b recordbatch.Batch) (f recordbatch.Filtered, err er
 	return f, errors.Join(err, failed)
 }
 
-// takeControl keeps a marker until all of its transaction is gone, and then until
-// the delete horizon that it gets.
+// filterControlBatch keeps a marker until its transaction's batches are all removed and the
+// marker's delete horizon has passed.
 func (r *rewriter) takeControl(b recordbatch.Batch) (f recordbatch.Filtered, err error) {
 	needed := r.txns.see(b.ProducerID(), true)
 	if b.RecordCount() == 0 {
@@ -192,9 +192,9 @@ func (r *rewriter) expired(b recordbatch.Batch) bool {
 	return b.HasDeleteHorizon() && b.FirstTimestamp() <= r.now.UnixMilli()
 }
 
-// staysEmpty says that a batch stays although no record of it does: it is the last
-// of its producer, whose sequence or epoch it keeps, or the last that the pass may
-// touch, which keeps the offset that the log ends at.
+// keepsEmptyBatch reports whether a batch must be kept although all its records are
+// removed. A producer's last batch preserves the sequence and epoch. The last batch of
+// the compacted range preserves the end offset.
 func (r *rewriter) staysEmpty(b recordbatch.Batch) bool {
 	if b.NextOffset() == r.bound {
 		return true
@@ -209,7 +209,7 @@ func (r *rewriter) staysEmpty(b recordbatch.Batch) bool {
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 
-// flush writes out.
+// flush appends the buffered batches to the new segments.
 func (r *rewriter) flush() error {
 	if len(r.out) == 0 {
 		return nil
@@ -251,7 +251,7 @@ func (r *rewriter) committed(before []locallog.SegmentInfo) error {
 	for _, info := range r.rw.Segments() {
 		i := slices.IndexFunc(r.tallies, func(t *keyindex.Tally) bool { return t.Base() == info.Base })
 		if i < 0 {
-			continue // counted by the next pass
+			continue // the next pass recounts this segment
 		}
 		s := r.tallies[i].Segment()
 		s.Next, s.Bytes = info.Next, info.Bytes
@@ -271,7 +271,7 @@ func (r *rewriter) committed(before []locallog.SegmentInfo) error {
 	return r.forget.Commit()
 }
 
-// unchanged notes that a segment was filtered and nothing was to be left out.
+// unchanged records in the key index that filtering removed nothing from the segment.
 func (r *rewriter) unchanged() error {
 	s, ok := r.index.Segment(r.run.First)
 	if !ok {

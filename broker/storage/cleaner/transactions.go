@@ -24,7 +24,7 @@ func newAbortedTxns(txns []producerstate.AbortedTxn) abortedTxns {
 	return a
 }
 
-// has says that a data batch belongs to one of them.
+// has reports whether a data batch belongs to an aborted transaction.
 func (a abortedTxns) has(b recordbatch.Batch) bool {
 	if len(a) == 0 || !b.IsTransactional() || b.IsControl() {
 		return false
@@ -48,13 +48,13 @@ func (a abortedTxns) endingFrom(id cluster.ProducerID, o cluster.Offset) (produc
 	return producerstate.AbortedTxn{}, false
 }
 
-// transactions follows, in the order of the log, which producers have a data batch
-// of a transaction whose marker has not come yet: a marker goes only after all of
-// its transaction.
+// transactions scans the log in order and tracks the producers that have transactional
+// batches and no marker yet. A marker may be removed only after all batches of its
+// transaction.
 type transactions struct {
 	pass  *pass
 	need  bool           // whether any segment has markers
-	first cluster.Offset // of the first segment
+	first cluster.Offset // base offset of the first segment
 	open  map[cluster.ProducerID]struct{}
 	at    cluster.Offset
 }
@@ -77,11 +77,11 @@ func needsTransactions(s CompactionState) bool {
 	return false
 }
 
-// headersStep is how many headers are looked at in one step.
+// headersPerStep is how many headers are looked at in one step.
 const headersStep = 1 << 14
 
-// reach brings the state to an offset by the headers of the segments that are not
-// rewritten.
+// reach moves the tracker to an offset by reading the batch headers of segments that
+// are not rewritten.
 func (t *transactions) reach(to cluster.Offset) error {
 	for t.need && t.at < to {
 		s, known := t.pass.index.Segment(t.at)
@@ -107,7 +107,7 @@ func (t *transactions) reach(to cluster.Offset) error {
 	return nil
 }
 
-// see takes in a batch of a transaction; NoProducerID is none.
+// see tracks a transactional batch or marker. It ignores NoProducerID.
 func (t *transactions) see(id cluster.ProducerID, control bool) (hadData bool) {
 	if id == cluster.NoProducerID {
 		return false

@@ -10,16 +10,16 @@ import (
 	"strandline/metadata/store"
 )
 
-// Dead yields the dead offsets of the segments with a base offset in [from, to),
-// rising. It holds the database open while it runs, and one list of each merge in
-// memory that has one where it is.
+// Dead yields, in ascending order, the offsets of removable records in the segments
+// with a base offset in [from, to). While it runs it holds the database open, and
+// keeps in memory only the lists that span the current offset.
 func (p *Partition) Dead(from, to cluster.Offset) iter.Seq2[cluster.Offset, error] {
 	return func(yield func(cluster.Offset, error) bool) {
 		next, stop := iter.Pull2(p.db.Scan(store.KeyIndexDead(p.meta.id, from, to)))
 		defer stop()
 		var open runs
 		for e, err, more := next(); more || len(open) > 0; {
-			// Lists of a segment come by their first offset, segments by their base.
+			// The scan orders the lists by segment base offset, then by their first offset.
 			for more && err == nil && (len(open) == 0 || store.KeyIndexDeadFirst(e.Key) <= open[0].offset) {
 				heap.Push(&open, &run{store.KeyIndexDeadFirst(e.Key), append([]byte(nil), e.Value...)})
 				e, err, more = next()
@@ -45,7 +45,7 @@ func (p *Partition) Dead(from, to cluster.Offset) iter.Seq2[cluster.Offset, erro
 	}
 }
 
-// DeadCursor answers whether offsets are dead. It must be asked in rising order.
+// DeadCursor tells whether the record at an offset is removable. Query offsets in ascending order.
 type DeadCursor struct {
 	next func() (cluster.Offset, error, bool)
 	stop func()
@@ -54,7 +54,7 @@ type DeadCursor struct {
 	err  error
 }
 
-// DeadCursor walks Dead(from, to). The caller closes it.
+// DeadCursor returns a cursor over DeadOffsets(from, to). The caller closes it.
 func (p *Partition) DeadCursor(from, to cluster.Offset) *DeadCursor {
 	d := &DeadCursor{at: cluster.NoOffset, more: true}
 	d.next, d.stop = iter.Pull2(p.Dead(from, to))
@@ -72,7 +72,7 @@ func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
 // Close releases the database.
 func (d *DeadCursor) Close() { d.stop() }
 
-// run is a list of dead offsets at one of them.
+// run iterates over one encoded list of the offsets of removable records.
 type run struct {
 	offset cluster.Offset
 	rest   []byte
@@ -91,7 +91,7 @@ func (r *run) next() (ended bool, err error) {
 	return false, nil
 }
 
-// runs is a heap by offset.
+// runs is a min-heap of lists, ordered by their current offset.
 type runs []*run
 
 func (r runs) Len() int           { return len(r) }

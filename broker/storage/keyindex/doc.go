@@ -23,7 +23,7 @@
 // only this list and looks up no keys.
 //
 // The index of a tiered partition is fed with the entries of its objects instead
-// (Feed.Object). Its segments carry the id of their object.
+// (Feed.BeginObject). Its segments carry the id of their object.
 //
 // # Database
 //

@@ -18,14 +18,14 @@ const (
 	// while it grows. Pending dead offsets take 1/deadShare. Half of the memory is
 	// headroom for the garbage collector.
 	tableShare, deadShare = 4, 8
-	// yieldEvery is after how many keys or records others may have the processor:
-	// some tens of microseconds.
+	// yieldEvery is how many keys or records are processed before yielding the CPU: some
+	// tens of microseconds of work.
 	yieldEvery = 32
 	keysMin    = 64
 )
 
-// Feed takes decided records into the index, in the order of the log. After an
-// error the Partition must be opened anew.
+// Feed adds records below the last stable offset to the key index, in log order. After
+// an error the Partition must be reopened.
 type Feed struct {
 	p       *Partition
 	table   *table
@@ -33,7 +33,7 @@ type Feed struct {
 	deadMax int
 	decoder recordbatch.Decoder
 
-	at       int // of the segment that is being fed
+	at       int // index of the current segment in p.segments
 	position Position
 	changed  map[cluster.Offset]struct{} // segments, by base
 	stats    FeedStats
@@ -42,8 +42,8 @@ type Feed struct {
 // FeedStats counts a feed's work.
 type FeedStats struct {
 	Records int64
-	Merges  int64 // of the table into the database
-	KeysMax int   // of one
+	Merges  int64 // merges of the in-memory table into the database
+	KeysMax int   // the most keys in one merge
 }
 
 // Feed starts a feed limited to about memoryBytes, or to one batch's keys if they
@@ -57,8 +57,8 @@ func (p *Partition) Feed(memoryBytes int64) *Feed {
 	}
 }
 
-// Segment says to which segment the batches to come belong. A feed that ended
-// within it goes on.
+// Segment sets the segment to which the next batches belong. A partly indexed segment
+// is resumed.
 func (f *Feed) Segment(base, next cluster.Offset, bytes int64) {
 	s, ok := f.p.Segment(base)
 	if !ok || s.Next != next || s.Bytes != bytes {
@@ -87,7 +87,7 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	return nil
 }
 
-// makeRoom merges the table into the database unless so many more records fit.
+// mergeIfFull merges the table into the database unless so many more records fit.
 func (f *Feed) makeRoom(records int) error {
 	if f.table.used > 0 && !f.table.roomFor(records) || len(f.dead) >= f.deadMax {
 		return f.merge()
@@ -95,15 +95,15 @@ func (f *Feed) makeRoom(records int) error {
 	return nil
 }
 
-// put enters the latest record of a key into the table.
+// put adds the latest record of a key into the table.
 func (f *Feed) put(h hash, l latest) {
 	if old, replaced := f.table.put(newSlot(h, l)); replaced {
 		f.kill(old.latest(), l.offset)
 	}
 }
 
-// tally counts a batch's records in s: those with a key are given to keyed, those
-// that are dead for another reason than their key to dead.
+// tally adds a batch's records to the counts in s. It passes aborted and keyless
+// records to dead, and all other records to keyed.
 func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batch, aborted bool, keyed func(h hash, l latest), dead func(l latest)) (records int64, err error) {
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
@@ -148,7 +148,7 @@ func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batc
 	return records, nil
 }
 
-// stamp notes the delete horizon of a batch that has something to go after it.
+// stamp updates the counts with the delete horizon of a batch with tombstones or a marker.
 func (s *Segment) stamp(b recordbatch.Batch, removable bool) {
 	switch {
 	case !removable:
@@ -159,11 +159,11 @@ func (s *Segment) stamp(b recordbatch.Batch, removable bool) {
 	}
 }
 
-// kill notes that a record is dead because one at or after from has its key.
+// kill marks a record as dead because a record at or after from has the same key.
 func (f *Feed) kill(l latest, from cluster.Offset) {
 	i := f.p.holding(l.offset)
 	if i < 0 {
-		return // it left the log before
+		return // the record has already left the log
 	}
 	s := &f.p.segments[i]
 	s.kill(l)
@@ -195,25 +195,25 @@ func (f *Feed) Commit(at Position) (FeedStats, error) {
 // bulkKeys is the default of Config.BulkKeys.
 const bulkKeys = 1 << 15
 
-// target is where a merge goes to.
+// target receives the database writes of one merge into the key index.
 type target interface {
 	// Table starts a run of writes in key order.
 	Table()
 	Set(key, value []byte)
-	// Commit makes all of it happen at once.
+	// Commit applies all writes atomically.
 	Commit() error
 	Close() error
 }
 
-// batch is a target in memory.
+// batch is a mergeWriter that buffers its writes in memory.
 type batch struct{ *store.WriteBatch }
 
 func (batch) Table() {}
 
 func (b batch) Commit() error { return b.WriteBatch.Commit(store.NoSync) }
 
-// merge moves the keys of the table in the database, at once with all that follows
-// (K1).
+// merge writes the table's keys to the database, atomically with the resulting dead
+// offsets, counts and position (K1).
 func (f *Feed) merge() error {
 	p := f.p
 	keys := f.table.sorted()
@@ -248,13 +248,13 @@ func (f *Feed) merge() error {
 	f.table.clear()
 	f.dead = f.dead[:0]
 	clear(f.changed)
-	if f.at < len(p.segments) { // more may follow of it
+	if f.at < len(p.segments) { // the current segment may get more batches
 		f.changed[p.segments[f.at].Base] = struct{}{}
 	}
 	return nil
 }
 
-// move enters the keys, which are in order, and kills their former records.
+// move stores each sorted key's latest record, and marks its previous record dead.
 func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
 	id := f.p.meta.id
 	seeker, err := f.p.db.NewSeeker(store.KeyIndexEntries(id))
@@ -289,10 +289,10 @@ func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
 	return fresh, nil
 }
 
-// deadRunMax is how many offsets one list of dead ones has at most.
+// deadListOffsetsMax is the most offsets in one stored list of dead records.
 const deadRunMax = 4096
 
-// bury puts offsets, in any order, on the lists of dead ones of their segments.
+// bury adds the offsets, given in any order, to their segments' lists of dead records.
 func (p *Partition) bury(to target, dead []cluster.Offset) {
 	to.Table()
 	sortOffsets(dead)

@@ -8,24 +8,22 @@ import (
 )
 
 const (
-	// forgetMax is how many keys a Forgetting holds in memory.
+	// removalKeysMax is how many keys a BeginKeyRemoval holds in memory.
 	forgetMax = 1 << 16
 	hashBytes = 16
 )
 
-// Forgetting collects the keys whose tombstones a rewrite drops, and removes them
-// from the index once the rewrite has committed (K4). It parks the keys that
-// exceed its memory in lists in the database.
-//
-// A Forgetting may be abandoned at any time. The next one that parks keys deletes
-// the abandoned lists unread.
+// BeginKeyRemoval collects the keys whose tombstones a rewrite drops, and removes them from
+// the index once the rewrite has committed (K4). Keys that exceed its memory spill
+// into lists in the database. It may be abandoned at any time: the next KeyRemoval
+// that spills deletes the abandoned lists unread.
 type Forgetting struct {
 	p      *Partition
 	hashes []hash
-	parked uint32 // lists
+	parked uint32
 }
 
-// Forgetting begins to collect keys. A partition has one Forgetting at a time.
+// BeginKeyRemoval begins to collect keys. A partition has one BeginKeyRemoval at a time.
 func (p *Partition) Forgetting() *Forgetting { return &Forgetting{p: p} }
 
 // Key adds a key whose latest record is a dropped tombstone.
@@ -44,7 +42,7 @@ func (f *Forgetting) Key(key []byte) error {
 	return b.Commit(store.NoSync)
 }
 
-// drain empties the memory into a sorted list of hashes.
+// drain returns the buffered hashes as a sorted list and empties the buffer.
 func (f *Forgetting) drain() []byte {
 	slices.SortFunc(f.hashes, hash.compare)
 	list := make([]byte, 0, len(f.hashes)*hashBytes)
@@ -74,7 +72,7 @@ func (f *Forgetting) Commit() error {
 	return f.p.forget(f.drain(), nil)
 }
 
-// forget deletes the keys of a list of hashes, and the list itself if it is parked.
+// forget deletes the keys in a list of hashes, and the list itself if it was spilled.
 func (p *Partition) forget(list, parkedAt []byte) error {
 	if len(list) == 0 {
 		return nil

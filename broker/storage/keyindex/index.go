@@ -15,19 +15,19 @@ import (
 	"strandline/metadata/store"
 )
 
-// ErrCorrupt: an entry of the database that is none.
+// ErrCorrupt: an entry of the database cannot be decoded.
 var ErrCorrupt = errors.New("key index is corrupt")
 
 // Config configures an Index.
 type Config struct {
 	FS     disk.FS
-	Dir    string // of the database, made if missing
+	Dir    string // the database's directory, created if missing
 	Logger *slog.Logger
 	Fatal  func(err error) // see store.Config
 	// CacheBytes and MemTableBytes are those of the database; 0: its defaults.
 	CacheBytes, MemTableBytes int64
-	// BulkKeys is how many keys go to tables of their own when they are merged; 0: a
-	// megabyte of them.
+	// BulkKeys is the number of keys from which a merge is ingested as sorted tables
+	// instead of a write batch; 0: about a megabyte of keys.
 	BulkKeys int
 }
 
@@ -35,11 +35,11 @@ type Config struct {
 type Index struct {
 	cfg Config
 	mu  struct {
-		disk.Mutex // held over the drawing of an id, and over a new beginning
+		disk.Mutex // held while allocating an id or recreating the database
 		db         *store.DB
 		closed     bool
 	}
-	claimed sync.Map // of cluster.TopicPartition
+	claimed sync.Map // keyed by cluster.TopicPartition
 }
 
 // Claim reserves a partition's index until release is called. It fails while another
@@ -122,7 +122,7 @@ func (x *Index) Failed(err error) bool {
 	return true
 }
 
-// Close ends everything that the index has given out. Idempotent.
+// Close closes the database, which invalidates every open Partition. Idempotent.
 func (x *Index) Close() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -133,7 +133,7 @@ func (x *Index) Close() error {
 // DiskBytes is the size of the database.
 func (x *Index) DiskBytes() int64 { return x.live().Stats().DiskBytes }
 
-// Partitions are those that have an index.
+// Partitions lists the partitions that have a key index.
 func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
 	var out []cluster.TopicPartition
 	for e, err := range x.live().Scan(store.KeyIndexMetas()) {
@@ -147,7 +147,7 @@ func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
 	return out, nil
 }
 
-// Drop forgets a partition, unless it is claimed.
+// Drop deletes a partition's key index, unless a Claim holds it.
 func (x *Index) Drop(tp cluster.TopicPartition) error {
 	release, ok := x.Claim(tp)
 	if !ok {
@@ -171,23 +171,23 @@ func dropID(b *store.WriteBatch, id uint32) {
 	}
 }
 
-// Position is how far an index has come: everything below Offset is in it.
+// Position is the progress of a key index: all records below Offset are indexed.
 type Position struct {
 	Offset cluster.Offset
-	// LeaderEpoch is that of the record at Offset-1 as far as there is one.
+	// LeaderEpoch is the epoch of the record at Offset-1, if that record exists.
 	LeaderEpoch cluster.LeaderEpoch
 }
 
 // Partition is the index of one partition.
 type Partition struct {
 	index    *Index
-	db       *store.DB // as it was when the partition was opened
+	db       *store.DB // the database that was current at Open
 	tp       cluster.TopicPartition
 	meta     meta
-	segments []Segment // by Base
+	segments []Segment // sorted by Base
 }
 
-// meta is the value of a meta key.
+// meta is the stored header of one partition's key index.
 type meta struct {
 	id       uint32 // 0: none yet
 	secret   hashKey
@@ -195,8 +195,8 @@ type meta struct {
 	keys     int64
 }
 
-// metaVersion 0 has the same layout. Its writers broke K4, so such an index may
-// lack keys, and is rebuilt.
+// metaVersion 0 has the same layout, but its writers removed keys too early (K4). Such
+// an index may lack keys, and is rebuilt.
 const metaVersion = 1
 
 func (m meta) encode() []byte {
@@ -256,7 +256,7 @@ func (x *Index) load(tp cluster.TopicPartition) (*Partition, error) {
 	return p, err
 }
 
-// Position is how far the index has come; NoOffset where it is new.
+// Position returns how far the log is indexed; NoOffset for a new index.
 func (p *Partition) Position() Position { return p.meta.position }
 
 // Keys is the number of keys known.
@@ -289,7 +289,7 @@ func (p *Partition) Reset(at cluster.Offset) error {
 	return nil
 }
 
-// nextID draws an id that no index has or had.
+// nextID allocates an index id that has never been used.
 func (x *Index) nextID(db *store.DB) (uint32, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -323,7 +323,7 @@ func (p *Partition) find(base cluster.Offset) (int, bool) {
 	return slices.BinarySearchFunc(p.segments, base, func(s Segment, o cluster.Offset) int { return cmp.Compare(s.Base, o) })
 }
 
-// holding is the place of the segment that holds an offset, -1 where none does.
+// holding returns the index in p.segments of the segment that holds o, or -1.
 func (p *Partition) holding(o cluster.Offset) int {
 	i, ok := p.find(o)
 	if !ok {
@@ -335,7 +335,7 @@ func (p *Partition) holding(o cluster.Offset) int {
 	return i
 }
 
-// put enters a segment, in memory.
+// put stores a segment's counts in memory only.
 func (p *Partition) put(s Segment) {
 	i, ok := p.find(s.Base)
 	if ok {
@@ -345,7 +345,7 @@ func (p *Partition) put(s Segment) {
 	p.segments = slices.Insert(p.segments, i, s)
 }
 
-// Retain forgets the segments that keep does not want: they left the log.
+// Retain removes from the index the segments for which keep returns false.
 func (p *Partition) Retain(keep func(s Segment) bool) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
@@ -368,17 +368,17 @@ func (p *Partition) Retain(keep func(s Segment) bool) error {
 	return nil
 }
 
-// sweepMin is how many keys too many an index may have in any case.
+// staleKeysAllowed is how many surplus keys an index may always hold without a Sweep.
 const sweepMin = 10_000
 
-// Bloated reports whether a Sweep pays, given the number of live records.
+// Bloated reports whether the index holds far more keys than there are live records.
 func (p *Partition) Bloated(live int64) bool { return p.Keys() > 2*live+sweepMin }
 
 // sweepBatchBytes bounds a batch of Sweep.
 const sweepBatchBytes = 1 << 20
 
-// Sweep forgets the keys whose latest record lies below an offset: it left the
-// log some other way than by being overwritten.
+// Sweep deletes the keys whose latest record lies below an offset, for example because
+// retention has removed that record.
 func (p *Partition) Sweep(below cluster.Offset) (removed int64, err error) {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()

@@ -491,7 +491,7 @@ func TestCodecs(t *testing.T) {
 }
 
 // K4: keys beyond the memory limit go at Commit too, and those of an abandoned
-// Forgetting never do.
+// BeginKeyRemoval never do.
 func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
 	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
 	const keys = 3*forgetMax + 10

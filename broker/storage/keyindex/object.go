@@ -24,7 +24,7 @@ type Object struct {
 	NeededMarkers int64
 }
 
-// OfObjects reports whether the index was fed from the tier. Such an index says
+// IndexesRemoteTier reports whether the index was fed from the tier. Such an index says
 // nothing about the local log, whose segments may still hold what the tier has dropped.
 func (p *Partition) OfObjects() bool {
 	return slices.ContainsFunc(p.segments, Segment.isObject)
@@ -85,8 +85,8 @@ func (o *Object) superseded(l latest, from cluster.Offset) {
 	}
 }
 
-// Object says to which object the entries to come belong. A feed that ended within
-// it goes on.
+// Object sets the remote object to which the next entries belong. A partly indexed
+// object is resumed.
 func (f *Feed) Object(id cluster.SegmentID, base, next cluster.Offset, bytes int64) {
 	if s, ok := f.p.Segment(base); !ok || s.Object.ID != id {
 		f.p.put(Segment{Base: base, Next: next, Bytes: bytes, Object: Object{ID: id}})

@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/store"
 )
 
-// Tally counts the records of a segment that is being written anew; it knows that
-// none of them is dead.
+// Tally counts the records of a segment that compaction is writing. All of them are
+// live.
 type Tally struct{ segment Segment }
 
-// NewTally begins to count a segment. The caller sets Bytes, Next, CleanedThrough
+// NewSegmentCounter begins to count a segment. The caller sets Bytes, Next, CleanedThrough
 // and FilteredAt on the result of Segment.
 func NewTally(base cluster.Offset) *Tally { return &Tally{segment: Segment{Base: base}} }
 
@@ -44,13 +44,13 @@ func (t *Tally) Base() cluster.Offset { return t.segment.Base }
 // Segment returns the counts.
 func (t *Tally) Segment() Segment { return t.segment }
 
-// Replaced records that the segments with a base offset in [first, next) were
-// replaced by others, in order, which have been filtered with all that the index
-// knew. An index that misses it counts them again.
+// Replaced replaces the counts of the segments with a base offset in [first, next) by
+// those of their fully compacted replacements, given in order. If this update is lost,
+// the new segments are recounted.
 func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	// No range is deleted: after each one, the next read sorts all that are in memory.
+	// Avoid range deletes: after each, the next read sorts all range deletes in memory.
 	for e, err := range p.db.Scan(store.KeyIndexDead(p.meta.id, first, next)) {
 		if err != nil {
 			return err
@@ -72,9 +72,9 @@ func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
 	return nil
 }
 
-// Count counts a segment again, of which the index knows something that is not
-// true of its file (K3): its records below the position are looked up, many at a
-// time, in the order of their hashes.
+// Count rebuilds the counts of a segment whose file no longer matches the index (K3).
+// It looks up the keys of the records below the index's position, in groups sorted by
+// hash.
 type Count struct {
 	p       *Partition
 	segment Segment
@@ -85,17 +85,17 @@ type Count struct {
 	decoder recordbatch.Decoder
 }
 
-// countMemoryBytes is the memory per record awaiting lookup, including room for
+// recountBytesPerRecord is the memory per record awaiting lookup, including room for
 // the list to grow.
 const countMemoryBytes = 4 * slotBytes
 
-// Count begins to count the segment, with about that much memory at most.
+// Count starts recounting a segment, using at most about memoryBytes.
 func (p *Partition) Count(base, next cluster.Offset, bytes, memoryBytes int64) *Count {
 	return &Count{p: p, segment: Segment{Base: base, Next: next, Bytes: bytes}, max: int(max(memoryBytes/countMemoryBytes, keysMin))}
 }
 
-// Add counts a batch, as Feed.Add takes it in; one at or above the position
-// counts for nothing.
+// Add counts a batch by the rules of Feed.Add. It ignores batches at or above the
+// index's position.
 func (c *Count) Add(b recordbatch.Batch, aborted bool) error {
 	if b.BaseOffset() >= c.p.meta.position.Offset {
 		return nil
@@ -112,7 +112,7 @@ func (c *Count) Add(b recordbatch.Batch, aborted bool) error {
 // merge looks up the collected keys.
 func (c *Count) merge() error {
 	if !c.begun {
-		// Until Commit the segment is one that nothing is known of.
+		// The index has no counts for the segment until Commit.
 		c.begun = true
 		b := c.p.db.NewWriteBatch()
 		defer func() { _ = b.Close() }()
@@ -158,7 +158,7 @@ func (c *Count) lookUp() (err error) {
 			return err
 		}
 		if !known {
-			continue // its tombstone is gone: nothing older is left of it but this
+			continue // the key's tombstone was removed, so this is its only record
 		}
 		l, err := decodeLatest(value)
 		if err != nil {

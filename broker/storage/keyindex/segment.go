@@ -14,28 +14,28 @@ const maxOffset = cluster.Offset(math.MaxInt64)
 // Record sizes are uncompressed.
 type Segment struct {
 	Base, Next cluster.Offset // Next is exclusive
-	// Bytes is the size of the file that the rest is true of (K3).
+	// Bytes is the size of the segment file when these counts were taken (K3).
 	Bytes int64
 
 	Records, RecordBytes int64 // in data batches
 	// DeadRecords and DeadBytes count the removable records: another record of the
 	// key follows, their transaction was aborted, or they have no key.
 	DeadRecords, DeadBytes int64
-	// Tombstones are records without a value that are not dead, Markers records of
-	// control batches.
+	// Tombstones counts the live records with a null value. Markers counts the control
+	// records.
 	Tombstones, Markers int64
-	// Emptied are batches without a record.
+	// Emptied counts the batches that have no record left.
 	Emptied int64
-	// Unstamped are batches with one or the other that have no delete horizon.
+	// Unstamped counts the batches with tombstones or markers but no delete horizon yet.
 	Unstamped int64
-	// Horizon is the earliest delete horizon in ms, 0 where there is none.
+	// Horizon is the earliest delete horizon in ms, 0 if there is none.
 	Horizon int64
-	// CleanedThrough: of the records that are dead because of others below it none
-	// is left. 0 where the segment was never filtered.
+	// CleanedThrough: the segment holds no record that was superseded by a record below
+	// this offset. It is 0 if the segment was never compacted.
 	CleanedThrough cluster.Offset
-	// FilteredAt is when it was filtered last, in ms; 0 where never.
+	// FilteredAt is when compaction last filtered the segment, in Unix ms; 0 if never.
 	FilteredAt int64
-	// Transactions says that there are batches of transactions.
+	// Transactions is true if the segment has transactional batches.
 	Transactions bool
 
 	Object Object
@@ -72,7 +72,7 @@ func varints(b []byte, n []int64) ([]byte, error) {
 	return b, nil
 }
 
-// decodeObject reads what follows the counts that every segment has.
+// decodeObject decodes the Object fields, which follow the common counts of a Segment.
 func decodeObject(b []byte) (o Object, err error) {
 	if len(b) == 0 {
 		return o, nil
@@ -119,7 +119,7 @@ func (s Segment) DeadShare() float64 {
 	return float64(s.DeadBytes) / float64(s.RecordBytes)
 }
 
-// latest is the value of a key: its latest record.
+// latest describes the newest record of a key. The index stores one for each key.
 type latest struct {
 	offset    cluster.Offset
 	bytes     int64

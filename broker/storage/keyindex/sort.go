@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// sortAtOnce offsets are sorted in some tens of microseconds.
+	// directSortMax is the most offsets sorted without yielding: tens of microseconds of work.
 	sortAtOnce = 1 << 10
-	// sortPart of them are looked at in as many.
+	// sortYieldInterval is how many offsets are scanned between yields of the CPU.
 	sortPart = 1 << 14
 	sortBits = 8
 )
 
-// sortOffsets is slices.Sort that lets others have the processor meanwhile: it deals
-// offsets out by their highest bits that differ, in place, until few are together.
+// sortOffsets sorts in place and yields the CPU regularly. It partitions the offsets
+// by their highest differing bits (radix sort) until the buckets are small.
 func sortOffsets(a []cluster.Offset) {
 	if len(a) <= sortAtOnce {
 		slices.Sort(a)
@@ -60,7 +60,7 @@ func sortOffsets(a []cluster.Offset) {
 		}
 	}
 	if shift == 0 {
-		return // each has one number
+		return // all offsets within a bucket are equal
 	}
 	for i := range begin {
 		sortOffsets(a[begin[i]:end[i]])

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// slot is a record in a table. A slot without bytes is free: no record has none.
+// slot is an entry of the hash table. A record size of 0 marks a free slot.
 type slot struct {
 	hash   hash
 	offset cluster.Offset
@@ -26,20 +26,20 @@ func newSlot(h hash, l latest) slot {
 // table holds the latest record of each of a number of keys. The highest bits of
 // the hash choose the slot, so the table is nearly sorted.
 type table struct {
-	slots []slot // a power of two, and slotsSpare
-	shift int    // of hash.hi to the right, gives the place
+	slots []slot // the length is a power of two plus slotsSpare
+	shift int    // hash.hi >> shift is a key's home slot
 	used  int
 	max   int
 }
 
 const (
-	// tableSlots is how many slots a table has at first; it grows with its keys.
+	// initialTableSlots is how many slots a table has at first; it grows with its keys.
 	tableSlots = 1 << 10
 	// slotsSpare extra slots take the probes that run past the end.
 	slotsSpare = 1 << 8
-	// yieldSlots are after how many others may have the processor.
+	// slotsPerYield is how many slots are visited between yields of the CPU.
 	yieldSlots = 1 << 12
-	// Of tableFull/4 of its slots on a table grows.
+	// A table grows once tableLoadQuarters/4 of its slots are used.
 	tableFull = 3
 )
 
@@ -55,10 +55,10 @@ func (t *table) make(slots int) {
 	t.shift = bits.LeadingZeros64(uint64(slots - 1))
 }
 
-// roomFor says whether the table stays within its size with n more keys.
+// roomFor reports whether the table stays within its size with n more keys.
 func (t *table) roomFor(n int) bool { return t.used+n <= t.max }
 
-// put enters a record and returns the one of the same key that it replaces.
+// put adds a record and returns the one of the same key that it replaces.
 func (t *table) put(s slot) (old slot, replaced bool) {
 	if t.used >= (len(t.slots)-slotsSpare)*tableFull/4 {
 		t.grow()
@@ -103,7 +103,7 @@ func (t *table) sorted() []slot {
 		if s.meta == 0 {
 			continue
 		}
-		// It is as far from its place as it is from its slot, at most: a few.
+		// Insertion sort is cheap here: an entry is at most its probe distance out of order.
 		i := n
 		for ; i > 0 && s.hash.compare(t.slots[i-1].hash) < 0; i-- {
 			t.slots[i] = t.slots[i-1]

@@ -27,12 +27,10 @@ func FromEntries(entries []Entry) *List {
 	return l
 }
 
-// Assign enters that epoch starts at start, and reports whether that changed
-// the list. Entries that contradict it, having the same or a later epoch or the
-// same or a later start, are removed first: an epoch that wrote nothing is
-// replaced by the next one at the same offset. The latest epoch assigned again
-// at its start or above changes nothing (E2). A negative epoch or start is not
-// entered.
+// Assign records that epoch starts at start, and reports whether the list changed. It
+// first removes entries with the same or a later epoch or start, so an epoch that
+// wrote nothing is replaced by the next one. Assigning the latest epoch again, at or
+// above its start, changes nothing (E2). A negative epoch or start is ignored.
 func (l *List) Assign(epoch cluster.LeaderEpoch, start cluster.Offset) bool {
 	if epoch < 0 || start < 0 {
 		return false
@@ -123,14 +121,13 @@ func (l *List) TruncateFromStart(start cluster.Offset) bool {
 	if past == 0 || past == 1 && l.entries[0].Start == start {
 		return false
 	}
-	// A copy, so that the entries before it do not stay in memory.
+	// Copy, so that the dropped entries can be garbage collected.
 	l.entries = slices.Clone(l.entries[past-1:])
 	l.entries[0].Start = start
 	return true
 }
 
-// Range is the list of a log that held only the offsets from start (inclusive)
-// to end (exclusive).
+// Range returns a copy of the list restricted to the offsets in [start, end).
 func (l *List) Range(start, end cluster.Offset) *List {
 	c := l.Clone()
 	if start >= 0 {

@@ -24,7 +24,7 @@ func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.
 	return txns, err
 }
 
-// abortedIn visits the segments of the range, and later ones only while a transaction
+// abortedTxnsInRange visits the segments of the range, and later ones only while a transaction
 // that began below to is open.
 func (l *Log) abortedIn(s *segments, from, to cluster.Offset, check bool) (txns []producerstate.AbortedTxn, err error) {
 	for i := s.at(from); i < len(s.row); i++ {
@@ -75,7 +75,7 @@ func firstOpen(m *producerstate.Manager, otherwise cluster.Offset) cluster.Offse
 	return otherwise
 }
 
-// remakeAborted derives a sealed segment's transaction index from its batches.
+// rebuildTxnIndex derives a sealed segment's transaction index from its batches.
 func (l *Log) remakeAborted(row []*segment.Segment, i int) error {
 	l.remaking.Lock()
 	defer l.remaking.Unlock()
@@ -97,8 +97,8 @@ func (l *Log) remakeAborted(row []*segment.Segment, i int) error {
 	return nil
 }
 
-// abortedByBatches computes a segment's transaction index from the producer state
-// at its base and its batches; remaking is held.
+// abortedTxnsFromBatches computes a segment's transaction index from its batches and the
+// producer state at its base offset. The caller holds txnRebuildMu.
 func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerstate.AbortedTxn, err error) {
 	seg, m := row[i], l.remade.producers
 	if l.remade.producers = nil; m == nil || i == 0 || l.remade.after != row[i-1] {

@@ -13,7 +13,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// unsyncedMax bounds the sealed segments that wait for a sync; the
+// unsyncedSegmentsMax bounds the sealed segments that wait for a sync; the
 // roll that would exceed it syncs them itself.
 const unsyncedMax = 8
 
@@ -29,8 +29,8 @@ type AppendInfo struct {
 	LeaderEpoch cluster.LeaderEpoch
 	// Batches is the number of batches appended.
 	Batches int
-	// Rolled says that the append began a new segment: a sealed one may wait for
-	// a Flush and for the archive.
+	// Rolled is true if the append began a new segment. The sealed segment may then need a
+	// Flush and an upload.
 	Rolled bool
 }
 
@@ -49,7 +49,7 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.holdPlace()
-	if err := l.usable(); err != nil { // the sync of a closer may have failed
+	if err := l.usable(); err != nil { // a background sync by Writers may have failed
 		return info, err
 	}
 	settings := l.settings.Load()
@@ -154,7 +154,7 @@ func (l *Log) refused(doing string, err error) error {
 	return l.fail(doing, err)
 }
 
-// writeFailed truncates a partial write. The log stays online if that succeeds
+// undoFailedWrite truncates a partial write. The log stays online if that succeeds
 // and the cause is retriable. Otherwise the file's contents are unknown, and the
 // log goes offline.
 func (l *Log) writeFailed(active *segment.Segment, err error) error {
@@ -219,8 +219,8 @@ func (l *Log) RollIfDue(now time.Time) (bool, error) {
 	return l.Roll()
 }
 
-// roll begins a segment at base. The new files' names are durable before
-// anything is appended to them; an empty active segment leaves no trace.
+// roll begins a new segment at base. The new files' names are durable before any
+// append to them. An empty active segment is removed instead of sealed.
 func (l *Log) roll(base cluster.Offset) error {
 	s := l.segments.Load()
 	old := s.active()
@@ -237,7 +237,7 @@ func (l *Log) roll(base cluster.Offset) error {
 	if err != nil {
 		return l.refused("roll: create segment", err)
 	}
-	fresh.CloseFile() // an idle log rolls too
+	fresh.CloseFile() // an idle log also rolls, and must not keep the file open
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		if disk.NoDescriptor(err) {
 			return errors.Join(l.refused("roll: sync folder", err), l.removeFiles(fresh, time.Time{}))

@@ -15,8 +15,8 @@ type Boundary struct {
 	Age, Idle time.Duration
 }
 
-// Boundaries describes the segments that begin in [from, to). With holder, it also describes
-// the one that holds from. It allocates nothing if there are none.
+// Boundaries describes the segments that begin in [from, to). If holder is true, it
+// includes the segment that contains from. It allocates nothing for an empty result.
 func (l *Log) Boundaries(from, to cluster.Offset, holder bool) (found []Boundary) {
 	s := l.segments.Load()
 	for _, seg := range s.row[s.at(from):] {

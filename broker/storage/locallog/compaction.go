@@ -22,12 +22,12 @@ const CompactionName = "compaction-checkpoint"
 
 // compaction is the content of the compaction checkpoint.
 type compaction struct {
-	known bool // there was one
+	known bool // the log has been compacted
 	// removedBelow is one past the highest offset of a tombstone or transaction
 	// marker that may have been removed; 0 where none was.
 	removedBelow cluster.Offset
-	// durableBelow is one past the highest offset that was rewritten: all below it
-	// is durable, whatever the recovery point says, and holes are no torn ends.
+	// durableBelow is one past the highest rewritten offset. Records below it are durable
+	// whatever the recovery point says, so offset gaps there are not torn writes.
 	durableBelow cluster.Offset
 }
 
@@ -72,7 +72,7 @@ func parseCompaction(data []byte) (compaction, error) {
 
 func (l *Log) compactionName() string { return path.Join(l.config.Dir, CompactionName) }
 
-// errLaterCompaction is a file of a version to come.
+// errNewerCompactionVersion: a newer release wrote the compaction checkpoint.
 var errLaterCompaction = errors.New("later version of " + CompactionName)
 
 // loadCompaction reads the compaction checkpoint of a log with segments at bases.
@@ -121,7 +121,7 @@ func (l *Log) CompactedTombstonesBelow() cluster.Offset {
 	return l.mu.compaction.removedBelow
 }
 
-// Compacted says that segments were rewritten: offsets may be missing.
+// Compacted reports whether segments were rewritten: offsets may be missing.
 func (l *Log) Compacted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +136,7 @@ func (l *Log) CompactedBelow() cluster.Offset {
 	return min(max(l.mu.compaction.removedBelow, l.mu.compaction.durableBelow), l.EndOffset())
 }
 
-// noteCompaction applies change to the compaction state and persists the result
+// updateCompactionCheckpoint applies change to the compaction state and persists the result
 // if it differs.
 func (l *Log) noteCompaction(change func(c *compaction)) error {
 	l.mu.Lock()
@@ -155,8 +155,8 @@ func (l *Log) noteCompaction(change func(c *compaction)) error {
 	return nil
 }
 
-// uncompactFrom forgets, durably, that batches at end or above were rewritten:
-// they are about to go, and their offsets to be taken by others.
+// truncateCompactionCheckpoint durably lowers the compaction checkpoint to end, because a truncation
+// is about to free the offsets from there for new batches.
 func (l *Log) uncompactFrom(end cluster.Offset) error {
 	return l.noteCompaction(func(c *compaction) { c.durableBelow = min(c.durableBelow, end) })
 }

@@ -11,7 +11,7 @@ import (
 
 // Step names passed to Config.Hook.
 const (
-	// StepAppend: the batches are written, nothing else knows of them yet.
+	// StepAppend: the batches are in the file, but not yet indexed or visible.
 	StepAppend = "append"
 	// StepRoll: the new segment's files exist, the log does not use them yet.
 	StepRoll = "roll"
@@ -19,9 +19,9 @@ const (
 	StepLocalTrim = "local-trim"
 	// StepRecovery: one segment was scanned, cut and indexed again; more follow.
 	StepRecovery = "recovery"
-	// StepRewriteCleaned: rewritten segments are durable and do not count yet.
+	// StepRewriteCleaned: the rewritten segments are durable, but not yet committed.
 	StepRewriteCleaned = "rewrite-cleaned"
-	// StepRewriteSwap: they count, the old ones still have their names.
+	// StepRewriteSwap: the rewrite is committed, but the old segments are not yet renamed.
 	StepRewriteSwap = "rewrite-swap"
 	// StepRewriteReplace: some of an old segment's files are renamed, some not.
 	StepRewriteReplace = "rewrite-replace"
@@ -32,7 +32,7 @@ type Config struct {
 	FS disk.FS
 	// Dir is the partition's folder, <topic>-<partition>.
 	Dir string
-	// Partition is a name for messages.
+	// Partition names the partition in errors and log messages.
 	Partition string
 	// Identity tells the partition from every other, also from an earlier one of
 	// the same name. Files that were written under another identity are not used.
@@ -42,7 +42,7 @@ type Config struct {
 	// be durable: the last FlushedOffset that was persisted. After an unclean stop
 	// the log past it is scanned. A log that ends below it does not open.
 	RecoveryPoint cluster.Offset
-	// Replicated lets such a log open all the same, with its lost tail in Missing.
+	// Replicated lets a log that ends below RecoveryPoint open; LostRanges reports the lost tail.
 	Replicated bool
 	// CleanStop says that the log was closed with all its records durable. Without
 	// Close(true), its indexes and snapshots may be behind (L11).
@@ -53,9 +53,8 @@ type Config struct {
 	Rewrite bool
 	// LogStart is the persisted log start offset, or NoOffset.
 	LogStart cluster.Offset
-	// RemoteBelow says that offsets below the first local segment may be in a
-	// remote tier: without it the log starts at its first local segment at the
-	// earliest, with it LogStart may lie below.
+	// RemoteBelow is true if offsets below the first local segment may be in a remote
+	// tier. Only then may the log start offset lie below the first local segment.
 	RemoteBelow bool
 	// RemoteEnd is one past the last offset that is known to be in the remote tier,
 	// or 0.
@@ -74,8 +73,8 @@ type Config struct {
 	// OnSync, if set, is called after Writers has flushed the log, or a sync or a changed file
 	// has taken it offline. It must not block or append.
 	OnSync func()
-	// Recent tells which regions are in the page cache for sure; shared between
-	// the logs of a machine. Where nil the log has one of its own.
+	// Recent tracks which written bytes are still in the page cache. The logs of a machine
+	// share it. If nil, the log creates its own.
 	Recent *Recent
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
@@ -99,8 +98,8 @@ type Settings struct {
 	IndexBytes int
 	// IndexIntervalBytes is how much log lies between two index entries.
 	IndexIntervalBytes int
-	// FlushMessages and FlushInterval are when FlushDue says so: after that many
-	// offsets, or that long after the first one, not yet flushed. Zero: never.
+	// FlushDue is true after FlushMessages unflushed offsets, or FlushInterval after the
+	// first unflushed append. Zero disables either limit.
 	FlushMessages int64
 	FlushInterval time.Duration
 	// FileDeleteDelay is how long a removed segment's files keep lying there under

@@ -8,12 +8,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// ErrOvertaken: the log no longer has the records that a copy needs next. The
-// copy starts over.
+// ErrSourceChanged: the log no longer has the records that a copy or rewrite needs. The
+// caller starts over.
 var ErrOvertaken = errors.New("the log went past its copy")
 
-// SourceError is an error of the log that is read, where a copy fails; any other
-// is one of the log that is written.
+// SourceError wraps a failure to read the source log of a copy. All other errors of a
+// copy come from the destination log.
 type SourceError struct{ Err error }
 
 func (e *SourceError) Error() string { return "read what is to be copied: " + e.Err.Error() }
@@ -34,9 +34,9 @@ func (l *Log) BeginCopy(dst *Log) error {
 	return dst.Reset(base, epochs.Entries(), producers.Snapshot())
 }
 
-// CopyOn appends the next batches to dst, about maxBytes, and returns how many
+// CopyNextBatches appends the next batches to dst, about maxBytes, and returns how many
 // bytes; 0 where dst has everything. dst seals its segments where this log did.
-// It fails with ErrOvertaken where this log does not reach dst's end any more.
+// It fails with ErrSourceChanged where this log does not reach dst's end any more.
 func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
 	from := dst.EndOffset()
 	if from == l.EndOffset() {
@@ -46,7 +46,7 @@ func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
 		return 0, ErrOvertaken
 	}
 	row := l.segments.Load()
-	if row.row[row.at(max(from, l.StartOffset()))].Base() > from { // all up to there was deleted
+	if row.row[row.at(max(from, l.StartOffset()))].Base() > from { // the source has deleted the records up to that segment
 		return 0, ErrOvertaken
 	}
 	slice, begins, err := l.readOne(row, from, maxBytes)
@@ -71,15 +71,15 @@ func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
 			return 0, err
 		}
 	}
-	if slice.Bytes == 0 { // the log ends in a hole
+	if slice.Bytes == 0 { // the log ends in an offset gap
 		return 0, ErrOvertaken
 	}
 	return slice.Bytes, nil
 }
 
-// readOne reads from the first segment with a batch that reaches past at, and
-// says whether what it read begins one. It also reads below the log start: a marker
-// there may end a transaction that is open in the snapshot at the segment's base.
+// readOneSegment reads from the first segment with a batch at or after at; begins is true if
+// the slice starts that segment. It also reads below the log start: a marker there may
+// end a transaction that is open in the snapshot at the segment's base.
 func (l *Log) readOne(row *segments, at cluster.Offset, maxBytes int) (slice Slice, begins bool, err error) {
 	for _, seg := range row.row[row.at(at):] {
 		begins = begins || seg.Base() == at
@@ -102,7 +102,7 @@ func (l *Log) readOne(row *segments, at cluster.Offset, maxBytes int) (slice Sli
 	return slice, begins, nil
 }
 
-// EndCopy copies the state that is not derived from batches to dst, which CopyOn
+// EndCopy copies the state that is not derived from batches to dst, which CopyNextBatches
 // has completed. It then syncs and closes dst. This log must take no appends
 // meanwhile.
 func (l *Log) EndCopy(dst *Log) error {

@@ -106,7 +106,7 @@ func TestEveryDamagedByteOfASealedSegment(t *testing.T) {
 	t.Logf("%d of %d damaged bytes were not seen by a reader of checksums", quiet, len(whole))
 }
 
-// TestEveryDamagedByteOfAnIndex: an index is made anew or does no harm.
+// TestEveryDamagedByteOfAnIndex: an index is rebuilt or does no harm.
 func TestEveryDamagedByteOfAnIndex(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	cfg := config(fs)

@@ -14,7 +14,7 @@
 //
 // Goroutines: Writers has a bounded number while it has files to close, and a timer while
 // any are open. Flush runs in its caller, and concurrent callers share one
-// sync. RunDeferred removes expired files on its caller's goroutine.
+// sync. DeleteExpiredFiles removes expired files on its caller's goroutine.
 //
 // Concurrency: one writer at a time calls Append, AppendReplicated, Roll, RollIfDue, TruncateTo,
 // Reset, DeleteSealedBelow, SetStartOffset, AssignEpoch, Producers,
@@ -27,7 +27,7 @@
 // written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:
 // a failed write or sync, or a changed file, takes the log offline until it is opened
 // again, since what the disk then holds is unknown), ErrBadAppend (a bug of the caller), *segment.CorruptError with file
-// and position. ErrRewrite and ErrOvertaken are about a rewrite or a copy alone.
+// and position. ErrRewrite and ErrSourceChanged are about a rewrite or a copy alone.
 //
 // # Invariants
 //

@@ -12,8 +12,8 @@ import (
 
 func (l *Log) epochsName() string { return path.Join(l.config.Dir, segment.EpochsName) }
 
-// AssignEpoch enters that a leader epoch starts at the end offset: in memory; the
-// file follows with the first Flush after the epoch's first append.
+// AssignEpoch records in memory that a leader epoch starts at the log end offset. The
+// first Flush after the epoch's first append writes the checkpoint file.
 func (l *Log) AssignEpoch(e cluster.LeaderEpoch) { l.enterEpoch(e, l.EndOffset()) }
 
 func (l *Log) enterEpoch(e cluster.LeaderEpoch, start cluster.Offset) {
@@ -32,7 +32,7 @@ func latestOf(list *leaderepoch.List) cluster.LeaderEpoch {
 	return cluster.NoLeaderEpoch
 }
 
-// LatestEpoch is the newest epoch entered.
+// LatestEpoch returns the log's newest leader epoch.
 func (l *Log) LatestEpoch() (leaderepoch.Entry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,16 +60,16 @@ func (l *Log) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 	return l.mu.epochs.EpochAt(o)
 }
 
-// Epochs is a copy of the list.
+// Epochs returns a copy of the log's leader epoch list.
 func (l *Log) Epochs() *leaderepoch.List {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.epochs.Clone()
 }
 
-// syncEpochs makes the file durable where it does not hold the epochs of the
-// batches below end. One that has no batch yet is not written: a leader enters
-// it again when it begins.
+// syncEpochs durably writes the leader epoch checkpoint if it lacks an epoch of the
+// batches below end. An epoch without batches is left out, because a leader assigns
+// its epoch again when it starts.
 func (l *Log) syncEpochs(end cluster.Offset) error {
 	l.mu.Lock()
 	dirty, list, file := l.mu.epochsDirty, l.mu.epochs.Clone(), l.mu.epochsFile

@@ -7,7 +7,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// batchFrom is the first batch of a row that reaches past o.
+// batchFrom finds the first batch in the segments whose last offset is at least o.
 func batchFrom(row []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
 	for _, s := range row[(&segments{row: row}).at(o):] {
 		if h, ok, err := s.FindBatch(o); ok || err != nil {

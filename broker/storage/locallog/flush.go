@@ -17,7 +17,7 @@ type unsynced struct {
 	snapshot []byte
 }
 
-// flight is a sync under way. Its done is closed when it has ended.
+// flight is held by the one running sync of a log. done is closed on release.
 type flight struct{ done chan struct{} }
 
 // Flush makes everything appended before the call durable and moves
@@ -56,7 +56,7 @@ func (l *Log) Flush(ctx context.Context) error {
 	}
 }
 
-// SealedAndSynced returns the end of the leading sealed segments that are durable with
+// SyncedSealedEnd returns the end of the leading sealed segments that are durable with
 // the producer snapshots at their ends.
 func (l *Log) SealedAndSynced() cluster.Offset {
 	end := l.ActiveBase()
@@ -68,7 +68,7 @@ func (l *Log) SealedAndSynced() cluster.Offset {
 	return end
 }
 
-// board returns own if the caller must sync and then call land. It returns other
+// board returns own if the caller must sync and then call unlockSync. It returns other
 // if a sync is already running, and neither if target is already durable.
 func (l *Log) board(target cluster.Offset) (own, other *flight) {
 	l.mu.Lock()
@@ -85,7 +85,7 @@ func (l *Log) board(target cluster.Offset) (own, other *flight) {
 }
 
 // claim waits for any running sync and blocks new ones until the caller calls
-// land.
+// unlockSync.
 func (l *Log) claim() *flight {
 	for {
 		l.mu.Lock()
@@ -109,7 +109,7 @@ func (l *Log) land(f *flight) {
 }
 
 // sync makes the log durable: sealed segments with indexes and snapshots, the active
-// segment's data, then the epochs (L2). The caller holds the flight.
+// segment's data, then the epochs (L2). The caller holds the sync lock.
 //
 // ErrNoSpace and ErrNoDescriptor concern only files that are written whole, so the
 // next sync can try again. After any other error the content of the disk is unknown.
@@ -134,7 +134,7 @@ func (l *Log) sync() error {
 	l.forgetUnsyncedLocked(func(s *segment.Segment) bool {
 		return slices.ContainsFunc(sealed, func(u unsynced) bool { return u.segment == s })
 	})
-	// A roll in between may have sealed it, and left indexes to be synced.
+	// A concurrent roll may have sealed the segment, leaving its indexes unsynced.
 	if !active.Info().Sealed && !active.Removed() {
 		bound = min(bound, end, l.EndOffset())
 		l.flushed.Store(max(l.flushed.Load(), int64(bound)))
@@ -146,8 +146,8 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// syncSegments syncs the sealed segments and the active one's records under the mark (L10),
-// and returns the end of those records. The caller holds the flight.
+// syncSegments syncs the sealed segments and the active segment's records while the sync mark
+// file exists (L10), and returns the end of those records. The caller holds the sync lock.
 func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
 	bound, done := active.LogSynced()
 	if done && len(sealed) == 0 {
@@ -193,14 +193,14 @@ func (l *Log) syncFiles() error {
 		}
 		if i < len(all)-1 {
 			u.segment.CloseFile()
-		} else if i == 0 && !l.settings.Load().syncsOften() { // else Flush has sealed segments to confirm
+		} else if i == 0 && !l.settings.Load().syncsOften() { // with sealed segments pending, Flush removes the sync mark
 			l.unmarkSync()
 		}
 	}
 	return nil
 }
 
-// syncFailed takes the log offline, unless the sync can be repeated. The caller holds the flight.
+// handleSyncError takes the log offline, unless the sync can be repeated. The caller holds the sync lock.
 func (l *Log) syncFailed(err error) error {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
 		return l.fail("sync", err)
@@ -230,8 +230,8 @@ func (l *Log) syncFolder() error {
 	return nil
 }
 
-// syncSealed skips a segment that was trimmed before its sync. The
-// snapshot at its end comes last: where it is, the indexes are durable (L7).
+// syncSealed syncs a sealed segment, unless it was deleted. The producer snapshot at
+// its end is written last, so that snapshot proves that the indexes are durable (L7).
 func (l *Log) syncSealed(u unsynced) error {
 	_, err := u.segment.SyncLog()
 	if err == nil {
@@ -255,7 +255,7 @@ func (l *Log) forgetUnsyncedLocked(gone func(s *segment.Segment) bool) {
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u unsynced) bool { return gone(u.segment) })
 }
 
-// syncIfMany flushes when unsyncedMax sealed segments are unsynced.
+// flushIfManyUnsynced flushes when unsyncedSegmentsMax sealed segments are unsynced.
 func (l *Log) syncIfMany() error {
 	l.mu.Lock()
 	n := len(l.mu.unsynced)
@@ -266,7 +266,7 @@ func (l *Log) syncIfMany() error {
 	return l.Flush(context.Background())
 }
 
-// FlushDue says that FlushMessages or FlushInterval ask for a Flush.
+// FlushDue reports whether FlushMessages or FlushInterval ask for a Flush.
 func (l *Log) FlushDue(now time.Time) bool {
 	s := l.settings.Load()
 	if s.FlushMessages <= 0 && s.FlushInterval <= 0 {
@@ -284,7 +284,7 @@ func (l *Log) FlushDue(now time.Time) bool {
 	return s.FlushInterval > 0 && !l.mu.unflushedSince.IsZero() && now.Sub(l.mu.unflushedSince) >= s.FlushInterval
 }
 
-// FlushNeeded says that something was appended or sealed and not flushed.
+// FlushNeeded reports whether something was appended or sealed and not flushed.
 func (l *Log) FlushNeeded() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 )
 
 // Headers calls visit with the headers of the batches from the first local one
-// that reaches past from, until it returns false or a batch begins at to or above.
+// that holds or follows from, until it returns false or a batch begins at to or above.
 // It returns the offset to go on at.
 func (l *Log) Headers(from, to cluster.Offset, visit func(h segment.Header) bool) (next cluster.Offset, err error) {
 	next = from
@@ -17,7 +17,7 @@ func (l *Log) Headers(from, to cluster.Offset, visit func(h segment.Header) bool
 			}
 			more := true
 			err := seg.Headers(next, func(h segment.Header) bool {
-				if h.Next <= next { // seen before a look at other files began
+				if h.Next <= next { // already visited before a retry
 					return true
 				}
 				if h.Base >= to {

@@ -37,46 +37,46 @@ type Log struct {
 	closed              atomic.Bool
 	closeErr            error
 
-	// Of the writer alone.
+	// Only the log's writer uses the following fields.
 	producers *producerstate.Manager
-	lastEpoch cluster.LeaderEpoch // the list's latest
-	jitter    time.Duration       // of the active segment
-	// loadedSnapshot is the offset of a snapshot that was loaded, or NoOffset: where
-	// it is the log's end none has to be written.
+	lastEpoch cluster.LeaderEpoch // the newest epoch in mu.epochs
+	jitter    time.Duration       // subtracted from the active segment's roll age
+	// loadedSnapshot is the offset of the producer snapshot that was loaded, or NoOffset.
+	// If it equals the log end offset, Close need not write a snapshot.
 	loadedSnapshot cluster.Offset
-	// While opening: how far producers has come, and that the epochs are not known.
+	// Used by Open: the offset that the producer state has reached, and whether the epoch file is lost.
 	producersEnd cluster.Offset
 	epochsLost   bool
-	// scanEpoch is the leader epoch of the batch before the one that a scan comes to,
-	// where scanning says that the scan came to that one too; epochsLie that batches
-	// have other epochs than the file tells.
+	// scanEpoch is the leader epoch of the batch before the recovery scan's position.
+	// scanning is true if the scan itself read that batch. epochsMismatch is true if the
+	// batches contradict the leader epoch checkpoint.
 	scanEpoch           cluster.LeaderEpoch
 	scanning, epochsLie bool
-	// inDoubt says that Open found the sync mark.
+	// syncUnconfirmed is true if Open found the file SyncMarkName: an earlier sync may have failed.
 	inDoubt bool
 	// unsyncedFrom is the base of the first segment that was recovered and not
 	// synced, or NoOffset.
 	unsyncedFrom cluster.Offset
 
-	// writing is held over an append, and while Writers closes the active segment's file.
-	// It guards placed, which says that the log counts among the Writers.
+	// writing is held during an append, and while Writers closes the active segment's
+	// file. It guards hasWriterSlot.
 	writing disk.Mutex
 	placed  bool
 	place   place
-	// written says that there was an append since Writers last looked.
+	// written is true if there was an append since Writers last checked for idle logs.
 	written atomic.Bool
 
-	// syncMarked says that the file SyncMarkName exists. The flight guards it.
+	// syncMarked says that the file SyncMarkName exists. The sync lock guards it.
 	syncMarked bool
 
 	// purges counts the rewrites that removed a tombstone or marker. A copy holds its
 	// source's count as of BeginCopy.
 	purges atomic.Int64
 
-	// remaking is held while a transaction index is made anew.
+	// remaking is held while a transaction index is rebuilt.
 	remaking disk.Mutex
-	// remade is the state after the last such segment, if no snapshot has it. It spares the
-	// next segment a replay from the log's start.
+	// remade caches the producer state after the segment whose transaction index was rebuilt
+	// last, if no snapshot has it. The next rebuild then need not replay the whole log.
 	remade struct {
 		after     *segment.Segment
 		producers *producerstate.Manager
@@ -85,13 +85,13 @@ type Log struct {
 	mu struct {
 		sync.Mutex
 		epochs      leaderepoch.List
-		epochsDirty bool // the file may be behind
+		epochsDirty bool // the leader epoch checkpoint may be out of date
 		epochsFile  []byte
-		// folderBehind says that names in the folder may not be durable.
+		// folderBehind is true if the log's directory has entries that may not be synced.
 		folderBehind bool
 		// unsynced are sealed segments with data or indexes that no sync covers.
 		unsynced       []unsynced
-		snapshots      []cluster.Offset // those on disk, rising
+		snapshots      []cluster.Offset // offsets of the producer snapshots on disk, ascending
 		flight         *flight
 		unflushedSince time.Time
 		deferred       []removal
@@ -99,10 +99,10 @@ type Log struct {
 	}
 }
 
-// segments is the row of segments at one time, the active one last.
+// segments is an immutable list of a log's segments, with the active segment last.
 type segments struct {
 	row []*segment.Segment
-	// replaced is closed once another row has taken its place.
+	// replaced is closed once a newer segment list is published.
 	replaced chan struct{}
 }
 
@@ -110,7 +110,7 @@ func (s *segments) active() *segment.Segment { return s.row[len(s.row)-1] }
 func (s *segments) first() *segment.Segment  { return s.row[0] }
 
 // at is the index of the last segment whose base is at or below o; the first
-// where there is none.
+// if there is none.
 func (s *segments) at(o cluster.Offset) int {
 	lo, hi := 0, len(s.row)
 	for hi-lo > 1 {
@@ -165,8 +165,8 @@ func (l *Log) FlushedOffset() cluster.Offset { return cluster.Offset(l.flushed.L
 // ActiveBase is the base offset of the segment being written.
 func (l *Log) ActiveBase() cluster.Offset { return l.active().Base() }
 
-// SetStartOffset moves the log start up; epochs below it are forgotten. It
-// persists nothing but what derives from it. A lower value is ignored.
+// SetStartOffset raises the log start offset and drops the leader epochs below it. The
+// caller persists the offset. A lower value is ignored.
 func (l *Log) SetStartOffset(o cluster.Offset) {
 	if o <= l.StartOffset() {
 		return
@@ -187,7 +187,7 @@ func (l *Log) Err() error {
 	return nil
 }
 
-// usable is the error of every call on a log that is closed or offline.
+// usable returns an error if the log is closed or offline.
 func (l *Log) usable() error {
 	if l.closed.Load() {
 		return ErrClosed
@@ -195,7 +195,7 @@ func (l *Log) usable() error {
 	return l.Err()
 }
 
-// fail takes the log offline, the first time with that reason.
+// fail takes the log offline. Only the first failure's cause is kept.
 func (l *Log) fail(doing string, cause error) error {
 	err := fmt.Errorf("%w: %s: %s: %w", ErrStorage, l.config.Partition, doing, cause)
 	if l.failure.CompareAndSwap(nil, &err) {
@@ -210,7 +210,7 @@ func (l *Log) fail(doing string, cause error) error {
 	return l.Err()
 }
 
-// noSpace says that a write was refused for want of room, and that nothing else
+// isNoSpace reports whether a write was refused for want of room, and that nothing else
 // is wrong with the file.
 func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
@@ -218,15 +218,15 @@ func noSpace(err error) bool {
 
 // SegmentInfo describes a segment as it is now.
 type SegmentInfo struct {
-	// Base is the name; Next is exclusive: the next segment's base, or the log's end.
+	// Base is the base offset. Next is the next segment's base offset, or the log end offset.
 	Base, Next cluster.Offset
 	Bytes      int64
-	// MaxTimestamp is the greatest timestamp in it, -1 where it has none.
+	// MaxTimestamp is the segment's greatest timestamp, or -1 if it has none.
 	MaxTimestamp int64
-	// Created is when its first batch was written, as far as is known: after a
-	// restart that batch's timestamp, or the time of the last write if earlier.
+	// Created is when the segment's first batch was written. After a restart it is that
+	// batch's timestamp, or the time of the last write if that is earlier.
 	Created time.Time
-	// Modified is when it was last written.
+	// Modified is when the segment was last written.
 	Modified time.Time
 	Sealed   bool
 }
@@ -265,11 +265,11 @@ type Recent struct {
 	total       atomic.Int64
 }
 
-// DefaultRecentBytes is the window of NewRecent(0).
+// DefaultRecentBytes is the window of NewRecentWrites(0).
 const DefaultRecentBytes = 64 << 20
 
-// NewRecent takes windowBytes (DefaultRecentBytes where 0) written last, by all
-// logs that share it, as resident.
+// NewRecentWrites assumes that the last windowBytes written by all logs that share the
+// result are in the page cache. 0 means DefaultRecentBytes.
 func NewRecent(windowBytes int64) *Recent {
 	if windowBytes <= 0 {
 		windowBytes = DefaultRecentBytes

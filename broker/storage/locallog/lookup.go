@@ -6,7 +6,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Found is a record, or rather its offset, found by its timestamp.
+// Found is the result of an offset lookup by timestamp.
 type Found struct {
 	Offset      cluster.Offset
 	Timestamp   int64
@@ -76,7 +76,7 @@ func (l *Log) MaxTimestamp(bound cluster.Offset) (Found, bool, error) {
 
 func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found, bool, error) {
 	start := l.StartOffset()
-	greatest := make([]int64, len(row)) // by the headers of the batches
+	greatest := make([]int64, len(row)) // each segment's greatest timestamp, from batch headers
 	for i, seg := range row {
 		if err := seg.CheckTimes(); err != nil {
 			return Found{}, false, err
@@ -107,7 +107,7 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 		if counted[i] {
 			return l.bisectMaxTimestamp(row, greatest[i], bound)
 		}
-		// Compaction has left nothing but the header of the batch that had it.
+		// Compaction has emptied the batch with the greatest timestamp.
 		counted[i] = true
 		ts, any, err := row[i].MaxTimestampOfRecords(start, bound)
 		if err != nil {
@@ -141,7 +141,7 @@ func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound clust
 	return best, true, nil
 }
 
-// firstAt finds the first record from start on with a segment's greatest timestamp.
+// firstWithMaxTimestamp finds the first record from start on with a segment's greatest timestamp.
 func firstAt(seg *segment.Segment, greatest int64, start, bound cluster.Offset) (Found, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {

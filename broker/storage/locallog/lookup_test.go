@@ -157,7 +157,7 @@ func TestEpochsOutliveRestarts(t *testing.T) {
 }
 
 // Epochs are forgotten below the log start, while the segment that it lies in
-// still holds batches of them: indexes of such a segment are made anew all the
+// still holds batches of them: indexes of such a segment are rebuilt all the
 // same, and so is a log whose recovery point is lost.
 func TestIndexesAreMadeAnewBelowTheEpochsThatAreKept(t *testing.T) {
 	for name, damage := range map[string]func(t *testing.T, fs disk.FS, cfg *Config, base cluster.Offset){

@@ -31,9 +31,9 @@ func (l *Log) noteMissing(end, next cluster.Offset) {
 
 var errShort = errors.New("the log ends below its recovery point")
 
-// checkEnd refuses a log that ends below its recovery point: batches are gone
-// that were durable once, and going on would give their offsets to others. Not
-// where they are below the start of the log, or in the remote tier.
+// checkEnd refuses a log that ends below its recovery point: durable batches are lost,
+// and new records would reuse their offsets. The loss is accepted if the batches are
+// below the log start offset or in the remote tier.
 func (l *Log) checkEnd(start, end cluster.Offset) error {
 	point := l.config.RecoveryPoint
 	if max(start, end, l.config.RemoteEnd) >= point {

@@ -18,7 +18,7 @@ import (
 )
 
 // Open opens the log in cfg.Dir, making folder and first segment (at LogStart,
-// or 0) where there are none, and recovering it unless the stop was clean.
+// or 0) if there are none, and recovering it unless the stop was clean.
 func Open(cfg Config) (*Log, error) {
 	l := newLog(cfg)
 	if err := l.open(); err != nil {
@@ -101,8 +101,8 @@ func (l *Log) open() error {
 	return nil
 }
 
-// first begins an empty log. Epochs and snapshot may be there: those of one that
-// was being reset. The files' names become durable with the first sync.
+// first starts an empty log. An interrupted Reset may have left leader epochs and a
+// snapshot. The files' names become durable with the first sync.
 func (l *Log) first() error {
 	start := max(l.config.LogStart, 0)
 	active, err := segment.Create(l.where, start, l.now())
@@ -150,7 +150,7 @@ func (l *Log) tidy() ([]cluster.Offset, error) {
 	return l.sortOut(names)
 }
 
-// isLeftover says that a file is of no use once rewrites are settled.
+// isLeftover reports whether a file can be deleted once interrupted rewrites are recovered.
 func isLeftover(name string) bool {
 	for _, suffix := range []string{segment.DeletedSuffix, segment.CleanedSuffix, segment.SwapSuffix, ".tmp"} {
 		if strings.HasSuffix(name, suffix) {
@@ -160,7 +160,7 @@ func isLeftover(name string) bool {
 	return false
 }
 
-// sortOut finds segments and snapshots, and removes indexes without a log.
+// classifyFiles finds segments and snapshots, and removes indexes without a log.
 func (l *Log) sortOut(names []string) ([]cluster.Offset, error) {
 	var bases []cluster.Offset
 	for _, name := range names {
@@ -187,9 +187,9 @@ func (l *Log) sortOut(names []string) ([]cluster.Offset, error) {
 	return bases, nil
 }
 
-// loadEpochs reads the epoch file. One that is missing or cannot be parsed is
-// empty at first: load fills it from the batch headers, and setBounds writes it
-// again, so that this happens once.
+// loadEpochs reads the leader epoch checkpoint. If the file is missing or corrupt, the
+// list starts empty: loadSegments rebuilds it from the batch headers, and setBounds
+// writes the file again.
 func (l *Log) loadEpochs() error {
 	data, err := disk.ReadFile(l.config.FS, l.epochsName())
 	if errors.Is(err, os.ErrNotExist) {
@@ -239,21 +239,21 @@ func (l *Log) setBounds() error {
 		l.mu.epochsDirty = true
 	}
 	l.lastEpoch = latestOf(&l.mu.epochs)
-	if err := l.uncompactFrom(end); err != nil { // a truncation that a stop cut off
+	if err := l.uncompactFrom(end); err != nil { // completes an interrupted truncation
 		return err
 	}
 	before := len(l.snapshotOffsets())
 	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at > end || at < first }); err != nil {
 		return err
 	}
-	// A snapshot that came back after other batches took those offsets would lie.
+	// A deleted snapshot must not reappear after a crash, since new batches reuse its offsets.
 	if len(l.snapshotOffsets()) < before {
 		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 			return err
 		}
 	}
 	if !l.epochsLost || l.EndOffset() == first {
-		return nil // they follow with the next sync
+		return nil // the next sync writes the leader epochs
 	}
 	return l.syncEpochs(end)
 }
@@ -316,7 +316,7 @@ func (l *Log) finish() error {
 			return l.fail("close: write producer snapshot", err)
 		}
 	}
-	// Only the latest and those at segment bases are of use. They may come back.
+	// Keep only the latest snapshot and those at segment bases. The deletions need no sync.
 	err := l.dropSnapshots(func(at cluster.Offset) bool { return at != end && !l.isBase(at) })
 	if err == nil {
 		err = l.syncEpochs(end)

@@ -16,7 +16,7 @@ type Prefix struct {
 }
 
 // BeginPrefix begins the segments from first up to the first local one. It fails with
-// ErrOvertaken if that one does not begin at next.
+// ErrSourceChanged if that one does not begin at next.
 func (l *Log) BeginPrefix(first, next cluster.Offset) (*Prefix, error) {
 	if err := l.usable(); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (s *Slice) Release() {
 	s.Regions, s.Bytes = nil, 0
 }
 
-// Read returns whole batches from the one that reaches past from, all of them
+// Read returns whole batches from the one that holds or follows from, all of them
 // below bound (exclusive: high watermark, last stable or end offset), of at most
 // maxBytes together, or one batch of any size where minOne. An offset at or past
 // the bound and not past the end gives an empty slice.
@@ -169,7 +169,7 @@ type BatchInfo struct {
 	MaxTimestamp int64
 }
 
-// FindBatch tells where the first batch lies that reaches past o.
+// FindBatch tells where the first batch lies that holds or follows o.
 // ErrOffsetOutOfRange at the end offset, or above.
 func (l *Log) FindBatch(o cluster.Offset) (BatchInfo, error) {
 	var out BatchInfo

@@ -63,18 +63,18 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 		}
 	}
 	l.publish(row)
-	// The names are durable before anything that the first sync flushes; it makes
-	// sure of those that the stop found half way, too. Close(true) syncs them before it writes
-	// the last snapshot.
+	// After a recovery or an unclean stop, the first sync must sync the directory before
+	// any record counts as flushed. Close(true) syncs the directory before it writes the
+	// last snapshot, so that snapshot proves it durable.
 	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.attested(row[len(row)-1].Next())
 	return nil
 }
 
-// errUnclean is why a segment is recovered where nothing else is known against it.
+// errUnclean is the cause given for recovering a segment only because the stop was unclean.
 var errUnclean = fmt.Errorf("%w: unclean stop", segment.ErrNeedsRecovery)
 
-// trimEpochsToScan cuts the epochs to where the first scan starts, which enters the
-// rest again.
+// trimEpochsToScan drops the leader epochs from where the recovery scan starts. The
+// scan adds them again.
 func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 	if l.config.CleanStop {
 		return
@@ -92,7 +92,7 @@ func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 	l.lastEpoch = latestOf(&l.mu.epochs)
 }
 
-// mustScan says whether the unclean stop may have torn bases[i]: its data, where
+// mustScan reports whether the unclean stop may have torn bases[i]: its data, where
 // it reaches past the recovery point, or its indexes, where it ends there and
 // nothing tells that they were synced (L7).
 func (l *Log) mustScan(bases []cluster.Offset, i int) bool {
@@ -116,7 +116,7 @@ func (l *Log) openOne(bases []cluster.Offset, i int) (*segment.Segment, error) {
 	return l.verified(segment.OpenSealed(l.where, bases[i], bases[i+1], interval))
 }
 
-// recoverOne recovers bases[i]; row holds the earlier segments. last means that
+// recoverSegment recovers bases[i]; segs holds the earlier segments. last means that
 // the log was torn here and the later segments were removed.
 func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) (_ *segment.Segment, last bool, err error) {
 	base := bases[i]
@@ -171,19 +171,19 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 	return s, false, nil
 }
 
-// mayDefer reports whether a recovered segment may wait for the next sync: it
+// mayDeferSync reports whether a recovered segment may wait for the next sync: it
 // lies past the recovery point, and few enough wait already.
 func (l *Log) mayDefer(next cluster.Offset, last bool) bool {
 	return last || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedMax
 }
 
-// sealRecovered seals a segment that another one follows. Where it is durable so
-// is, at once, the snapshot between them; else both wait for the next sync.
+// sealRecovered seals a recovered segment that is not the last. If the segment is synced,
+// the producer snapshot at its end is written now. Otherwise both wait for the next sync.
 func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool) error {
 	if err := s.Seal(next); err != nil {
 		return err
 	}
-	s.CloseFile() // a sync opens the file again: with many logs they would be too many
+	s.CloseFile() // saves file descriptors; the next sync reopens the file
 	l.producersEnd = next
 	if synced {
 		return l.writeSnapshot(next, l.producers.Snapshot(), s)
@@ -192,7 +192,7 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	return nil
 }
 
-// tearOff removes segments that follow a torn end, from the last.
+// removeSegmentsAfterTornWrite removes segments that follow a torn end, from the last.
 func (l *Log) tearOff(bases []cluster.Offset, end cluster.Offset) error {
 	l.logger().Warn("segments after the torn end are removed", "end", end, "segments", len(bases), "first", bases[0])
 	return RemoveFrom(l.config.FS, l.config.Dir, bases[0])
@@ -219,9 +219,9 @@ func RemoveFrom(fs disk.FS, dir string, base cluster.Offset) error {
 	return fs.SyncDir(dir)
 }
 
-// visitor updates the producer state and tells epochs about each batch of a
-// scan. An epoch that falls is a remnant of a history that was truncated, which
-// a torn write has brought back.
+// visitor returns a callback that updates the producer state and calls epoch for each
+// scanned batch. A decreasing leader epoch marks truncated data that a torn write has
+// brought back.
 func (l *Log) visitor(m *producerstate.Manager, epoch func(e cluster.LeaderEpoch, start cluster.Offset) error) func(segment.Located) (*producerstate.AbortedTxn, error) {
 	now := l.now()
 	return func(b segment.Located) (*producerstate.AbortedTxn, error) {
@@ -240,8 +240,8 @@ func (l *Log) visitor(m *producerstate.Manager, epoch func(e cluster.LeaderEpoch
 	}
 }
 
-// scanAfter tells a scan that comes next which epoch the last batch in row has: by
-// its header, since the file is a cache that may be wrong.
+// initScanEpoch gives the next recovery scan the leader epoch of the last batch in segs.
+// It reads the batch header, because the epoch checkpoint may be wrong.
 func (l *Log) scanAfter(row []*segment.Segment) error {
 	if l.scanning {
 		return nil
@@ -254,7 +254,7 @@ func (l *Log) scanAfter(row []*segment.Segment) error {
 	h, ok, err := before.FindBatch(before.DataEnd() - 1)
 	if err != nil || !ok {
 		if errors.As(err, new(*segment.CorruptError)) {
-			return nil // its readers are told
+			return nil // reads of the damaged batch will report it
 		}
 		return err
 	}
@@ -271,7 +271,7 @@ func (l *Log) compareEpoch(e cluster.LeaderEpoch, start cluster.Offset) {
 	}
 }
 
-// scannedEpoch enters the epoch of a batch that a scan of the log comes to.
+// recordScannedEpoch records the leader epoch of a batch that recovery scans.
 func (l *Log) scannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
 	if e == cluster.NoLeaderEpoch {
 		return nil

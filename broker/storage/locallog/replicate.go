@@ -12,7 +12,7 @@ import (
 // It reports whether it sealed a segment. After an error the log may hold a prefix of the batches.
 func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled bool, err error) {
 	l.dropEmptyEpoch()
-	var source *Boundary // of the next batch
+	var source *Boundary // the source segment of the next batch
 	for len(batches) > 0 {
 		first, _, err := recordbatch.First(batches)
 		for err == nil && len(boundaries) > 0 && boundaries[0].Base <= first.BaseOffset() {
@@ -31,7 +31,7 @@ func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled b
 		if err != nil {
 			return rolled, err
 		}
-		// If this log has split the source's segment, only the first part is as old as that.
+		// If this log has split the source's segment, only the first part inherits its age.
 		if source != nil && l.SegmentBase(source.Base) == l.ActiveBase() {
 			now := l.now()
 			l.active().Backdate(now.Add(-source.Age), now.Add(-source.Idle))
@@ -45,7 +45,7 @@ func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled b
 func (l *Log) fitting(batches []byte, ahead []Boundary) int {
 	first, rest, err := recordbatch.First(batches)
 	if err != nil {
-		return len(batches) // Append reports it
+		return len(batches) // Append reports the malformed batch
 	}
 	n, room := len(first), l.settings.Load().SegmentBytes
 	if left := room - l.active().Bytes(); int64(n) <= left {

@@ -16,7 +16,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Rewrite is a run of adjacent sealed segments that is being written anew, with
+// Rewrite is a run of adjacent sealed segments that is being rewritten, with
 // some of its batches, and those perhaps with fewer records. It is invisible
 // before Publish. One goroutine at a time calls its methods, in this order:
 // Append and AddAborted, Prepare, Publish, Finish. Abort cancels it until Prepare
@@ -31,7 +31,7 @@ import (
 //  1. The new files have names that end in .cleaned; they are synced.
 //  2. A file <base>.replaced that names the run and the new files, likewise.
 //  3. All but the first new .log are renamed to end in .swap; the folder is synced.
-//  4. So is that one. From here on the rewrite counts.
+//  4. The first new .log is renamed too. From here on the rewrite is committed.
 //  5. The old files are renamed to end in .deleted, the new ones to their names.
 //  6. The folder is synced, and the .replaced file removed.
 //
@@ -41,13 +41,13 @@ type Rewrite struct {
 	log         *Log
 	first, next cluster.Offset
 	old         []*segment.Segment
-	head        *segment.Segment // of a Prefix, which has no old segments: the one that follows
-	snapshot    []byte           // of CopySuffix, whose first lies inside the old segment: the producers there
+	head        *segment.Segment // PrefixRewrite only: the segment that follows the new ones
+	snapshot    []byte           // CopySuffix only: the producer state at first
 	gaps        bool             // offsets are missing before end
 	outs        []*segment.Segment
 	end         cluster.Offset // one past the last batch appended
 	prepared    bool
-	purges      bool // it removes a tombstone or marker
+	purges      bool // the rewrite removes a tombstone or marker
 }
 
 // replacedSuffix marks the file that lists the range that a rewrite replaces.
@@ -55,7 +55,7 @@ const replacedSuffix = ".replaced"
 
 // BeginRewrite begins to rewrite the sealed segments from the one with the base
 // first to the one that ends at next, all of which must be flushed. It fails with
-// ErrOvertaken where there is no such run, or not any more.
+// ErrSourceChanged where there is no such run, or not any more.
 func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
 	if err := l.usable(); err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
 	return rw, nil
 }
 
-// durable says that segments, and all before them, are durable.
+// durable reports whether segments, and all before them, are durable.
 func (l *Log) durable(row []*segment.Segment) bool {
 	if l.FlushedOffset() < row[len(row)-1].Next() {
 		return false
@@ -99,8 +99,7 @@ func (rw *Rewrite) open(base cluster.Offset) error {
 	return nil
 }
 
-// trouble is an error about a rewrite's own files, with nothing wrong about the
-// log.
+// trouble wraps a failure of a rewrite's own files. The log stays online.
 func (l *Log) trouble(doing string, err error) error {
 	switch {
 	case l.usable() != nil:
@@ -115,8 +114,8 @@ func (l *Log) trouble(doing string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrRewrite, doing, err)
 }
 
-// Append writes whole batches, in order. Where the new segment would become larger
-// with them than segment.bytes, or its index than its size, they begin another.
+// Append writes whole batches, in order. It starts another output segment if they
+// would exceed segment.bytes or the index size.
 func (rw *Rewrite) Append(batches []byte) error {
 	if len(batches) == 0 {
 		return nil
@@ -162,13 +161,13 @@ func (rw *Rewrite) inspect(batches []byte) (first, last cluster.Offset, err erro
 	return first, next - 1, nil
 }
 
-// AddAborted enters an aborted transaction whose marker was appended last.
+// AddAborted adds an aborted transaction whose marker was appended last.
 func (rw *Rewrite) AddAborted(t producerstate.AbortedTxn) { rw.outs[len(rw.outs)-1].AddAborted(t) }
 
-// Files is how many segments it makes so far.
+// Files returns the number of output segments so far.
 func (rw *Rewrite) Files() int { return len(rw.outs) }
 
-// SyncSome syncs the output so far, to keep later syncs short.
+// SyncOutput syncs the output so far, to keep later syncs short.
 func (rw *Rewrite) SyncSome() error {
 	if _, err := rw.outs[len(rw.outs)-1].SyncLog(); err != nil {
 		return rw.log.trouble("rewrite: sync", err)
@@ -176,10 +175,9 @@ func (rw *Rewrite) SyncSome() error {
 	return nil
 }
 
-// Prepare makes the rewrite durable, up to and with the step from which it
-// counts. removedBelow is one past the highest offset of a tombstone or marker
-// that it left out, 0 where none. After an error that is none of the log's
-// (ErrNoSpace, ErrNoDescriptor, ErrOvertaken, ErrRewrite) it can be aborted.
+// Prepare durably commits the rewrite on disk. removedBelow is one past the highest
+// offset of a removed tombstone or marker, or 0. After ErrNoSpace, ErrNoDescriptor,
+// ErrSourceChanged or ErrRewrite the log is intact, and the rewrite can be aborted.
 func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	l := rw.log
 	if err := l.usable(); err != nil {
@@ -203,7 +201,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	}
 	err := l.noteCompaction(func(c *compaction) {
 		if rw.snapshot != nil || rw.head != nil && !rw.gaps && rw.end == rw.next {
-			return // a suffix or a whole prefix leaves the log as dense as it was
+			return // copying a suffix or a complete prefix adds no offset gaps
 		}
 		c.known = true
 		c.removedBelow = max(c.removedBelow, removedBelow)
@@ -224,7 +222,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	return nil
 }
 
-// current says that the run is still there as it was when the rewrite began.
+// current reports whether the log still has the segments that the rewrite began with.
 func (rw *Rewrite) current() bool {
 	row := rw.log.segments.Load().row
 	if rw.head != nil {
@@ -261,7 +259,7 @@ func (rw *Rewrite) writeReplaced() error {
 	return disk.WriteFileAtomic(rw.log.config.FS, rw.replacedName()+segment.CleanedSuffix, append(text, '\n'))
 }
 
-// swap is steps 3 and 4.
+// swap renames the .cleaned files to .swap. The last rename commits the rewrite.
 func (rw *Rewrite) swap() error {
 	l := rw.log
 	fs, name := l.config.FS, rw.replacedName()
@@ -325,7 +323,7 @@ func (rw *Rewrite) Publish() error {
 	return nil
 }
 
-// sealed are the new segments.
+// sealed returns the rewrite's output as sealed segments.
 func (rw *Rewrite) sealed() []*segment.Segment {
 	oldest := rw.head
 	if oldest == nil {
@@ -348,7 +346,7 @@ func (rw *Rewrite) sealed() []*segment.Segment {
 	return out
 }
 
-// Finish makes the names durable.
+// Finish makes the renames of Publish durable.
 func (rw *Rewrite) Finish() error {
 	l := rw.log
 	err := l.config.FS.SyncDir(l.config.Dir)
@@ -367,7 +365,7 @@ func (rw *Rewrite) Finish() error {
 // Abort gives the rewrite up and removes its files.
 func (rw *Rewrite) Abort() error {
 	if rw.prepared || rw.log.Err() != nil {
-		return nil // an open finds out
+		return nil // the next Open finishes or undoes the rewrite
 	}
 	var errs []error
 	for _, s := range rw.outs {
@@ -391,7 +389,7 @@ func (rw *Rewrite) Segments() []SegmentInfo {
 	return out
 }
 
-// recoverRewrites undoes or finishes the rewrites that a stop cut off, and returns
+// recoverRewrites undoes or finishes the rewrites that a crash interrupted, and returns
 // the names that are left in the folder.
 func (l *Log) recoverRewrites(names []string) ([]string, error) {
 	changed := false
@@ -420,8 +418,8 @@ func (l *Log) recoverRewrites(names []string) ([]string, error) {
 	return l.config.FS.List(l.config.Dir)
 }
 
-// undoRewrite removes the word about a rewrite that does not count, durably, and
-// then its files.
+// undoRewrite durably removes the .replaced file of an uncommitted rewrite, and then
+// the rewrite's other files.
 func (l *Log) undoRewrite(replaced string) error {
 	fs, dir := l.config.FS, l.config.Dir
 	if err := fs.Remove(path.Join(dir, replaced)); err != nil {

@@ -21,12 +21,12 @@ type SealedView struct {
 	// OffsetIndex and TimeIndex are the whole indexes.
 	OffsetIndex []segment.OffsetEntry
 	TimeIndex   []segment.TimeEntry
-	EndState    // at Next
+	EndState    // the log's state at the offset Next
 	// EndsEarly is set if the batches end before Next because the following segment is lost.
 	EndsEarly bool
 
 	log     *Log
-	row     []*segment.Segment // up to this segment
+	row     []*segment.Segment // the log's segments up to this one
 	release sync.Once
 }
 
@@ -48,10 +48,10 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 	return err
 }
 
-// Release gives the file back. Idempotent.
+// Release drops the view's reference to the .log file. Idempotent.
 func (v *SealedView) Release() { v.release.Do(v.Handle.Release) }
 
-// Sealed opens a view of the sealed segment with that base offset; ErrNoSegment.
+// Sealed opens a view of the sealed segment with that base offset, or returns ErrNoSegment.
 func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
 	var v *SealedView
 	err := l.consistently(func(s *segments) (err error) {

@@ -17,8 +17,8 @@ func (l *Log) snapshotName(o cluster.Offset) string {
 	return path.Join(l.config.Dir, segment.Name(o, segment.SnapshotSuffix))
 }
 
-// Producers is the producer state at the end offset; for the writer only, which
-// checks with it and lets Append update it.
+// Producers returns the producer state at the log end offset. Only the log's writer
+// may use it, to validate batches; Append updates it.
 func (l *Log) Producers() *producerstate.Manager { return l.producers }
 
 // writeSnapshot makes data, the producer state at o, durable.
@@ -39,7 +39,7 @@ func (l *Log) noteSnapshot(o cluster.Offset) {
 	}
 }
 
-// snapshotOffsets are those of the snapshots on disk, rising.
+// snapshotOffsets returns the offsets of the producer snapshots on disk, ascending.
 func (l *Log) snapshotOffsets() []cluster.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,25 +66,25 @@ func (l *Log) dropSnapshots(drop func(o cluster.Offset) bool) error {
 	return errors.Join(errs...)
 }
 
-// hasSnapshot says whether there is a usable snapshot at o.
+// hasSnapshot reports whether there is a usable snapshot at o.
 func (l *Log) hasSnapshot(o cluster.Offset) bool {
 	return l.loadSnapshot(producerstate.New(l.config.Producers), o) == nil
 }
 
-// attested says that the producer state at the end offset is on the disk.
+// attested reports whether the producer state at the end offset is on the disk.
 func (l *Log) attested(end cluster.Offset) bool {
 	_, found := slices.BinarySearch(l.snapshotOffsets(), end)
 	return found && l.loadedSnapshot == end
 }
 
 // producersAt rebuilds the producer state at o from the newest usable snapshot
-// at or below it and the batches from there, which row holds.
+// at or below it and the batches from there, which segs holds.
 func (l *Log) producersAt(o cluster.Offset, row []*segment.Segment) (*producerstate.Manager, error) {
 	m, _, err := l.producersFrom(o, row)
 	return m, err
 }
 
-// producersFrom is producersAt, and gives the snapshot that it began with.
+// rebuildProducers returns the producer state at o and the offset of the snapshot it started from.
 func (l *Log) producersFrom(o cluster.Offset, row []*segment.Segment) (m *producerstate.Manager, loaded cluster.Offset, err error) {
 	m, loaded = producerstate.New(l.config.Producers), cluster.NoOffset
 	from := o

@@ -102,8 +102,8 @@ func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 	return nil
 }
 
-// verified passes on the result of opening a segment, after it compared the
-// segment with the stamp at its end.
+// verified takes the result of opening a segment, and checks the segment against the
+// summary stored in the producer snapshot at its end.
 func (l *Log) verified(seg *segment.Segment, err error) (*segment.Segment, error) {
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (l *Log) verified(seg *segment.Segment, err error) (*segment.Segment, error
 	return seg, nil
 }
 
-// Ownership is what the stamps in a folder say about a Config.Identity.
+// Ownership says whether a folder's producer snapshots were written under a given Config.Identity.
 type Ownership int
 
 // The answers of OwnedBy.

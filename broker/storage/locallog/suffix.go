@@ -13,7 +13,7 @@ const suffixStepBytes = 1 << 20
 
 // CopySuffix copies the first segment from an offset on, which must not lie inside a batch.
 // Installing the result removes the records before that offset from the disk. It fails with
-// ErrOvertaken unless that segment is sealed, flushed and reaches to both sides of the offset.
+// ErrSourceChanged unless that segment is sealed, flushed and reaches to both sides of the offset.
 func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
 	old := l.segments.Load().row[:1]
 	info := old[0].Info()

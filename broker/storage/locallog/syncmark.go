@@ -18,8 +18,8 @@ import (
 // sync hung. The mark needs no sync, because a reboot also empties the page cache.
 const SyncMarkName = "sync-unconfirmed"
 
-// markSync creates the mark. The caller holds the flight or is opening the log, and
-// must not sync records after an error.
+// createSyncMark creates the file SyncMarkName. The caller holds the sync lock or is opening
+// the log, and must not sync records after an error.
 func (l *Log) markSync() error {
 	if l.syncMarked {
 		return nil
@@ -42,8 +42,8 @@ func (l *Log) markSync() error {
 	return nil
 }
 
-// unmarkSync removes the mark once a sync has covered every record that was in
-// doubt. A mark that cannot be removed costs only a needless rewrite at the next open.
+// removeSyncMark removes the file SyncMarkName once a sync has covered every unconfirmed
+// record. A failure to remove it costs only a needless rewrite at the next open.
 func (l *Log) unmarkSync() {
 	if l.syncMarked {
 		l.syncMarked = false
@@ -51,6 +51,6 @@ func (l *Log) unmarkSync() {
 	}
 }
 
-// syncsOften says that the settings ask for syncs between rolls. Such a log keeps
-// its mark until it closes, so that a sync costs no further system call.
+// hasFlushPolicy reports whether the settings ask for syncs between rolls. Such a log keeps
+// the file SyncMarkName until it closes, so that a sync costs no further system call.
 func (s *Settings) syncsOften() bool { return s.FlushMessages > 0 || s.FlushInterval > 0 }

@@ -40,9 +40,9 @@ func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err
 	l.mu.Unlock()
 	due := l.now().Add(l.settings.Load().FileDeleteDelay)
 	for i, s := range gone {
-		// The one before is durably gone first. Else a power loss could bring it
-		// back without this one, and recovery would take the hole for a torn end
-		// and cut the log there.
+		// Make the previous segment's removal durable first. Otherwise a power loss could
+		// restore only that segment, and recovery would mistake the gap for a torn write and
+		// truncate the log there.
 		if i > 0 {
 			if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 				return removed, bytes, l.fail("trim: sync folder", err)
@@ -62,7 +62,7 @@ func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err
 	return removed, bytes, nil
 }
 
-// removeFiles takes a segment's files out of the way until they are removed.
+// removeFiles renames a segment's files to .deleted and schedules their deletion.
 func (l *Log) removeFiles(s *segment.Segment, due time.Time) error {
 	names, err := s.Remove(func() { l.hook(StepLocalTrim) })
 	l.mu.Lock()
@@ -76,7 +76,7 @@ func (l *Log) removeFiles(s *segment.Segment, due time.Time) error {
 	return nil
 }
 
-// RunDeferred removes the files whose delay has passed, and tells when the next
+// DeleteExpiredFiles removes the files whose delay has passed, and tells when the next
 // is due (zero: none). A file that cannot be removed is left to the next Open.
 func (l *Log) RunDeferred(now time.Time) (next time.Time, err error) {
 	l.mu.Lock()

@@ -47,8 +47,8 @@ func (l *Log) TruncateTo(end cluster.Offset) error {
 	return nil
 }
 
-// truncate cuts row[i] at end and removes the later segments. From the first
-// change on readers wait for the new row.
+// truncate cuts segs[i] at end and removes the later segments. Once it has changed
+// anything, readers wait for the new segment list.
 func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error {
 	cut, before := row[i], row[:i]
 	position := cut.Bytes()
@@ -93,7 +93,7 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 	return nil
 }
 
-// forgetFrom removes, durably, all other state about offsets at end or above. The
+// truncateDerivedState removes, durably, all other state about offsets at end or above. The
 // log ends with its last batch: a hole after it would not outlive a restart.
 func (l *Log) forgetFrom(end cluster.Offset, gone []*segment.Segment) error {
 	l.setEnd(end, end)
@@ -119,7 +119,7 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 	l.flushed.Store(min(l.flushed.Load(), int64(flushed)))
 }
 
-// removeBackwards removes segments from the last one, each durably before the
+// removeSegmentsNewestFirst removes segments from the last one, each durably before the
 // next, so that the remaining log, after a power loss too, is a prefix.
 func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
 	for i := len(row) - 1; i >= 0; i-- {
@@ -135,8 +135,8 @@ func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
 	return nil
 }
 
-// reopenActive opens a segment that was cut. No stamp describes it, so trusted says
-// whether its transaction index was beyond doubt before.
+// reopenActive opens a truncated segment for appends. No stored summary matches it now, so
+// trusted says whether its transaction index was reliable before the truncation.
 func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, trusted bool) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
 	active, err := segment.OpenActive(l.where, base, interval)
@@ -159,10 +159,10 @@ func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, trust
 	return active, err
 }
 
-// Reset removes everything and starts afresh at an offset with the given epochs
-// and producer state (nil: none), as after finding the rest in a remote tier.
-// The log start is kept where it lies below and RemoteBelow is set, else it is
-// start. It is durable before it returns.
+// Reset durably removes all records and restarts the log at start, with the given
+// leader epochs and producer snapshot (nil: none). Use it, for example, when the
+// earlier records are in a remote tier. The log start offset becomes start, unless it
+// is lower and RemoteBelow is set.
 func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot []byte) error {
 	if err := l.usable(); err != nil {
 		return err

@@ -13,8 +13,8 @@ const (
 	// closersMax bounds the logs that are synced at once to make room. A file system
 	// batches concurrent syncs.
 	closersMax = 32
-	// idleClosersMax bounds those that are synced at once because they are idle. No append
-	// waits for them, and more would delay the busy logs.
+	// idleClosersMax bounds the idle logs that are synced and closed concurrently. No
+	// append waits for them, and more would delay the busy logs.
 	idleClosersMax = 4
 )
 
@@ -23,20 +23,20 @@ const (
 // opens the file again (L12). Once no append waits, Writers flushes the logs that it has closed,
 // so that a stop finds little to sync.
 //
-// An append waits for a place only until syncs end, and a sync waits for no place. Give each
+// An append waits for a slot only until syncs end, and a sync waits for no slot. Give each
 // disk its own Writers, so that one that hangs delays no other.
 type Writers struct {
 	limit func() int
 
 	mu sync.Mutex
-	// The lists hold *Log, the oldest first. Those in busy and idle have a place, and so do
-	// the logs that closers have taken from them, which closing counts.
+	// The lists hold *Log, oldest first. A log in busy or idle holds an open-file slot. So
+	// does a log whose file is being closed; closing counts those logs.
 	busy, idle, unflushed list.List
-	postponed             list.List // these join unflushed at the next check
+	postponed             list.List // logs that join unflushed at the next idle check
 	closing, closers      int
 	refusals              int         // syncs that a full disk or a lack of descriptors has prevented
-	refused               bool        // closers rest after a refusal, until the next append or check
-	room                  sync.Cond   // a file has closed, or refusals has risen
+	refused               bool        // a sync was refused: closing pauses until the next append or idle check
+	room                  sync.Cond   // signalled when a file closes or refusals rises
 	check                 *time.Timer // nil while no check for idle logs is planned
 }
 
@@ -53,8 +53,8 @@ func NewWriters(limit func() int) *Writers {
 	return w
 }
 
-// enter waits for a place and gives it to l. If syncs are refused meanwhile, l gets one
-// beyond the limit: the append that waits may be needed to free the disk.
+// enter waits for an open-file slot and gives it to l. If syncs are refused meanwhile,
+// l gets a slot beyond the limit: the waiting append may be needed to free the disk.
 func (w *Writers) enter(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,7 +68,7 @@ func (w *Writers) enter(l *Log) {
 	w.room.Signal() // the limit may have risen
 }
 
-// leave takes a closed log's place away.
+// leave frees the open-file slot of a closed log.
 func (w *Writers) leave(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,7 +76,7 @@ func (w *Writers) leave(l *Log) {
 	w.room.Signal()
 }
 
-// flushLater has a log flushed after the next check, unless an append has given it a place.
+// flushLater queues a log to be flushed after the next idle check, unless it is open for appends.
 func (w *Writers) flushLater(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -102,7 +102,7 @@ func (w *Writers) queueLocked(in *list.List, l *Log) {
 	}
 }
 
-// findIdle passes the logs without an append since its last call to the closers.
+// queueIdleLogs queues for closing the logs that had no append since its last call.
 func (w *Writers) findIdle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -124,7 +124,7 @@ func (w *Writers) findIdle() {
 	w.startCloserLocked()
 }
 
-// closersWantedLocked keeps a sixteenth of the places free, so that appends seldom wait.
+// closersWantedLocked returns how many goroutines should close files. It keeps 1/16 of the slots free.
 func (w *Writers) closersWantedLocked() int {
 	if w.refused {
 		return 0
@@ -176,7 +176,7 @@ func (w *Writers) runCloser() {
 	}
 }
 
-// closeLocked takes a log's place away, or returns false. It releases the lock meanwhile.
+// closeLocked closes a log's file and frees its slot, or returns false. It unlocks w.mu meanwhile.
 func (w *Writers) closeLocked(l *Log) bool {
 	w.closing++
 	w.mu.Unlock()
@@ -190,15 +190,15 @@ func (w *Writers) closeLocked(l *Log) bool {
 		w.refusals, w.refused = w.refusals+1, true
 		w.room.Broadcast()
 		return false
-	case l.place.in == nil: // else an append has come since
+	case l.place.in == nil: // no append has queued the log again
 		w.queueLocked(&w.unflushed, l)
 	}
 	w.room.Signal()
 	return true
 }
 
-// holdPlace gives the log a place among the Writers, if it has none. The caller holds
-// l.writing.
+// ensureWriterSlot acquires an open-file slot from Writers, if the log has none. The caller
+// holds l.writing.
 func (l *Log) holdPlace() {
 	if !l.written.Load() {
 		l.written.Store(true)

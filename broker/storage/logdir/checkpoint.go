@@ -17,7 +17,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Key names a replica as its folder does.
+// Key identifies a replica by topic name and partition, like its folder name.
 type Key struct {
 	Topic     string
 	Partition int32
@@ -33,7 +33,7 @@ func encodeOffsets(offsets map[Key]cluster.Offset) []byte {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	b := fmt.Appendf(make([]byte, 0, 32*len(keys)), "0\n%d\n", len(keys))
-	for _, k := range keys { // fmt would allocate for each
+	for _, k := range keys { // avoids fmt, which would allocate for each line
 		b = strconv.AppendInt(append(append(b, k.Topic...), ' '), int64(k.Partition), 10)
 		b = append(strconv.AppendInt(append(b, ' '), int64(offsets[k]), 10), '\n')
 	}
@@ -93,7 +93,7 @@ type Checkpoint struct {
 	mu      sync.Mutex
 	offsets map[Key]cluster.Offset
 	absent  bool   // load found no file
-	changes uint64 // of offsets
+	changes uint64 // counts the changes to offsets
 	dropped uint64 // the last change that removed or lowered an entry
 
 	writing disk.Mutex // held over the write, taken before mu
@@ -164,7 +164,7 @@ func (f *Checkpoint) Lower(k Key, o cluster.Offset) {
 	}
 }
 
-// Set enters an offset of a replica that is not hosted yet.
+// Set adds an offset of a replica that is not hosted yet.
 func (f *Checkpoint) Set(k Key, o cluster.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,8 +17,8 @@ import (
 // no room for a checksum, and a wrong digit in it deletes or revives records.
 const CopySuffix = ".copy"
 
-// checkpointCopy is the content of such a copy: a line with the checksum, a line
-// with the index, and the checkpoint's text.
+// checkpointCopy is the content of a checkpoint's checksummed copy: a checksum line, a
+// line with the metadata index, and the checkpoint's text.
 type checkpointCopy struct {
 	// index is that of the metadata image at the time of writing. Each run rewrites
 	// its copies once it is registered. So a copy from before the last registration
@@ -95,7 +95,7 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool,
 		l.correct(&d.Starts, l.startsAtLeast(d, starts))
 	}
 	if current(points) {
-		// A point that is too low costs only a scan, and operators remove entries on purpose.
+		// A low recovery point costs only a scan, and operators remove entries on purpose.
 		capped := d.Recovery.All()
 		for k, o := range capped {
 			capped[k] = min(o, points.offsets[k])
@@ -109,7 +109,7 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool,
 	return starts, current(starts), nil
 }
 
-// startsAtLeast raises the log starts to those of a stale copy, for the folders
+// raiseLogStarts raises the log starts to those of a stale copy, for the folders
 // that existed when it was written.
 func (l Loader) startsAtLeast(d *Dir, stale *checkpointCopy) map[Key]cluster.Offset {
 	starts := d.Starts.All()

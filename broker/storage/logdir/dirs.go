@@ -24,17 +24,17 @@ type Config struct {
 	NodeID      cluster.BrokerID
 }
 
-// Dirs are the locked and checked log directories of a node. Open has
-// changed nothing in them; Init names the new ones.
+// Dirs are the locked and validated log directories of a node. Open changes nothing in
+// them; Init writes meta.properties in the new ones.
 type Dirs struct {
 	cfg       Config
 	known     knownDirs
 	Listed    []*Dir
-	Absent    []*Dir // known, not listed
-	clusterID string // "" where all are new
+	Absent    []*Dir // used before, but no longer in log.dirs
+	clusterID string // empty if all directories are new
 
 	formatMu disk.Mutex // guards format, here and in each dir
-	format   int        // the highest among the directories
+	format   int        // the highest format version among the directories
 
 	closeOnce sync.Once
 	closeErr  error
@@ -50,18 +50,18 @@ type Dir struct {
 	format   int  // 0 without meta.properties
 	lock     io.Closer
 	Clean    bool                // the clean-shutdown file was there
-	Epoch    cluster.BrokerEpoch // in that file
+	Epoch    cluster.BrokerEpoch // the broker epoch in the clean-shutdown file
 
 	Starts   Checkpoint // log-start-offset-checkpoint
 	Recovery Checkpoint // recovery-point-offset-checkpoint
 	Marks    Checkpoint // replication-offset-checkpoint
 	// recoveryLost says that the recovery points could not be understood.
 	recoveryLost bool
-	// StartsCertain says that a current copy confirmed the log starts when they were loaded.
+	// StartsCertain is true if an up-to-date checksummed copy confirmed the loaded log start offsets.
 	StartsCertain bool
-	// Outdated says that it was closed before the broker's last run, as a backup was.
+	// Outdated is true if the directory was closed before the broker's last run, like a restored backup.
 	Outdated bool
-	// Strayed are the folders that SetAside has renamed, which are not lost.
+	// Strayed lists the folders that Dirs.MarkStray has renamed. They do not count as lost.
 	Strayed []Key
 	names   names
 }
@@ -122,8 +122,8 @@ func (d *Dirs) open(name string) (*Dir, error) {
 		}
 	}
 	one := &Dir{Path: name, Epoch: cluster.NoBrokerEpoch}
-	// Before the lock, so that a foreign or unmounted directory gets no file of
-	// ours, and again under it.
+	// Check before locking, so that no lock file is created in a foreign or unmounted
+	// directory. The check is repeated under the lock.
 	if err := d.check(one, id, known); err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (d *Dirs) check(one *Dir, id string, known bool) error {
 	return nil
 }
 
-// someFolder names a replica's folder in the directory, "" where it has none.
+// anyReplicaFolder names a replica's folder in the directory, "" where it has none.
 func (d *Dirs) someFolder(dir string) string {
 	names, err := d.cfg.FS.List(dir)
 	if err != nil {
@@ -224,8 +224,8 @@ func (d *Dirs) someFolder(dir string) string {
 	return names[i]
 }
 
-// writeMeta is the remedy for a directory whose meta.properties is lost, and that
-// was known under that id, "" where it was not.
+// lostMetaRemedy tells the operator how to restore a lost meta.properties. id is the
+// directory's recorded id, or "" if it has none.
 func (d *Dirs) writeMeta(id string) string {
 	if id == "" {
 		return "restore " + MetaName + " from a copy, or choose another directory for log.dirs"
@@ -238,7 +238,7 @@ func (d *Dirs) writeMeta(id string) string {
 		MetaName, metaprops.Version, d.cfg.NodeID, clusterID, id, metaprops.FormatKey, d.format)
 }
 
-// checkFresh refuses to begin in a directory that holds anything.
+// checkFresh refuses a new log directory that is not empty.
 func (d *Dirs) checkFresh(one *Dir) error {
 	names, err := d.cfg.FS.List(one.Path)
 	if err != nil {
@@ -283,9 +283,9 @@ func (d *Dirs) PreviousEpoch() cluster.BrokerEpoch {
 	return epoch
 }
 
-// Init names the new directories and enters all of them in the list of known
-// ones. It is called once the node knows its cluster id, which must be the one
-// that the directories name.
+// Init writes meta.properties in the new directories and adds all directories to the
+// known list. Call it once the node knows its cluster id, which must match the id in
+// the existing directories.
 func (d *Dirs) Init(clusterID string) error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
@@ -299,8 +299,8 @@ func (d *Dirs) Init(clusterID string) error {
 		if !one.Fresh {
 			continue
 		}
-		// The directory names itself before it is known: a stop in between
-		// leaves one that is taken up, never one that is refused.
+		// Write meta.properties before listing the directory as known. After a crash in
+		// between, the next start then accepts the directory.
 		if err := d.cfg.FS.SyncDir(path.Dir(one.Path)); err != nil && !errors.Is(err, os.ErrPermission) {
 			return &Error{Dir: one.Path, Reason: "its entry cannot be synced", Cause: err}
 		}

@@ -27,7 +27,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Absolute is how clients name a directory.
+// Absolute returns a log directory's absolute path, by which clients name it.
 func Absolute(name string) string {
 	if abs, err := filepath.Abs(name); err == nil {
 		return abs

@@ -40,28 +40,27 @@ func ParseKey(name string) (Key, bool) {
 	return Key{Topic: name[:dash], Partition: int32(n)}, true
 }
 
-// AsideName is the name of a folder that leaves: `<topic>-<partition>.<32 hex
-// digits><suffix>`, the topic cut where the name would get too long.
+// SuffixedFolderName names a deleted, stray or future folder: `<topic>-<partition>.<32 hex
+// digits><suffix>`. The topic is shortened if the name would be too long.
 func AsideName(k Key, suffix string) string {
 	id := cluster.NewUUID()
 	tail := fmt.Sprintf("-%d.%s%s", k.Partition, hex.EncodeToString(id[:]), suffix)
 	return k.Topic[:min(len(k.Topic), nameMax-len(tail))] + tail
 }
 
-// PartitionMeta is the content of partition.metadata: Kafka's two lines, and as
-// a third, which Kafka does not read, the index of the image that the folder was
-// made under. A topic that a later image does not have was deleted for certain.
-// A fourth counts the moves between directories, where there were any: of two
-// folders of one replica the later one is whole. The last line is the CRC-32C of
-// those before it: a wrong digit must not make a folder that of a topic that was
-// deleted. Files without it are read too.
+// PartitionMeta is the content of partition.metadata: Kafka's two lines, then lines
+// that Kafka ignores. Index is the metadata index at which the folder was made; a
+// topic missing from a later image was certainly deleted. Moves counts moves between
+// directories, if any; of two folders of one replica, the one with more moves is
+// complete. The last line is an optional CRC-32C, so that a damaged digit cannot make
+// the folder look like a deleted topic's.
 type PartitionMeta struct {
 	Topic cluster.TopicID
 	Index uint64
 	Moves uint64
 }
 
-// IndexUnknown: no image is late enough.
+// IndexUnknown is the metadata index of a folder that records none. It is above every real index.
 const IndexUnknown = 1<<64 - 1
 
 // Encode returns the text of the file.
@@ -77,7 +76,7 @@ const checksumKey = "crc32c:"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkSum compares the checksum in a partition.metadata, where it has one.
+// verifyChecksum compares the checksum in a partition.metadata, where it has one.
 func checkSum(data []byte) error {
 	at := bytes.LastIndex(data, []byte(checksumKey))
 	if at < 0 {
@@ -90,11 +89,11 @@ func checkSum(data []byte) error {
 	return nil
 }
 
-// ErrTornMeta: a power loss before the folder was first synced may have left that.
+// ErrTornMeta: partition.metadata is incomplete, as after a power loss before its first sync.
 var ErrTornMeta = errors.New("not written to its end")
 
-// isTornMeta says whether the text is the beginning of one, zeroes after it, and
-// not a whole one with something wrong.
+// isTornMeta reports whether data is a prefix of a partition.metadata, possibly
+// followed by zeroes, rather than a complete but damaged file.
 func isTornMeta(data []byte) bool {
 	text := string(bytes.TrimRight(data, "\x00"))
 	const begins = "version: 0\ntopic_id: "
@@ -163,10 +162,9 @@ func (f Folder) TopicPartition() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: f.Meta.Topic, Partition: f.Key.Partition}
 }
 
-// ReadFolder reads a folder's partition.metadata. A folder without one, or with
-// one that cannot be understood, which a stop while it was new may leave, is
-// reported as empty where it has no records, and is a *segment.CorruptError where
-// it has.
+// ReadFolder reads a folder's partition.metadata. A crash can leave that file missing
+// or malformed in a new folder. Such a folder is reported as empty if it has no
+// records, and as a *segment.CorruptError otherwise.
 func ReadFolder(fs disk.FS, d *Dir, k Key) (f Folder, empty bool, err error) {
 	f = Folder{in: d, Key: k}
 	data, err := disk.ReadFile(fs, path.Join(f.Path(), PartitionName))
@@ -210,12 +208,12 @@ func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
 	return "", nil
 }
 
-// ErrOccupied: another topic's replica lies where one is to be made.
+// ErrFolderOccupied: another topic's replica lies where one is to be made.
 var ErrOccupied = errors.New("folder holds the replica of another topic")
 
 // MakeFolder creates a replica's folder without syncing, so creating many is
 // fast. The log syncs the folder before any record counts as durable. MakeFolder
-// returns ErrOccupied if the folder of a deleted topic with the same name has not
+// returns ErrFolderOccupied if the folder of a deleted topic with the same name has not
 // been set aside yet.
 func MakeFolder(fs disk.FS, f Folder) error {
 	switch old, _, err := ReadFolder(fs, f.in, f.Key); {
@@ -234,7 +232,7 @@ func MakeFolder(fs disk.FS, f Folder) error {
 	return nil
 }
 
-// Sync makes durable which partition a folder is for, and that it is there.
+// Sync makes the folder and its partition.metadata durable.
 func (f Folder) Sync(fs disk.FS) error {
 	file, err := fs.Open(path.Join(f.Path(), PartitionName))
 	if err != nil {
@@ -246,16 +244,16 @@ func (f Folder) Sync(fs disk.FS) error {
 	return f.in.names.sync(fs, f.in.Path)
 }
 
-// names are those of folders in a log directory that may not be durable yet.
+// names syncs a log directory so that newly created folders become durable.
 type names struct {
-	made atomic.Int64 // since the start, and those that were found
+	made atomic.Int64 // counts the folders created or found since startup
 
 	mu     disk.Mutex
-	synced int64 // of made
+	synced int64 // the value of made that the last sync covered
 }
 
-// sync makes every folder durable that was made before the call. One sync does
-// for all that ask meanwhile.
+// sync makes durable every folder created before the call. Concurrent callers share
+// one sync.
 func (n *names) sync(fs disk.FS, dir string) error {
 	wanted := n.made.Load()
 	n.mu.Lock()
@@ -283,7 +281,7 @@ func SetAside(fs disk.FS, f Folder, suffix string) (string, error) {
 
 var futureName = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
 
-// ReadFuture reports whether a path names the copy of a moving replica. The partition
+// ReadFutureFolder reports whether a path names the copy of a moving replica. The partition
 // is zero where the copy does not say which it holds.
 func ReadFuture(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
 	found := futureName.FindStringSubmatch(name)
@@ -305,7 +303,7 @@ func (f Folder) BadPartitionMeta(cause error) error {
 	return &segment.CorruptError{File: path.Join(f.Path(), PartitionName), Cause: cause}
 }
 
-// NeverSynced says that a folder was not synced before the stop, by all that is
+// NeverSynced reports whether a folder was not synced before the stop, by all that is
 // known: its log has neither a recovery point nor a second segment.
 func (f Folder) NeverSynced(fs disk.FS) bool {
 	if _, had := f.in.HadRecords(f.Key); had || f.in.Clean || f.in.recoveryLost {

@@ -15,7 +15,7 @@ import (
 type Loader struct {
 	FS     disk.FS
 	Logger *slog.Logger
-	// Index returns the index of the metadata image. Each later write of a copy calls it too.
+	// Index returns the index of the metadata image. Each write of a checkpoint's copy calls it too.
 	Index func() uint64
 	// LastRun is the epoch of the broker's last registration, or NoBrokerEpoch.
 	LastRun cluster.BrokerEpoch
@@ -53,9 +53,9 @@ func (l Loader) Load(d *Dir, own disk.FS) error {
 	return l.checkLogStarts(d, copied, startsLost)
 }
 
-// wroteCheckpoints says that an earlier run must have written all checkpoints: an
-// orderly stop with replicas does, and the others are written about when
-// the log starts are.
+// wroteCheckpoints reports whether an earlier run must have written all checkpoint
+// files. A clean stop with replicas writes them all, and the other two are written at
+// about the same time as the log start checkpoint.
 func (d *Dir) wroteCheckpoints() bool {
 	recovery, marks := len(d.Recovery.All()), len(d.Marks.All())
 	return d.Clean || recovery > 0 && marks > 0
@@ -67,8 +67,8 @@ func (d *Dir) HadRecords(k Key) (below cluster.Offset, ok bool) {
 	return below, ok && below > 0
 }
 
-// WriteDropped makes sure that no checkpoint speaks of a replica that was deleted,
-// which a full disk may have prevented, before one is made under its name.
+// WriteDropped durably removes deleted replicas from the checkpoints; a full disk may
+// have prevented that earlier. Call it before creating a replica of the same name.
 func (d *Dir) WriteDropped() error {
 	for _, file := range d.Checkpoints() {
 		if err := file.writeDropped(); err != nil {

@@ -45,7 +45,7 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, lost error) error 
 	return nil
 }
 
-// endsBelow reports whether an unopened log ends below the offset. It reads the last
+// logEndsBelow reports whether an unopened log ends below the offset. It reads the last
 // segment only if no other file shows that the log got that far. Opening the log
 // reports files that cannot be opened.
 func (l Loader) endsBelow(f Folder, offset cluster.Offset) bool {

@@ -31,7 +31,7 @@ type cleanStop struct {
 }
 
 // readCleanStop returns the broker epoch of the stop that the directory's
-// clean-shutdown file attests, and false where there is none that can be read.
+// clean-shutdown file attests, and false if there is none that can be read.
 func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 	data, err := disk.ReadFile(fs, path.Join(dir, CleanName))
 	if errors.Is(err, os.ErrNotExist) {

@@ -9,7 +9,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Survey is what the log directories say before any log is opened.
+// Survey describes the contents of the log directories before any log is opened.
 type Survey struct {
 	// StopEpoch is the highest broker epoch in a clean-shutdown file, or NoBrokerEpoch.
 	StopEpoch cluster.BrokerEpoch

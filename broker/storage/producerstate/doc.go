@@ -25,11 +25,11 @@
 //     number, because idle producers are forgotten (KIP-360).
 //   - S3 A producer with an open transaction is never forgotten.
 //   - S4 Check changes nothing.
-//   - S5 Unstable.StableAt stops at the first offset of a transaction that is open,
+//   - S5 UnstableTxns.LastStableOffset stops at the first offset of a transaction that is open,
 //     or whose marker is not below the high watermark.
 //   - S6 Verifications.Check lets a batch open a transaction only if no marker that
 //     could have ended it was appended since Begin.
-//   - S7 Newcomers.Check accepts an unknown producer above sequence 0 only at the lowest
+//   - S7 UnknownProducers.Check accepts an unknown producer above sequence 0 only at the lowest
 //     sequence that it has refused.
 //
 // # Errors

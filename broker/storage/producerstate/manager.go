@@ -61,8 +61,8 @@ func (c Config) withDefaults() Config {
 
 // Verdict is the result of Check for an accepted batch.
 type Verdict struct {
-	// Duplicate: the batch is in the log already, there. It must not be
-	// appended again, and is answered with these.
+	// Duplicate is true if the log already has the batch. Do not append it again: answer
+	// with the original's offsets and timestamp.
 	Duplicate              bool
 	BaseOffset, LastOffset cluster.Offset
 	// Timestamp is the original's highest timestamp in ms.
@@ -72,7 +72,7 @@ type Verdict struct {
 // EndedTxn is a transaction that a marker has ended.
 type EndedTxn struct {
 	ProducerID cluster.ProducerID
-	// First is the offset of its first batch, Last that of the marker.
+	// First is the offset of the transaction's first batch, and Last that of its marker.
 	First, Last cluster.Offset
 	Aborted     bool
 	// LastStableOffset is the log's last stable offset when the marker was
@@ -99,11 +99,11 @@ type Entry struct {
 	ProducerID       cluster.ProducerID
 	ProducerEpoch    cluster.ProducerEpoch
 	CoordinatorEpoch int32
-	// LastSequence and LastOffset are those of its last data batch: NoSequence
-	// and NoOffset where none is remembered.
+	// LastSequence and LastOffset describe the producer's last data batch. They are
+	// NoSequence and NoOffset if no batch is remembered.
 	LastSequence int32
 	LastOffset   cluster.Offset
-	// LastTimestamp is the highest of its last batch in ms.
+	// LastTimestamp is the greatest timestamp in the producer's last batch, in ms.
 	LastTimestamp int64
 	// CurrentTxnFirst is NoOffset where no transaction is open.
 	CurrentTxnFirst cluster.Offset
@@ -129,7 +129,7 @@ func New(c Config) *Manager {
 	return &Manager{config: c.withDefaults(), producers: map[cluster.ProducerID]*producer{}}
 }
 
-// Check judges a batch that a client sent, or a marker that a transaction
+// Check validates a batch that a client sent, or a marker that a transaction
 // coordinator did (S1, S2, S4). A batch without a producer id always passes.
 // The batch's offsets are not looked at.
 func (m *Manager) Check(b recordbatch.Batch) (Verdict, error) {
@@ -155,7 +155,7 @@ func (m *Manager) Check(b recordbatch.Batch) (Verdict, error) {
 	return Verdict{}, p.checkTxn(b)
 }
 
-// CheckFromCoordinator judges a data batch that a coordinator wrote on behalf
+// CheckFromCoordinator validates a data batch that a coordinator wrote on behalf
 // of a producer, such as offsets committed in a transaction: those carry no
 // sequence numbers, and are only fenced.
 func (m *Manager) CheckFromCoordinator(b recordbatch.Batch) error {
@@ -189,7 +189,7 @@ func (m *Manager) checkMarker(p *producer, b recordbatch.Batch) error {
 	return nil
 }
 
-// Update takes in a batch that has been appended at the offsets it carries, at
+// Update applies a batch that has been appended at the offsets it carries, at
 // the time now. It returns the transaction that the batch ended, if any. It does
 // not validate, because the leader already accepted the batch. An error means
 // that a marker cannot be read; the batch then counts for nothing.
@@ -249,7 +249,7 @@ func (m *Manager) producer(id cluster.ProducerID) *producer {
 	return p
 }
 
-// touch marks a producer as the latest to write, and makes room.
+// touch marks a producer as the most recent writer, and evicts idle producers over the limit.
 func (m *Manager) touch(p *producer, now time.Time) {
 	if now.After(p.lastSeen) {
 		p.lastSeen = now

@@ -9,19 +9,19 @@ import (
 	"strandline/internal/cluster"
 )
 
-// ErrSendAgain refuses a batch that may be out of its place. A retry finds out.
+// ErrSendAgain refuses a batch that may have overtaken an earlier one. The client must retry.
 var ErrSendAgain = errors.New("the batch must be sent again")
 
 const (
-	// newcomersMax bounds a partition's newcomers. A dropped one is refused once more.
+	// unknownProducersMax bounds the entries for one partition. An evicted producer is refused once more.
 	newcomersMax = 10_000
-	// newcomerKept is how long a refused sequence blocks higher ones. Its client may have
+	// refusedSequenceTTL is how long a refused sequence blocks higher ones. Its client may have
 	// given it up.
 	newcomerKept = time.Minute
 )
 
-// Newcomers closes the hole in S2 where a producer's batches may take different ways to
-// the leader (S7). The zero value is empty.
+// UnknownProducers keeps an unknown producer's first batches in order when they may reach the
+// leader by different routes (S7). The zero value is empty.
 type Newcomers struct {
 	lowest map[cluster.ProducerID]refusedBatch
 }
@@ -32,7 +32,7 @@ type refusedBatch struct {
 	at       time.Time
 }
 
-// Check judges a data batch that has passed the manager's checks. A client retries in
+// Check validates a data batch that has passed the manager's checks. A client retries in
 // order, so the lowest refused sequence has no predecessor on its way when it returns.
 func (n *Newcomers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
 	id, epoch, sequence := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
@@ -50,7 +50,7 @@ func (n *Newcomers) Check(m *Manager, b recordbatch.Batch, now time.Time) error 
 	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)
 }
 
-// AfterMarker returns the offset after the producer's last marker. It is 0 if Update has
+// OffsetAfterLastMarker returns the offset after the producer's last marker. It is 0 if Update has
 // seen none, because snapshots do not hold it.
 func (m *Manager) AfterMarker(id cluster.ProducerID) cluster.Offset {
 	if p := m.producers[id]; p != nil {

@@ -30,13 +30,13 @@ type producer struct {
 	coordinatorEpoch int32
 	lastTimestamp    int64
 	txnFirst         cluster.Offset
-	afterMarker      cluster.Offset // see Manager.AfterMarker
+	afterMarker      cluster.Offset // see Manager.OffsetAfterLastMarker
 	lastSeen         time.Time
 
 	batches      [BatchesKept]batchMeta // of this epoch, oldest first
 	batchesCount int
 
-	older, newer *producer // idleList
+	older, newer *producer // links of the idleList
 }
 
 func newProducer(id cluster.ProducerID) *producer {
@@ -46,7 +46,7 @@ func newProducer(id cluster.ProducerID) *producer {
 	}
 }
 
-// setEpoch begins another epoch, whose batches none of the remembered can be.
+// setEpoch sets the producer epoch. A new epoch discards the remembered batches.
 func (p *producer) setEpoch(e cluster.ProducerEpoch) {
 	if p.epoch != e {
 		p.epoch = e
@@ -104,7 +104,7 @@ func (p *producer) inTxn(e cluster.ProducerEpoch) bool {
 	return p != nil && p.txnFirst != cluster.NoOffset && p.epoch == e
 }
 
-// checkSequence is the rule of S2.
+// checkSequence checks that a batch continues the producer's sequence numbers (S2).
 func (p *producer) checkSequence(b recordbatch.Batch) error {
 	if p.epoch == cluster.NoProducerEpoch {
 		return nil

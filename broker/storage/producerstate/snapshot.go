@@ -44,9 +44,9 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot is the content of a .snapshot file for the present state: Kafka's
-// version 1, and behind it, where Kafka does not look, the batches before the
-// last of each producer, without which S1 would not outlive a restart.
+// Snapshot encodes the current state as a .snapshot file of Kafka's version 1. It
+// appends each producer's earlier batches, which Kafka ignores, so that duplicate
+// detection survives a restart (S1).
 func (m *Manager) Snapshot() []byte {
 	producers := make([]*producer, 0, len(m.producers))
 	for _, p := range m.producers {
@@ -179,8 +179,8 @@ func (m *Manager) readEntries(r *snapshotReader, now time.Time) error {
 	return nil
 }
 
-// readHistory reads the earlier batches, where there are any. A version that is
-// not known is passed over: it costs nothing but the duplicates it would find.
+// readHistory reads each producer's earlier batches, if present. It skips an unknown
+// version, which only weakens duplicate detection.
 func (m *Manager) readHistory(r *snapshotReader) error {
 	if !r.has(historyHeaderBytes) {
 		return nil
@@ -216,7 +216,7 @@ func (m *Manager) readHistory(r *snapshotReader) error {
 	return nil
 }
 
-// snapshotReader reads big-endian integers; has must be asked first.
+// snapshotReader reads big-endian integers. Check the remaining length with has before each read.
 type snapshotReader struct {
 	data []byte
 	pos  int

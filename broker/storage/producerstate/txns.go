@@ -25,7 +25,7 @@ type Unstable struct {
 	ended  []EndedTxn
 }
 
-// CopyUnstable overwrites u with the present transactions.
+// CopyUnstableTxns overwrites u with the present transactions.
 func (m *Manager) CopyUnstable(u *Unstable) {
 	u.Open, u.Oldest, u.ended = len(m.open), OpenTxn{}, append(u.ended[:0], m.ended...)
 	if u.Open > 0 {
@@ -34,7 +34,7 @@ func (m *Manager) CopyUnstable(u *Unstable) {
 	}
 }
 
-// StableAt returns the last stable offset for a high watermark (S5).
+// LastStableOffset returns the last stable offset for a high watermark (S5).
 func (u *Unstable) StableAt(hw cluster.Offset) cluster.Offset {
 	stable := hw
 	if u.Open > 0 {
@@ -106,8 +106,8 @@ func (m *Manager) closeTxn(e EndedTxn) {
 	m.ended = slices.Insert(m.ended, i, e)
 }
 
-// stableWithout is the first offset of the earliest transaction of another
-// producer, else otherwise.
+// stableOffsetExcluding returns the first offset of the earliest open transaction of any
+// producer but id. If there is none, it returns otherwise.
 func (m *Manager) stableWithout(id cluster.ProducerID, otherwise cluster.Offset) cluster.Offset {
 	for _, t := range m.open {
 		if t.producer != id {

@@ -11,7 +11,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// ErrUnverified refuses a batch that would open a transaction without a valid Guard.
+// ErrUnverified refuses a batch that would open a transaction without a valid VerificationGuard.
 var ErrUnverified = errors.New("the transaction is not verified with its coordinator")
 
 // verificationsMax bounds a partition's verifications. Dropping one is safe: its batch
@@ -42,12 +42,12 @@ type verification struct {
 }
 
 // Verifications holds the transactions that a leader is verifying (KIP-890). They are
-// valid for one tenure. The zero value is empty.
+// valid until its leadership ends. The zero value is empty.
 type Verifications struct {
 	byProducer map[cluster.ProducerID]*verification
 }
 
-// Begin returns the guard for a write, or the zero Guard if its transaction is open.
+// Begin returns the guard for a write, or the zero guard if its transaction is open.
 func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (Guard, error) {
 	p := m.producers[w.ProducerID]
 	if p != nil && w.ProducerEpoch < p.epoch {
@@ -81,7 +81,7 @@ func (vs *Verifications) makeRoom() {
 	}
 }
 
-// Check judges a transactional data batch that has passed the manager's checks.
+// Check validates a transactional data batch that has passed the manager's checks.
 func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g Guard) error {
 	id := b.ProducerID()
 	p, v := m.producers[id], vs.byProducer[id]
@@ -118,7 +118,7 @@ func (vs *Verifications) Expire(before time.Time) {
 	maps.DeleteFunc(vs.byProducer, func(_ cluster.ProducerID, v *verification) bool { return v.lastSeen.Before(before) })
 }
 
-// CheckBumped is the further rule for a marker of transaction version 2 (KIP-1228). Its
+// CheckMarkerEpochBump is the further rule for a marker of transaction version 2 (KIP-1228). Its
 // epoch is above that of its transaction. If the open transaction has the marker's own
 // epoch, the marker is a late copy of the one before. The highest epoch cannot be raised.
 func (m *Manager) CheckBumped(marker recordbatch.Batch) error {

@@ -163,9 +163,8 @@ func (b Batch) SetLogAppendTime(ms int64) {
 	b.setTimestamp(b.Attributes()|attrLogAppendTime, ms)
 }
 
-// SetCreateTime makes the records' own timestamps count, the highest being
-// max. It does nothing where that is so already, and else computes the
-// checksum again.
+// SetCreateTime sets the timestamp type to CreateTime and the maximum timestamp to
+// max. It recomputes the checksum if either changed.
 func (b Batch) SetCreateTime(max int64) {
 	b.setTimestamp(b.Attributes()&^attrLogAppendTime, max)
 }

@@ -36,7 +36,7 @@ type Builder struct {
 	options        Options
 	records        []byte
 	count          int32
-	lastDelta      int32 // of the last record; -1 at first
+	lastDelta      int32 // offset delta of the last record; -1 if there is none
 	firstTimestamp int64
 	maxTimestamp   int64
 }
@@ -86,11 +86,11 @@ func (b *Builder) Build() Batch {
 	return b.AppendTo(make([]byte, 0, size))
 }
 
-// AppendTo is Build behind dst.
+// AppendTo builds the batch and appends it to dst.
 func (b *Builder) AppendTo(dst []byte) []byte {
 	o := b.options
 	if b.count == 0 {
-		o.Codec = None // nothing to compress, and not every codec makes something of it
+		o.Codec = None // not every codec can encode empty input
 	}
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderBytes)...)

@@ -90,9 +90,9 @@ func (c Codec) CompressAt(level int, dst, src []byte) []byte {
 	panic(c.String())
 }
 
-// Decompress appends the decompressed form of src to dst, which it may grow. It
-// returns ErrTooLarge, having made no more than that, where that would be more
-// than bytesMax bytes (B4); ErrBadCompression, ErrUnknownCodec.
+// Decompress appends the decompressed form of src to dst. It stops with ErrTooLarge
+// once the output would exceed bytesMax (B4). Its other errors are ErrBadCompression
+// and ErrUnknownCodec.
 func (c Codec) Decompress(dst, src []byte, bytesMax int) ([]byte, error) {
 	switch c {
 	case None:
@@ -130,13 +130,13 @@ func mustWrite(w io.WriteCloser, src []byte) {
 	}
 }
 
-// growBytes is how much is made at once, at least, while the size is unknown.
+// growBytes is the least by which the output buffer grows while the final size is unknown.
 const growBytes = 4096
 
 // idleReadsMax bounds the reads of a decompressor that yield nothing.
 const idleReadsMax = 100
 
-// readAll reads r to its end behind dst, at most bytesMax bytes.
+// readAll appends all of r to dst, up to bytesMax bytes.
 func readAll(c Codec, dst []byte, r io.Reader, sizeHint, bytesMax int) ([]byte, error) {
 	start := len(dst)
 	dst = growTo(dst, start+min(max(4*sizeHint, growBytes), bytesMax+1))
@@ -144,7 +144,7 @@ func readAll(c Codec, dst []byte, r io.Reader, sizeHint, bytesMax int) ([]byte, 
 		if len(dst) == cap(dst) {
 			dst = growTo(dst, start+min(2*(len(dst)-start), bytesMax+1))
 		}
-		// One byte more than is allowed tells the end from too much.
+		// Read one byte past the limit, to detect output that is too large.
 		free := dst[len(dst):min(cap(dst), start+bytesMax+1)]
 		n, err := r.Read(free)
 		dst = dst[:len(dst)+n]
@@ -175,11 +175,11 @@ func growTo(dst []byte, n int) []byte {
 	return grown
 }
 
-// zstdWindowBytes is the window that every decoder should support (RFC 8878),
-// and that of level 19; those above need a bound of up to 128 MiB.
+// zstdWindowBytes is the window that every decoder should support (RFC 8878), and the
+// window of level 19. Higher levels need up to 128 MiB.
 const zstdWindowBytes = 8 << 20
 
-// zstdReader is a decoder with the bound that it was last given.
+// zstdReader is a zstd decoder with its current output limit.
 type zstdReader struct {
 	decoder  *zstd.Decoder
 	bytesMax int
@@ -204,7 +204,7 @@ func decodeZstd(dst, src []byte, bytesMax int) ([]byte, error) {
 		}
 		r.bytesMax = limit
 	}
-	// The decoder counts what is in the buffer already, so it gets the rest.
+	// The decoder counts existing bytes against its limit, so pass only dst's free space.
 	start := len(dst)
 	out, err := r.decoder.DecodeAll(src, dst[start:])
 	switch {

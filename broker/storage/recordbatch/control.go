@@ -21,9 +21,9 @@ type Marker struct {
 	CoordinatorEpoch int32
 }
 
-// Marker reads the marker of a control batch. It returns false for a batch that
-// is none, for a control batch that compaction has emptied, and for control
-// types that end no transaction.
+// Marker decodes the transaction marker of a control batch. It returns false for a
+// data batch, for a control batch that compaction has emptied, and for control types
+// that end no transaction.
 func (b Batch) Marker() (Marker, bool, error) {
 	if !b.IsControl() || b.RecordCount() == 0 {
 		return Marker{}, false, nil

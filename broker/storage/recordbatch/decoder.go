@@ -24,7 +24,7 @@ type Decoder struct {
 	buf      []byte
 	headers  []Header
 
-	// Of AppendFiltered: the records that stay, and what is put before them.
+	// Scratch buffers in which AppendFiltered assembles the kept records.
 	kept, spare []byte
 	header      [HeaderBytes]byte
 }
@@ -57,7 +57,7 @@ func (d *Decoder) Payload(b Batch) ([]byte, error) {
 	}
 	buf, err := codec.Decompress(d.buf[:0], b.Payload(), d.Limit())
 	if errors.Is(err, ErrBadCompression) {
-		// Examine accepts a few framings that Go's libraries refuse.
+		// ValidateProduced accepts a few framings that Go's libraries refuse.
 		err = withRecords(b, func(records []byte) (err error) {
 			buf, err = None.Decompress(d.buf[:0], records, d.Limit())
 			return err

@@ -13,7 +13,7 @@
 //   - B1 First never returns a batch whose bytes are not all there, whose
 //     magic is not 2, or that is shorter than its header; so every accessor of
 //     a Batch that came from First is within bounds.
-//   - B2 Verify allocates nothing. Neither does Examine for a valid batch of up
+//   - B2 Verify allocates nothing. Neither does ValidateProduced for a valid batch of up
 //     to 16 MiB of records, once its pooled buffers have grown, except for the
 //     code tables of gzip.
 //   - B3 SetBaseOffset and SetPartitionLeaderEpoch leave the checksum valid
@@ -22,7 +22,7 @@
 //   - B4 Decompression never yields more bytes than it was allowed.
 //   - B5 A record that AppendFiltered keeps is the same record: offset,
 //     timestamp, key, value and headers, null told from empty.
-//   - B6 The memory that Examine uses depends neither on how far a batch
+//   - B6 The memory that ValidateProduced uses depends neither on how far a batch
 //     expands nor on the number of callers.
 //
 // # Errors

@@ -18,7 +18,7 @@ type Downgrader struct {
 // Downgraded is the result of Downgrader.Append.
 type Downgraded struct {
 	Messages int
-	// Full says that the batch has records that had no room.
+	// Full is true if some of the batch's records did not fit the size limit.
 	Full bool
 }
 
@@ -43,8 +43,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 	if codec == None || codec == Zstd {
 		return appendPlain(dst, &w, magic, from, bytesMax, oneAtLeast)
 	}
-	// More than what has room at the batch's own rate of compression is not
-	// worth a try.
+	// Estimate from the batch's compression ratio how many uncompressed bytes can fit.
 	plainMax := int(int64(bytesMax) * int64(len(payload)) / int64(max(len(b.Payload()), 1)))
 	g.inner = g.inner[:0]
 	if cap(g.inner) > retainedBytesMax {
@@ -75,7 +74,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 		return dst, Downgraded{}, w.err
 	}
 	if magic == 0 {
-		first = 0 // the offsets within are whole already
+		first = 0 // the inner offsets are already absolute
 	}
 	at := len(dst)
 	for {

@@ -36,7 +36,7 @@ var (
 // fault: earlier builds stored compressed batches without reading them.
 var ErrUnreadable = errors.New("batch was stored with unreadable records")
 
-// ErrInvalid is matched by what Examine refuses although the
+// ErrInvalid is matched by what ValidateProduced refuses although the
 // checksum is right (Kafka: INVALID_RECORD). An error may match ErrCorrupt too;
 // then ErrInvalid decides.
 var ErrInvalid = errors.New("invalid record batch")

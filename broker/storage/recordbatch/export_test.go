@@ -38,7 +38,7 @@ func (b *Builder) SetLastOffset(o cluster.Offset) error {
 // SetLimit lowers the bound of DecodedBytesMax, so that a test reaches it cheaply.
 func (g *Downgrader) SetLimit(bytesMax int) { g.d.SetLimit(bytesMax) }
 
-// VerifyProduced is the error of Examine without a topic's rules.
+// VerifyProduced is the error of ValidateProduced without a topic's rules.
 func (b Batch) VerifyProduced() error {
 	_, err := b.Examine(Rules{})
 	return err

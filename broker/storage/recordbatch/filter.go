@@ -9,24 +9,24 @@ import (
 type Filter struct {
 	// Keep says whether a record stays. It is asked once for each, in order.
 	Keep func(r KeyedRecord) bool
-	// DeleteHorizon, where not 0, is stamped on a batch that has none yet (KIP-534)
-	// and of which a tombstone stays, or which is a control batch: the time in ms
-	// after which those may go.
+	// DeleteHorizon, unless 0, is the time in ms after which tombstones and markers may be
+	// removed (KIP-534). It is set on a batch without a horizon that keeps a tombstone or
+	// is a control batch.
 	DeleteHorizon int64
 }
 
 // Filtered is the result of applying a Filter to a batch.
 type Filtered struct {
-	Kept, Dropped int // records
+	Kept, Dropped int // numbers of records
 	// KeptBytes is the size of the records that stayed, without compression.
 	KeptBytes int64
-	// Tombstones are those among the records that stayed.
+	// Tombstones counts the kept records that have a null value.
 	Tombstones int
-	// Stamped says that the batch got its delete horizon now.
+	// Stamped is true if this filter set the batch's delete horizon.
 	Stamped bool
 }
 
-// Unchanged says that the batch was appended as it was.
+// Unchanged reports whether the batch was appended as it was.
 func (f Filtered) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 
 // AppendFiltered appends what a filter leaves of a batch to dst: nothing where

@@ -9,7 +9,7 @@ import (
 // KeyedRecord holds the fields of a record that compaction needs.
 type KeyedRecord struct {
 	Offset cluster.Offset
-	// Key is nil where it is null. It is a view, valid until the next step.
+	// Key is nil for a null key. The slice is valid only until the next record.
 	Key []byte
 	// Bytes is the size of the whole record without compression.
 	Bytes int
@@ -38,7 +38,7 @@ func (d *Decoder) Keys(b Batch) iter.Seq2[KeyedRecord, error] {
 	}
 }
 
-// keyed is the record that the walk is at, which starts at start.
+// keyed returns the iterator's current record, which begins at the position start.
 func (w *walk) keyed(start int) KeyedRecord {
 	return KeyedRecord{Offset: w.offset(), Key: w.c.key(), Bytes: w.c.pos - start, Tombstone: w.c.valueBytes < 0}
 }

@@ -22,9 +22,9 @@ var (
 	zstdWriters [zstd.SpeedBestCompression + 1]sync.Pool
 )
 
-// DefaultLevel is the level of a codec where nothing says another: -1 for gzip,
-// which else has 1 to 9; 9 for lz4, of 1 to 17; 3 for zstd, of up to 22; 0 for
-// the codecs that have none. Levels out of range count as the nearest.
+// DefaultLevel returns Kafka's default compression level: -1 for gzip (range 1 to 9),
+// 9 for lz4 (1 to 17), 3 for zstd (up to 22), and 0 for codecs without levels.
+// Compression clamps a level that is out of range.
 func (c Codec) DefaultLevel() int {
 	switch c {
 	case Gzip:
@@ -49,9 +49,8 @@ func newGzipWriter(level int) *gzip.Writer {
 	return w
 }
 
-// lz4Slot is 0 for the fast compressor, which Kafka takes at the default level,
-// and else a level of the thorough one. That has nine here: those above the
-// default are its highest.
+// lz4Slot maps a Kafka lz4 level to a compressor. The default level gives 0, the fast
+// compressor. Other levels give the high-compression levels 1 to 9, capped at 9.
 func lz4Slot(level int) int {
 	switch {
 	case level == lz4LevelDefault:

@@ -96,7 +96,7 @@ func (f *lz4Blocks) decode(dst, block []byte, stored bool) (int, error) {
 	}
 	n, err := lz4.UncompressBlock(block, dst)
 	switch {
-	case err != nil && len(dst) < f.blockBytes: // the library has one error for both causes
+	case err != nil && len(dst) < f.blockBytes: // the library reports a short buffer and corruption alike
 		return 0, io.ErrShortBuffer
 	case err != nil, !bytes.HasSuffix(block, dst[max(n-lz4LastLiterals, 0):n]):
 		// The library accepts a block that ends in a match. Java does not.

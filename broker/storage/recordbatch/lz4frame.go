@@ -24,8 +24,8 @@ func lz4DescriptorEnd(frame []byte) int {
 	return end
 }
 
-// repairLZ4 is a frame of format v0 with the checksum that LZ4 wants, in a copy
-// where it had another.
+// withStandardLZ4Checksum returns a frame of message format v0 with the standard LZ4 descriptor
+// checksum. It copies the frame if the checksum must change.
 func repairLZ4(frame []byte) []byte {
 	end := lz4DescriptorEnd(frame)
 	if end == 0 {
@@ -40,7 +40,7 @@ func repairLZ4(frame []byte) []byte {
 	return out
 }
 
-// breakLZ4 gives a frame the checksum that readers of format v0 expect.
+// setV0LZ4Checksum gives a frame the checksum that readers of format v0 expect.
 func breakLZ4(frame []byte) {
 	if end := lz4DescriptorEnd(frame); end > 0 {
 		frame[end] = descriptorSum(frame[:end])

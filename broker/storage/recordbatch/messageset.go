@@ -20,7 +20,7 @@ const (
 
 	// msgBytesMin is a message of v0 with neither key nor value.
 	msgBytesMin = 26
-	// stampBytes is the size of the timestamp that v1 adds to a message.
+	// msgTimestampBytes is the size of the timestamp that v1 adds to a message.
 	stampBytes = 8
 )
 
@@ -138,7 +138,7 @@ func (m message) keyAt() int {
 	return msgPosTimestamp + stampBytes
 }
 
-// framed tells whether key and value are the rest of the message.
+// framed reports whether the key and value exactly fill the message.
 func (m message) framed() bool {
 	pos := m.keyAt()
 	for range 2 {
@@ -190,7 +190,7 @@ func (d *Decoder) unwrap(m message, bytesMax int) ([]byte, error) {
 	return buf, nil
 }
 
-// inside yields the messages of a compressed message; false: no more.
+// inside yields the messages inside a compressed message. It returns false to stop.
 func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool {
 	base, err := innerBase(wrapper, inner)
 	if err != nil {
@@ -213,7 +213,7 @@ func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool
 	return true
 }
 
-// innerBase checks the messages within a compressed one and returns the base of
+// innerBaseOffset checks the messages within a compressed one and returns the base of
 // their offsets.
 func innerBase(wrapper message, inner []byte) (cluster.Offset, error) {
 	if len(inner) == 0 {

@@ -14,7 +14,7 @@ type Rules struct {
 	KeysRequired bool
 	// LogAppendTime: the broker will set the timestamps (message.timestamp.type).
 	LogAppendTime bool
-	// CheckTimestamps turns on the two bounds, which hold for CreateTime.
+	// CheckTimestamps enables TimestampBefore and TimestampAfter, which apply to CreateTime.
 	CheckTimestamps bool
 	Now             time.Time
 	// TimestampBefore and TimestampAfter are how far before and after Now a
@@ -26,7 +26,7 @@ type Rules struct {
 	RecordBytesMax int
 }
 
-// Findings are what Examine learned about a batch.
+// Findings is what ValidateProduced learned about a batch.
 type Findings struct {
 	// MaxTimestamp is the highest timestamp of the records.
 	MaxTimestamp int64
@@ -38,7 +38,7 @@ type Findings struct {
 	Misnumbered bool
 }
 
-// Examine checks a batch that a client sent, and reads every record (B2, B6).
+// ValidateProduced checks a batch that a client sent, and reads every record (B2, B6).
 // It returns the errors of Verify, and ErrInvalid unless all of this holds:
 //
 //   - The base offset is 0, there is at least one record, and the last offset
@@ -78,7 +78,7 @@ func (b Batch) Examine(rules Rules) (Findings, error) {
 	return e.Findings, nil
 }
 
-// examination is the state of Examine while it reads the records.
+// examination is the state of ValidateProduced while it reads the records.
 type examination struct {
 	Findings
 	times        recordTimes

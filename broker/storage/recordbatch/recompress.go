@@ -2,7 +2,7 @@ package recordbatch
 
 import "encoding/binary"
 
-// AppendRewritten appends a batch that passed Examine to dst, compressed anew
+// AppendRewritten appends a batch that passed ValidateProduced to dst, compressed anew
 // with the given codec. The records of a misnumbered batch get the offset deltas
 // 0, 1, 2 ... Records of more than DecodedBytesMax give ErrInvalid.
 func (b Batch) AppendRewritten(dst []byte, found Findings, c Codec, level int) ([]byte, error) {
@@ -48,8 +48,8 @@ func (b Batch) AppendCompressed(dst []byte, c Codec, level int) []byte {
 	return dst
 }
 
-// setCodec makes a whole batch of a header that was copied and of records that
-// were put behind it.
+// setCodec sets the codec and recomputes the length and checksum, after new records
+// were appended to a copied header.
 func (b Batch) setCodec(c Codec) {
 	binary.BigEndian.PutUint32(b[posLength:], uint32(len(b)-PrefixBytes))
 	binary.BigEndian.PutUint16(b[posAttributes:], uint16(b.Attributes()&^attrCodecMask|int16(c)))

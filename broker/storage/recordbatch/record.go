@@ -13,14 +13,14 @@ type Header struct {
 	Value []byte
 }
 
-// Record is one decoded record. Its slices are views.
+// Record is one decoded record. Its slices point into the batch or the Decoder's buffer.
 type Record struct {
 	Offset cluster.Offset
 	// Timestamp is in ms: the record's own, or the batch's with LogAppendTime.
 	Timestamp int64
 	// Key and Value are nil where they are null, and empty where they are empty.
 	Key, Value []byte
-	// Headers is nil where there are none.
+	// Headers is nil if there are none.
 	Headers []Header
 	// Attributes has no bits in use.
 	Attributes int8
@@ -34,7 +34,7 @@ type cursor struct {
 	p   []byte
 	pos int
 
-	// The record that next stopped at: its bytes are p[...:end].
+	// The following fields describe the current record, which ends at p[end].
 	end            int
 	bytes          int // without the length field
 	timestampDelta int64
@@ -145,7 +145,7 @@ func (c *cursor) appendHeaders(dst []Header) []Header {
 }
 
 // varint reads a zigzag int32 of at most five bytes, and the position behind
-// it, which is -1 where there is none. Like Kafka, it takes encodings that are
+// it, which is -1 if there is none. Like Kafka, it takes encodings that are
 // longer than they need be.
 func varint(p []byte, pos int) (int32, int) {
 	u, next := shortVarint(p, pos)

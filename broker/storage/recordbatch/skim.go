@@ -2,15 +2,15 @@ package recordbatch
 
 import "math"
 
-// skimBytes covers a record's fields up to its key. It is a power of two, so a mask
+// fastPathBytes covers a record's fields up to its key. It is a power of two, so a mask
 // replaces the bounds checks.
 const skimBytes = 16
 
-// skim accepts the records from p[pos] on while they are ordinary: valid, numbered in
+// checkRecordsFast accepts the records from p[pos] on while they are ordinary: valid, numbered in
 // order, within the topic's rules, and with numbers of at most two bytes. It returns the
 // position and index of the first other record. It refuses nothing; that is left to cursor.
 //
-// Nearly every produced record passes through skim. Unlike cursor, it does not store a
+// Nearly every produced record passes through checkRecordsFast. Unlike cursor, it does not store a
 // record's fields.
 func (e *examination) skim(p []byte, pos int, index, count int32) (int, int32) {
 	if e.times.logAppendTime || e.bounds.brokerOnly {
@@ -45,11 +45,11 @@ func (e *examination) skim(p []byte, pos int, index, count int32) (int, int32) {
 	return pos, index
 }
 
-// notSkimmed stands for a number of more than two bytes. It is lower than any length
-// or offset delta that skim accepts.
+// varintTooLong stands for a number of more than two bytes. It is lower than any length
+// or offset delta that checkRecordsFast accepts.
 const notSkimmed = math.MinInt32
 
-// skimVarint reads the zigzag number at head[at], and returns the position behind it.
+// fastVarint reads the zigzag number at head[at], and returns the position behind it.
 func skimVarint(head *[skimBytes]byte, at int) (v, next int) {
 	v, next = int(head[at&(skimBytes-1)]), at+1
 	if v >= 0x80 {

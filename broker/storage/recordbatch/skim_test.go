@@ -9,7 +9,7 @@ import (
 )
 
 // skimSample has null, empty, short and long fields, and headers. A last record follows
-// the count that it returns, because skim leaves the end of a batch to cursor.
+// the count that it returns, because checkRecordsFast leaves the end of a batch to cursor.
 func skimSample() (p []byte, count int32) {
 	long := bytes.Repeat([]byte{0}, 70)
 	fields := [][]byte{{2}, long, {}, nil}
@@ -31,7 +31,7 @@ var skimRules = []examination{
 	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64}, times: recordTimes{first: math.MinInt64 + 10}},
 }
 
-// requireCursorAgrees: cursor accepts each record that skim accepts, with the same findings.
+// requireCursorAgrees: cursor accepts each record that checkRecordsFast accepts, with the same findings.
 func requireCursorAgrees(t *testing.T, p []byte, count int32) {
 	for _, rules := range skimRules {
 		got, want, c := rules, rules, cursor{p: p}

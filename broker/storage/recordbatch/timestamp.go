@@ -24,7 +24,7 @@ func (t recordTimes) at(delta int64) int64 {
 }
 
 // OffsetForTimestamp is the first record of the batch whose timestamp is ts or
-// later; ok is false where there is none. With LogAppendTime that is the first
+// later; ok is false if there is none. With LogAppendTime that is the first
 // record, at the batch's timestamp.
 func OffsetForTimestamp(b Batch, ts int64, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
 	return OffsetForTimestampFrom(b, ts, b.BaseOffset(), d)
@@ -78,7 +78,7 @@ func searchStream(b Batch, ts int64, from cluster.Offset) (o cluster.Offset, tim
 }
 
 // OffsetOfMaxTimestamp is the first record of the batch that has its highest
-// timestamp; ok is false where there is none.
+// timestamp; ok is false if there is none.
 func OffsetOfMaxTimestamp(b Batch, d *Decoder) (o cluster.Offset, ok bool, err error) {
 	if b.MaxTimestamp() == NoTimestamp {
 		return cluster.NoOffset, false, nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// PeekBytes tells the size of the batch that b starts with from its first
+// PeekSize tells the size of the batch that b starts with from its first
 // PrefixBytes, without looking at the rest: for readers that have only so much
 // of a file in memory. It returns ErrTruncated for fewer bytes and ErrBadLength
 // for a size that no batch has.

@@ -22,9 +22,9 @@ const (
 	zstdBlockBytes = 128 << 10
 )
 
-// The slots bound the memory for produced batches, however many connections
-// send them (B6). A caller waits for a free slot and holds it only while it
-// computes. Huge batches have their own slot, so they never block the others.
+// These semaphores bound the memory for decompressing produced batches, however many
+// connections send them (B6). A caller holds a slot only while it computes. Huge
+// batches have their own slot, so they never block the others.
 var (
 	usualSlots = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	hugeSlot   = make(chan struct{}, 1)

@@ -2,8 +2,8 @@ package segment
 
 import "strandline/internal/cluster"
 
-// boundariesKept is how many batch boundaries a segment remembers. Consumers
-// that follow one another's fetches, and those at the tail, ask for few others.
+// boundariesKept is how many batch boundaries a segment caches. A few suffice, because
+// most fetches start where a recent fetch or append ended.
 const boundariesKept = 16
 
 // boundaries is a ring of recently seen batch ends, by offset and position.
@@ -40,8 +40,8 @@ func (r *boundaries) find(next cluster.Offset) (int64, bool) {
 	return 0, false
 }
 
-// writeMarks remembers which part of a file was written last: at each mark how
-// many bytes had been written, everywhere, before it.
+// writeMarks maps positions in a segment file to the total bytes that all logs had
+// written by then. It shows which part of the file was written recently.
 type writeMarks struct{ marks []writeMark }
 
 type writeMark struct {
@@ -66,8 +66,8 @@ func (w *writeMarks) add(position, total int64) {
 	w.marks = append(w.marks, writeMark{position, total})
 }
 
-// Resident says whether everything from position on was written when the
-// running count of bytes written had reached since.
+// Resident reports whether the file from position on was written recently: after the
+// running total of written bytes had reached since.
 func (s *Segment) Resident(position, since int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

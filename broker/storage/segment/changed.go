@@ -15,7 +15,7 @@ import (
 var (
 	// ErrChanged: something other than this process has changed a file of the log.
 	ErrChanged = errors.New("a file of the log was changed")
-	// ErrLonger is an ErrChanged that has left the segment's batches in place.
+	// ErrFileGrew is an ErrChanged that has left the segment's batches in place.
 	ErrLonger = fmt.Errorf("%w: it is longer", ErrChanged)
 	// ErrReplaced is an ErrChanged after which the file holds other bytes.
 	ErrReplaced = fmt.Errorf("%w: it does not hold the batch that was written last", ErrChanged)
@@ -27,7 +27,7 @@ func Changed(err error) bool {
 	return errors.Is(err, ErrChanged) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrExist) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// lastBatch tells a segment's file from another one of the same size.
+// lastBatch identifies a segment's last batch, to detect a replaced file of the same size.
 type lastBatch struct {
 	position int64
 	base     cluster.Offset
@@ -46,7 +46,7 @@ func (s *Segment) Check() error {
 	return errors.Join(s.checkLog(f), f.Close())
 }
 
-// checkLog may run beside the writer, which makes the file longer before it says so.
+// checkLog verifies the .log file's size and last batch. A concurrent append may have grown the file.
 func (s *Segment) checkLog(f disk.File) error {
 	st := s.state()
 	size, err := f.Size()

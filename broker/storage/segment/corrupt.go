@@ -8,7 +8,7 @@ import (
 // CorruptError says which file is wrong, where, and in what way.
 type CorruptError struct {
 	File string
-	// Position is where the thing starts that is wrong.
+	// Position is the byte position at which the corrupt data starts.
 	Position int64
 	Cause    error
 }

@@ -33,5 +33,5 @@
 //   - S5 A lookup compares the time index entry that it uses with its batch. Verify
 //     and CheckTimes confirm the segment's maximum, which a cut index would lower.
 //   - S6 A .log file that is opened again is used only if its size and its last batch's
-//     offset and checksum are as they were. Otherwise Changed is true of the error.
+//     offset and checksum are as they were. Otherwise IsFileChanged is true of the error.
 package segment

@@ -22,12 +22,12 @@ import (
 var ErrUnknownFile = errors.New("not a file of a log directory: want a base offset of 20 digits and " +
 	strings.Join([]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix}, ", ") + ", or " + EpochsName)
 
-// Item is a thing in a file that Dump reads; of the pointers one is set.
+// Item is one batch, record or entry of a dumped file. At most one pointer is set.
 type Item struct {
-	// Position is where it starts in the file; for a Record its batch's.
+	// Position is the item's byte position in the file; a record has its batch's position.
 	Position int64
 	Batch    recordbatch.Batch
-	// Record lies in Batch, of which a Dump that is deep tells before. It is
+	// Record is a record of Batch. A deep Dump emits it after the batch itself. It is
 	// valid until the callback returns.
 	Record   *recordbatch.Record
 	Offset   *OffsetEntry
@@ -37,10 +37,10 @@ type Item struct {
 	Epoch    *leaderepoch.Entry
 }
 
-// Dump reads one file of a log directory, ours or Kafka's, and calls emit with
-// each thing in it in order. Deep it also decodes the records of a .log file,
-// and compares an index with the .log file beside it, if there is one. It ends
-// with the first thing that is wrong, a *CorruptError, or with emit's error.
+// Dump reads one file of a log directory, ours or Kafka's, and calls emit with each
+// item in order. If deep is set, it also decodes the records of a .log file, and
+// checks an index against its .log file, if present. It stops at the first
+// *CorruptError or error from emit.
 func Dump(fs disk.FS, name string, deep bool, emit func(Item) error) error {
 	bare := strings.TrimSuffix(path.Base(name), DeletedSuffix)
 	if bare == EpochsName {
@@ -147,8 +147,8 @@ func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep b
 	return errors.Join(err, parseErr)
 }
 
-// besideLog calls fn with a view of the .log file next to an index, without
-// using the index, or with nil where there is none or it is not to be looked at.
+// withLogView calls fn with a view of the .log file that belongs to an index; the view
+// ignores the index. fn gets nil if the file is missing or deep is false.
 func besideLog(fs disk.FS, name string, base cluster.Offset, deep bool, fn func(v *view) error) error {
 	if !deep {
 		return fn(nil)
@@ -315,7 +315,7 @@ func batchFields(b recordbatch.Batch, position int64) []Field {
 		{"isTransactional", b.IsTransactional()},
 		{"isControl", b.IsControl()},
 	}
-	if b.HasDeleteHorizon() { // compaction has been here
+	if b.HasDeleteHorizon() { // only compaction sets a delete horizon
 		fields = append(fields, Field{"deleteHorizonMs", b.FirstTimestamp()})
 	}
 	return append(fields,

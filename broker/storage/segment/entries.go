@@ -148,7 +148,7 @@ func ParseTxnIndex(data []byte, name string) ([]producerstate.AbortedTxn, error)
 	return out, nil
 }
 
-// allZero is cheap where it is false: it looks at the first bytes first.
+// allZero reports whether p holds only zero bytes. It stops at the first other byte.
 func allZero(p []byte) bool {
 	for _, b := range p {
 		if b != 0 {

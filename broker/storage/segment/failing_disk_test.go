@@ -120,7 +120,7 @@ func TestCreateOnAFailingDisk(t *testing.T) {
 }
 
 // TestOpeningOnAFailingDisk: an error of the disk is one of opening, and is never
-// taken for an index that must be made anew.
+// taken for an index that must be rebuilt.
 func TestOpeningOnAFailingDisk(t *testing.T) {
 	const interval = 1 // so that the tail is looked at, too
 	long := func(t *testing.T, w Where) *Segment {

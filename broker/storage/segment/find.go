@@ -10,7 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Range is whole batches of one file.
+// Range is a byte range of a .log file that holds whole batches.
 type Range struct {
 	Start, End int64 // positions, End exclusive
 	// Next is one past the last batch's last offset (or the next batch's base
@@ -22,14 +22,14 @@ type Range struct {
 
 // Limits bound a Range.
 type Limits struct {
-	// Bound: only batches that lie below it wholly (exclusive).
+	// Bound is an exclusive offset limit: only batches wholly below it are included.
 	Bound cluster.Offset
-	// MaxBytes: no more than that, unless MinOne: then one batch of any size.
+	// MaxBytes limits the range's size. With MinOne, the first batch is included even if larger.
 	MaxBytes int64
 	MinOne   bool
 }
 
-// Range finds the batches from the one that reaches past from, within the
+// Range finds the batches from the one that holds or follows from, within the
 // limits. Empty with AtEnd means that nothing in the segment reaches past from.
 func (s *Segment) Range(from cluster.Offset, lim Limits) (Range, error) {
 	r, err := s.rangeIndexed(from, lim, true)
@@ -132,7 +132,7 @@ func (v *view) table(name string, mem []byte, count, width int) (table, error) {
 }
 
 // lastEntry is the last offset index entry for which ok holds; the start of the
-// file where there is none.
+// file if there is none.
 func (v *view) lastEntry(guess float64, ok func(e OffsetEntry) bool) (OffsetEntry, bool, error) {
 	none := OffsetEntry{Offset: v.s.base, Position: 0}
 	if !v.useIndex {
@@ -153,7 +153,7 @@ func (v *view) lastEntry(guess float64, ok func(e OffsetEntry) bool) (OffsetEntr
 	return entry, true, nil
 }
 
-// start is the position of the first batch that reaches past from; false where
+// start is the position of the first batch that holds or follows from; false where
 // there is none.
 func (v *view) start(from cluster.Offset) (int64, bool, error) {
 	if from <= v.s.base && v.bytes > 0 {
@@ -166,7 +166,7 @@ func (v *view) start(from cluster.Offset) (int64, bool, error) {
 	return h.Position, ok, err
 }
 
-// find is the first batch that reaches past o.
+// find is the first batch that holds or follows o.
 func (v *view) find(o cluster.Offset) (Header, bool, error) {
 	if o >= v.next {
 		return Header{}, false, nil
@@ -188,8 +188,8 @@ func (v *view) find(o cluster.Offset) (Header, bool, error) {
 	return Header{}, false, w.err
 }
 
-// believe moves a walk that starts at an index entry to its first batch, and
-// compares the two (S1).
+// believe reads the batch that an offset index entry points to, and checks that its
+// last offset matches the entry (S1).
 func (v *view) believe(e OffsetEntry, indexed bool, w *headerWalk) error {
 	if !indexed {
 		return nil
@@ -238,7 +238,7 @@ func (v *view) cut(start, limit int64, from cluster.Offset, lim Limits) (Range, 
 	return r, w.err
 }
 
-// FindBatch is the first batch that reaches past o; false where there is none.
+// FindBatch is the first batch that holds or follows o; false if there is none.
 func (s *Segment) FindBatch(o cluster.Offset) (Header, bool, error) {
 	var h Header
 	var ok bool
@@ -249,8 +249,8 @@ func (s *Segment) FindBatch(o cluster.Offset) (Header, bool, error) {
 	return h, ok, err
 }
 
-// lookup runs fn with the index and, if that ends at something corrupt, again
-// with the index made anew, or without (S4).
+// lookup runs fn using the index. If fn meets corruption, lookup retries with a
+// rebuilt index, or without an index (S4).
 func (s *Segment) lookup(fn func(v *view) error) error {
 	err := s.lookupOnce(true, fn)
 	if err == nil {
@@ -276,8 +276,8 @@ func (s *Segment) lookupOnce(useIndex bool, fn func(v *view) error) error {
 	return fn(&v)
 }
 
-// FirstAtTime finds the first batch that reaches past from and has a timestamp
-// of at least ts in its header, and reads it. False where there is none below
+// FirstAtTime finds the first batch that holds or follows from and has a timestamp
+// of at least ts in its header, and reads it. False if there is none below
 // bound (exclusive, of the batch's base offset).
 func (s *Segment) FirstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Batch, bool, error) {
 	var b recordbatch.Batch
@@ -289,7 +289,7 @@ func (s *Segment) FirstAtTime(ts int64, from, bound cluster.Offset) (recordbatch
 }
 
 func (v *view) firstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Batch, error) {
-	// No batch up to the last time entry below ts has it.
+	// Skip to the last time index entry below ts: no earlier batch can match.
 	pos := int64(0)
 	if v.useIndex {
 		t, err := v.table(v.s.timeName, v.timeIndex, v.timeCount, TimeEntryBytes)
@@ -339,7 +339,7 @@ func (v *view) read(h Header) (recordbatch.Batch, error) {
 }
 
 // MaxTimestamp is the greatest timestamp of the batches that reach past from and
-// lie below bound, by their headers; false where there is none.
+// lie below bound, by their headers; false if there is none.
 func (s *Segment) MaxTimestamp(from, bound cluster.Offset) (int64, bool, error) {
 	st := s.state()
 	if st.bytes > 0 && from <= st.offsetOfMaxTimestamp && st.offsetOfMaxTimestamp < bound {

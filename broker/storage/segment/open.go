@@ -49,8 +49,8 @@ func readIndexEnd(fs disk.FS, name string, width int) (x indexFile, err error) {
 	return x, err
 }
 
-// shortIndexBytes is how much log after its last entry makes an index suspicious,
-// besides the interval: batches of that size get an entry each.
+// shortIndexBytes is how much log, beyond the index interval, may follow the last
+// index entry before the index is suspected to be truncated.
 const shortIndexBytes = 64 << 10
 
 // checkIndexes fills the counts and the maximum from the ends of the indexes, or
@@ -112,7 +112,7 @@ func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
 	w := headerWalk{src: f, name: s.logName, pos: last.Position, limit: st.bytes, from: s.base}
 	defer w.close()
 	if w.next() && st.bytes-w.h.End() > mostBytes {
-		// The batch after the first is entitled to an entry only past the interval.
+		// The second batch needs an index entry only if it starts past the index interval.
 		if w.next() && st.bytes-w.h.End() > mostBytes {
 			err = needsRecovery(s.indexName, "no entry for the last %d bytes of log", st.bytes-last.Position)
 		}
@@ -221,7 +221,7 @@ func OpenActive(w Where, base cluster.Offset, intervalBytes int) (_ *Segment, er
 	return s, nil
 }
 
-// loadImages reads the indexes whole.
+// loadIndexes reads the indexes whole.
 func (s *Segment) loadImages(st *state) error {
 	var err error
 	if st.index, err = disk.ReadFile(s.where.FS, s.indexName); err != nil {
@@ -251,7 +251,7 @@ func (s *Segment) loadImages(st *state) error {
 	return nil
 }
 
-// walkTail takes in the batches from the last index entry to the end.
+// walkTail adds the batches after the last index entry to st and its indexes.
 func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalBytes int) error {
 	bytes := st.bytes
 	if bytes == 0 {
@@ -274,8 +274,8 @@ func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalByt
 	return s.walkError(w.err)
 }
 
-// datedBy takes the first batch's timestamp for the segment's age, where it is one
-// before that of the file.
+// backdateCreation sets the segment's creation time to its first batch's timestamp, if that is
+// valid and earlier than the file's time.
 func (st *state) datedBy(firstTimestamp int64) {
 	st.firstTimestamp = firstTimestamp
 	if t := time.UnixMilli(firstTimestamp); firstTimestamp > 0 && t.Before(st.created) {
@@ -303,9 +303,9 @@ type RecoverOptions struct {
 	// file that is cut is synced at once.
 	Unsynced      bool
 	IntervalBytes int
-	// DurableBelow: a batch that is bad although it starts below this offset was
-	// once durable; its loss is no torn write. Recover then changes nothing and
-	// returns the *CorruptError.
+	// DurableBelow is the offset below which batches are known to have been synced. A bad
+	// batch there is corruption, not a torn write: Recover changes nothing and returns the
+	// *CorruptError.
 	DurableBelow cluster.Offset
 	// Visit sees each good batch in order. The transaction that it returns, if
 	// any, goes into the transaction index. Its error makes the batch a bad one.
@@ -315,7 +315,7 @@ type RecoverOptions struct {
 // Recovered is the result of Recover.
 type Recovered struct {
 	Next   cluster.Offset // one past the last good batch
-	Synced bool           // all of it is durable
+	Synced bool           // the whole segment is durable
 	// CutBytes were cut off because of Cause.
 	CutBytes int64
 	Cause    error
@@ -405,7 +405,7 @@ func rewrite(f disk.File, from, to int64) error {
 	return nil
 }
 
-// scan takes in every good batch; cause is why it stopped before the end.
+// scan indexes every valid batch of the file. cause is why it stopped before the end.
 func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (cause, err error) {
 	for b, err := range Batches(f, size, 0, s.base, s.logName) {
 		var corrupt *CorruptError
@@ -446,8 +446,8 @@ func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	return s.replace(s.txnName, encodeTxns(st.txns), sync)
 }
 
-// replace gives a file the content of the image. A file that reads the same is written
-// over too, because a failed sync may have left it in the page cache alone.
+// replace writes image to the named file, even if the contents are already equal:
+// after a failed sync they may exist only in the page cache.
 func (s *Segment) replace(name string, image []byte, sync bool) error {
 	f, err := openOrCreate(s.where.FS, name)
 	if err != nil {
@@ -479,10 +479,10 @@ func holds(f disk.File, image []byte) (bool, error) {
 	return bytes.Equal(content, image), nil
 }
 
-// TruncateFiles cuts a segment's files so that the batch at position is gone,
-// which is the first one that ends at or above next, and makes that durable. The
-// segment is retired, and opened anew after that. Whatever of an index cannot be
-// read is cut too: opening finds out whether it is missed.
+// TruncateFiles durably truncates a segment's files at position, where the first batch
+// with offsets at or above next starts. The Segment is retired and must be reopened.
+// Unreadable index entries are cut too; reopening detects whether the index needs a
+// rebuild.
 func (s *Segment) TruncateFiles(position int64, next cluster.Offset) error {
 	if err := s.Check(); err != nil {
 		return err
@@ -536,12 +536,12 @@ func (s *Segment) truncateLog(position int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// Retire marks a segment that another object of the same files replaces, or none:
-// lookups end with ErrRemoved, and existing handles stay readable.
+// Retire marks this Segment value as obsolete, without removing its files. Lookups
+// then return ErrRemoved, and existing handles stay readable.
 func (s *Segment) Retire() {
 	s.removed.Store(true)
 	s.Close()
 }
 
-// Removed says whether the segment was retired or removed.
+// Removed reports whether the segment was retired or removed.
 func (s *Segment) Removed() bool { return s.removed.Load() }

@@ -105,7 +105,7 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 }
 
 // TestRecoveryWritesWhatIsWrong: an index of the right size that says something
-// else is made anew, one that is right is not cut, and a stray byte goes.
+// else is rebuilt, one that is right is not cut, and a stray byte goes.
 func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))

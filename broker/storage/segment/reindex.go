@@ -11,8 +11,8 @@ import (
 // which it was written with.
 const reindexIntervalBytes = 4096
 
-// IndexDamaged says whether an error is about a damaged offset or time index of
-// the segment, which Reindex makes good.
+// IndexDamaged reports whether an error is about a damaged offset or time index of
+// the segment, which Reindex repairs.
 func (s *Segment) IndexDamaged(err error) bool {
 	var corrupt *CorruptError
 	return errors.As(err, &corrupt) && (corrupt.File == s.indexName || corrupt.File == s.timeName)
@@ -20,7 +20,7 @@ func (s *Segment) IndexDamaged(err error) bool {
 
 // Reindex makes the offset and time index of a sealed segment anew from the
 // headers of its batches, in memory: the files follow with SaveIndexes. cause is
-// passed to Where.Reindexed. Its error is a *CorruptError where the log itself is
+// passed to Location.Reindexed. Its error is a *CorruptError where the log itself is
 // damaged. Concurrent calls, and lookups meanwhile, are safe.
 func (s *Segment) Reindex(cause error) error {
 	h, err := s.Acquire()
@@ -54,9 +54,9 @@ func (s *Segment) Reindex(cause error) error {
 	return nil
 }
 
-// reindexOnce is Reindex for a lookup, of which the first one that fails tries it:
-// the others go without the index meanwhile, and for good where the log is
-// damaged too. It reports whether the index may be used.
+// reindexOnce calls Reindex for the first lookup that fails, and reports whether the
+// index is usable. Other lookups do without the index meanwhile, and permanently if
+// the .log file is damaged too.
 func (s *Segment) reindexOnce(cause error) bool {
 	if !s.state().sealed || !s.reindexed.CompareAndSwap(false, true) {
 		return false
@@ -64,24 +64,24 @@ func (s *Segment) reindexOnce(cause error) bool {
 	return s.Reindex(cause) == nil
 }
 
-// AbortedDamaged says whether an error is about a damaged transaction index of the
-// segment, which SetAborted makes good.
+// TxnIndexDamaged reports whether an error is about a damaged transaction index of the
+// segment, which SetAborted repairs.
 func (s *Segment) AbortedDamaged(err error) bool {
 	var corrupt *CorruptError
 	return errors.As(err, &corrupt) && corrupt.File == s.txnName
 }
 
-// AbortedKnown reports whether Aborted was derived from the batches, rather than
+// TxnIndexVerified reports whether Aborted was derived from the batches, rather than
 // only read from the index file.
 func (s *Segment) AbortedKnown() bool { return s.abortedKnown.Load() }
 
-// ErrOutdated is a cause for SetAborted that is no damage, and is not reported: compaction
+// ErrTxnIndexOutdated is a cause for SetAborted that is no damage, and is not reported: compaction
 // has removed batches to which the index still refers.
 var ErrOutdated = errors.New("transaction index is older than a compaction")
 
 // SetAborted records the aborted transactions computed from a sealed segment's
 // batches. A nil cause means that the index file agrees. Otherwise cause goes to
-// Where.Reindexed, and SaveIndexes rewrites the file. Calls must not overlap;
+// Location.Reindexed, and SaveIndexes rewrites the file. Calls must not overlap;
 // lookups may.
 func (s *Segment) SetAborted(txns []producerstate.AbortedTxn, cause error) {
 	if cause != nil {

@@ -10,15 +10,15 @@ import (
 	"strandline/internal/disk"
 )
 
-// FileSuffixes are those of a segment's files, the .log file last.
+// FileSuffixes returns the suffixes of a segment's files, with .log last.
 func FileSuffixes() []string {
 	return []string{IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, LogSuffix}
 }
 
-// CreateCleaned makes the files of a rewrite of a segment, whose names end in
-// CleanedSuffix; leftovers under them go. It is written like one that Create
-// made, ended by FinishCleaned, and nothing may be looked up in it. Once the
-// files have their names, Rewritten is the segment.
+// CreateCleaned creates an output segment for a rewrite. Its file names end in
+// CleanedSuffix, and replace any leftovers. It supports writes but no lookups. Call
+// FinishCleaned after the last write, and SealRewritten once the files have their
+// final names.
 func CreateCleaned(w Where, base cluster.Offset, now time.Time) (*Segment, error) {
 	s := newSegmentNamed(w, base, CleanedSuffix)
 	for _, name := range []string{s.indexName, s.timeName, s.txnName} {
@@ -60,9 +60,9 @@ func (s *Segment) RemoveCleaned() error {
 	return errors.Join(errs...)
 }
 
-// Rewritten is the sealed segment whose files the finished rewrite s has become:
-// they have the names of a segment's. It ends at next, and inherits the creation
-// and modification times of its sources. s is closed.
+// Rewritten closes the rewrite output s, whose files now have their final names, and
+// returns a sealed segment for them. That segment ends at next and inherits the
+// creation and modification times of its sources.
 func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *Segment {
 	st := s.state()
 	s.Close()
@@ -76,7 +76,7 @@ func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *S
 	return fresh
 }
 
-// CleanedFits says whether another append to a rewrite can be indexed, and is
+// CleanedFits reports whether another append to a rewrite can be indexed, and is
 // within the index size, which bounds each index.
 func (s *Segment) CleanedFits(bytes int, last cluster.Offset, indexBytes int) bool {
 	return s.Bytes()+int64(bytes) <= math.MaxInt32 && s.Fits(bytes, last) && !s.IndexFull(indexBytes)

@@ -23,12 +23,12 @@ var ErrRemoved = errors.New("segment was removed")
 // noTimestamp is the maximum timestamp of a segment without batches.
 const noTimestamp = recordbatch.NoTimestamp
 
-// indexWriteBytes is how much of an index of the segment being written may be
-// in memory only: more than that is written by the next append. It is a cache
-// that recovery rebuilds, so it costs a system call in hundreds of appends only.
+// indexWriteBytes is how many bytes of the active segment's index are buffered before
+// an append writes them. Recovery rebuilds lost entries, so one write in hundreds of
+// appends is enough.
 const indexWriteBytes = 512 * OffsetEntryBytes
 
-// Where are the files of a log.
+// Where says where a log's files are and how to open them.
 type Where struct {
 	FS  disk.FS
 	Dir string
@@ -46,18 +46,18 @@ type Segment struct {
 	base  cluster.Offset
 
 	logName, indexName, timeName, txnName string
-	// version tells its cached handles from those of an earlier segment of the same name.
+	// version distinguishes this segment's cached handles from an earlier segment's of the same name.
 	version int64
 
 	removed, closed atomic.Bool
-	// reindexed says that a lookup has tried to make the indexes anew.
+	// reindexed says that a lookup has tried to rebuild the indexes.
 	reindexed atomic.Bool
-	// abortedKnown says that the transaction index came from the batches since the
-	// segment was opened, abortedRemade that its file holds another one.
+	// txnIndexVerified is true if the transaction index was derived from the batches since the
+	// segment was opened. txnIndexRebuilt is true if the index file differs from the result.
 	abortedKnown, abortedRemade atomic.Bool
-	// timesDoubted and abortedDoubted say that an index file is not verified yet.
+	// timeIndexSuspect and txnIndexSuspect say that an index file is not verified yet.
 	timesDoubted, abortedDoubted atomic.Bool
-	// abortedUnstamped says that Verify had no summary, markersSought that CheckAborted ran.
+	// summaryMissing says that Verify had no summary, markersSought that CheckForLostTxnIndex ran.
 	abortedUnstamped bool
 	markersSought    atomic.Bool
 	// decidedBelow is one more than DecidedBelow, or 0.
@@ -68,8 +68,8 @@ type Segment struct {
 	// checkedLog and checkedTxns are the cached handles that checkCached has passed.
 	checkedLog, checkedTxns atomic.Pointer[disk.Handle]
 
-	// Of the writer alone: how much of the images is in the files, the bytes
-	// since the last index entry, and whether the indexes are to be synced.
+	// Only the writer uses these fields: how much of each in-memory index is in its file,
+	// and the log bytes since the last index entry.
 	indexWritten, timeWritten, txnWritten int
 	sinceEntryBytes                       int64
 	// indexesBehind is set while an index file has unsynced writes.
@@ -101,9 +101,9 @@ type state struct {
 	firstTimestamp       int64
 	created, modified    time.Time
 
-	// The images of the indexes while not sealed: they only grow, and are
-	// replaced as a whole otherwise. Once sealed only their counts, unless the
-	// files are damaged and Reindex or SetAborted has made them anew.
+	// The encoded indexes of an active segment. They are appended to or replaced, never
+	// changed in place. A sealed segment keeps only the entry counts, unless Reindex or
+	// SetAborted has rebuilt a damaged index.
 	index, timeIndex      []byte
 	indexCount, timeCount int
 	txns                  []producerstate.AbortedTxn
@@ -182,7 +182,7 @@ func (s *Segment) Base() cluster.Offset { return s.base }
 // LogName is the name of the .log file.
 func (s *Segment) LogName() string { return s.logName }
 
-// Info is a segment as it is now.
+// Info is a snapshot of a segment's offsets, size and times.
 type Info struct {
 	Base, Next cluster.Offset // Next is exclusive
 	Bytes      int64
@@ -300,13 +300,13 @@ func (s *Segment) drop(name string) {
 	s.where.Handles.Drop(disk.HandleKey{Name: name, Version: s.version})
 }
 
-// Fits says whether an append of that many bytes up to that last offset can be
+// Fits reports whether an append of that many bytes up to that last offset can be
 // indexed: positions and relative offsets are 31 bits wide.
 func (s *Segment) Fits(bytes int, last cluster.Offset) bool {
 	return s.Bytes()+int64(bytes) <= math.MaxInt32 && last-s.base <= math.MaxInt32
 }
 
-// IndexFull says whether an index has no room for another entry within limit
+// IndexFull reports whether an index has no room for another entry within limit
 // bytes, the time index's last entry at sealing counted.
 func (s *Segment) IndexFull(limitBytes int) bool {
 	st := s.state()
@@ -339,9 +339,9 @@ func (s *Segment) OpenFile() error {
 	return nil
 }
 
-// Write writes whole batches at the end of the file, in one call, and nothing
-// else: they count from Expose on. After an error the file's end is unknown,
-// until Restore has cut it.
+// Write appends whole batches to the file in one call. Readers see them only after
+// PublishBatches. After an error the file's end is unknown until UndoFailedWrite has
+// truncated it.
 func (s *Segment) Write(batches []byte) error {
 	s.mu.RLock()
 	h, at := s.mu.handle, s.mu.bytes
@@ -361,8 +361,8 @@ func (s *Segment) Restore() error {
 	return h.File().Truncate(at)
 }
 
-// Expose takes in the batches that were written, in one step for readers.
-// writtenTotal is a running count of bytes written, for Resident.
+// PublishBatches indexes the written batches and makes them visible to readers atomically.
+// writtenTotal is a running count of bytes written, for InPageCache.
 func (s *Segment) Expose(batches []byte, intervalBytes int, now time.Time, writtenTotal int64) {
 	st := s.state()
 	at := st.bytes
@@ -409,7 +409,7 @@ func (s *Segment) take(st *state, h Header, intervalBytes int) {
 	st.bytes, st.next, st.last = h.End(), h.Next, lastBatch{h.Position, h.Base, h.crc}
 }
 
-// addTimeEntry enters the maximum so far where it is not the last entry (S2).
+// addTimeEntry adds the greatest timestamp so far to the time index, unless it is there (S2).
 func (s *Segment) addTimeEntry(st *state) {
 	last := noTimestamp
 	if n := len(st.timeIndex); n > 0 {
@@ -421,7 +421,7 @@ func (s *Segment) addTimeEntry(st *state) {
 	}
 }
 
-// AddAborted enters an aborted transaction whose marker was committed.
+// AddAborted adds an aborted transaction whose marker was committed.
 func (s *Segment) AddAborted(t producerstate.AbortedTxn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -487,7 +487,7 @@ func openOrCreate(fs disk.FS, name string) (disk.File, error) {
 	return f, err
 }
 
-// Finish enters the last time index entry and writes the indexes (S3), as
+// Finish adds the last time index entry and writes the indexes (S3), as
 // before sealing or an orderly close.
 func (s *Segment) Finish() error {
 	st := s.state()
@@ -590,10 +590,10 @@ func (s *Segment) Close() {
 	}
 }
 
-// Remove renames the segment's files to names that end in DeletedSuffix and
-// returns those. half is called between two of them, if not nil. The names are
-// free, durably, after the folder was synced; a recovery that finds some renamed
-// and some not goes by the .log file.
+// Remove renames the segment's files to end in DeletedSuffix and returns the new
+// names. half, if not nil, is called between two renames. The renames are durable once
+// the folder is synced. After a crash midway, the segment exists if its .log file
+// does.
 func (s *Segment) Remove(half func()) ([]string, error) {
 	s.removed.Store(true)
 	var gone []string

@@ -14,15 +14,14 @@ var tablePages = sync.Pool{New: func() any { return new([tablePageBytes]byte) }}
 // table is an index as entries of one width, in memory or in a file.
 type table struct {
 	mem   []byte      // the entries, if src is nil
-	src   io.ReaderAt // else where they are read from
+	src   io.ReaderAt // the index file, if the entries are not in memory
 	count int
 	width int
 }
 
-// lastWhere returns the last entry for which ok holds and its place, given that
-// it holds for some first ones and for none after; -1 where it holds for none.
-// guess is the share of the entries, 0 to 1, where the end of those is thought
-// to be. The entry is copied into the returned array.
+// lastWhere returns a copy of the last entry that satisfies ok, and its index, or -1
+// if none does. ok must be true for a prefix of the entries and false afterwards.
+// guess estimates where that prefix ends, as a fraction from 0 to 1.
 func (t table) lastWhere(guess float64, ok func(entry []byte) bool) (entry [16]byte, place int, err error) {
 	if t.src == nil {
 		lo, hi := 0, t.count

@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Summary is what only a segment's indexes tell without a scan, and no single
-// lookup can verify. The log stores it apart from them.
+// Summary holds the facts in a segment's indexes that only a full scan could verify.
+// The log stores it separately, to detect damaged indexes.
 type Summary struct {
 	Base            cluster.Offset
 	Bytes           int64
@@ -75,11 +75,11 @@ func (s *Segment) Verify(stored Summary) error {
 	return nil
 }
 
-// AbortedDoubted reports whether the transaction index must be compared with the
+// TxnIndexSuspect reports whether the transaction index must be compared with the
 // batches before it is used.
 func (s *Segment) AbortedDoubted() bool { return s.abortedDoubted.Load() && !s.AbortedKnown() }
 
-// CheckAborted looks for markers in a segment that has neither a summary nor aborted
+// CheckForLostTxnIndex looks for markers in a segment that has neither a summary nor aborted
 // transactions, once. If it has any, its transaction index may have been lost and is in
 // doubt from then on.
 func (s *Segment) CheckAborted() error {
@@ -91,7 +91,7 @@ func (s *Segment) CheckAborted() error {
 		found = h.Control
 		return !found
 	})
-	if err != nil && !errors.As(err, new(*CorruptError)) { // the readers of a damaged batch are told
+	if err != nil && !errors.As(err, new(*CorruptError)) { // reads of a damaged batch will report it
 		return err
 	}
 	s.abortedDoubted.Store(found)
@@ -133,8 +133,8 @@ func (s *Segment) repairTimes() error {
 	return s.timesChecked(s.Reindex(&CorruptError{s.timeName, 0, errTimesLie}))
 }
 
-// timesChecked ends a check. A damaged batch ends it for good: the readers of
-// that batch get the error, and retention must go on.
+// finishTimeCheck records the outcome of a time index check. A damaged batch counts as
+// checked: readers of that batch get the error, and retention must go on.
 func (s *Segment) timesChecked(err error) error {
 	if err != nil && !errors.As(err, new(*CorruptError)) {
 		return err
@@ -143,7 +143,7 @@ func (s *Segment) timesChecked(err error) error {
 	return nil
 }
 
-// believeTime compares a time index entry with its batch (S2).
+// verifyTimeEntry compares a time index entry with its batch (S2).
 func (v *view) believeTime(e TimeEntry) error {
 	h, ok, err := v.find(e.Offset)
 	if err == nil && (!ok || !e.describes(h)) {

@@ -19,11 +19,11 @@ type Header struct {
 	Base, Next   cluster.Offset // Next is exclusive
 	LeaderEpoch  cluster.LeaderEpoch
 	MaxTimestamp int64
-	// ProducerID is that of a batch of a transaction, or of its marker where
-	// Control; else NoProducerID.
+	// ProducerID is set for a transactional batch or a transaction marker. Otherwise it is
+	// NoProducerID.
 	ProducerID cluster.ProducerID
 	Control    bool
-	Empty      bool // no record is left of it
+	Empty      bool // compaction has removed all of the batch's records
 	crc        uint32
 }
 
@@ -37,7 +37,7 @@ const (
 
 var headerChunks = sync.Pool{New: func() any { return new([headerChunkBytes]byte) }}
 
-// spanMax is how many offsets a segment has at most: relative ones have 31 bits.
+// segmentOffsetsMax is how many offsets a segment has at most: relative ones have 31 bits.
 const spanMax = math.MaxInt32 + 1
 
 // headerWalk steps from batch to batch reading headers only. It checks that
@@ -46,16 +46,16 @@ const spanMax = math.MaxInt32 + 1
 type headerWalk struct {
 	src   io.ReaderAt
 	name  string
-	pos   int64 // of the next batch
+	pos   int64 // file position of the next batch
 	limit int64
 	from  cluster.Offset // lowest base offset that the next batch may have
-	past  cluster.Offset // one past the highest offset; 0: spanMax from the first from
+	past  cluster.Offset // exclusive offset limit; 0: the initial from plus segmentOffsetsMax
 
 	chunk      *[headerChunkBytes]byte
 	chunkStart int64
 	chunkBytes int
 
-	h   Header // the batch that next moved to
+	h   Header // the current batch
 	err error
 }
 
@@ -96,7 +96,7 @@ func (w *headerWalk) next() bool {
 	return true
 }
 
-// inOrder checks that a batch's offsets are within [from, past). No checksum
+// checkOffsetOrder checks that a batch's offsets are within [from, past). No checksum
 // covers the base offset.
 func inOrder(base, next, from, past cluster.Offset) error {
 	if base < from || next <= base || next > past {
@@ -113,8 +113,8 @@ func txnProducer(b recordbatch.Batch) cluster.ProducerID {
 	return cluster.NoProducerID
 }
 
-// fill has the next header in the chunk. Among large batches it reads no more
-// than the header.
+// fill reads the next batch header into the chunk buffer. Among large batches it reads
+// only the header.
 func (w *headerWalk) fill() bool {
 	if w.chunk == nil {
 		w.chunk = headerChunks.Get().(*[headerChunkBytes]byte)
@@ -152,11 +152,10 @@ type Located struct {
 	Batch    recordbatch.Batch
 }
 
-// Batches yields the batches in the first size bytes of a .log file from a
-// position on, each verified (checksum included) and in rising order of offsets
-// from base, as far as one segment has them. A batch is valid until the next step. It yields one error, last: a
-// *CorruptError that names the file and the position of the bad batch, or that
-// of a read.
+// Batches yields the batches of a .log file between the positions from and size. It
+// verifies each checksum, and that offsets rise from base and fit one segment. A batch
+// is valid until the next iteration. An error ends the sequence: a read error, or a
+// *CorruptError with the file and position of the bad batch.
 func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name string) iter.Seq2[Located, error] {
 	return func(yield func(Located, error) bool) {
 		buf := make([]byte, 0, min(batchChunkBytes, max(size-from, 0)))
