@@ -25,7 +25,7 @@ func (p *Partition) NeedsBackfill() bool {
 }
 
 // Backfill copies those records from the tier to the front of the local log, in any
-// role, and all or none. Appends and reads go on. It fails with locallog.ErrOvertaken
+// role, and all or none. Appends and reads go on. It fails with locallog.ErrSourceChanged
 // if the log or its settings changed under the copy.
 func (p *Partition) Backfill(ctx context.Context) error {
 	from, local := p.catalogStart(), p.log.LocalStartOffset()

@@ -25,7 +25,7 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 // InstallRewrite replaces sealed segments with their rewrite. Appends wait only
 // for the swap, not for disk I/O. After an error that left the log unchanged, the
 // caller can abort the rewrite. Any other error takes the replica offline. It fails with
-// locallog.ErrOvertaken once the topic is tiered.
+// locallog.ErrSourceChanged once the topic is tiered.
 func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()

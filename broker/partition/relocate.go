@@ -144,7 +144,7 @@ func (p *Partition) Copying(step func(log *locallog.Log) error) (changes int64, 
 // Exchange lets replace finish a copy of the log and put it in the log's place,
 // and goes on with what it returns. Appends and reads wait meanwhile; none is
 // lost, and none fails. changes is that of the first step of the copy: where the
-// log has since been cut or begun anew, Exchange fails with locallog.ErrOvertaken.
+// log has since been cut or begun anew, Exchange fails with locallog.ErrSourceChanged.
 // The former log is closed.
 func (p *Partition) Exchange(changes int64, replace func(old *locallog.Log) (*locallog.Log, error)) error {
 	if err := p.exchange(changes, replace); err != nil {
