@@ -22,8 +22,8 @@ type Pair struct{ Certificate, Key []byte }
 // Request describes a certificate.
 type Request struct {
 	Name string // the common name; the subject holds nothing else
-	// Hosts are DNS names and addresses. With any, the certificate suits a server as
-	// well as a client. Without, it suits only a client.
+	// Hosts are DNS names and addresses. With hosts, the certificate suits a server as
+	// well as a client. Without hosts, it suits only a client.
 	Hosts    []string
 	Now      time.Time
 	Lifetime time.Duration
@@ -72,7 +72,7 @@ func template(r Request) *x509.Certificate {
 	}
 }
 
-// sign makes a key for c. If parentKey is nil, that key also signs.
+// sign makes a key for certificate c and signs c with parentKey. With a nil parentKey, c is self-signed.
 func sign(c, parent *x509.Certificate, parentKey any) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"strandline/broker/api"
 )
 
-// Act asks one broker for the action at a path, and reads its outcome.
+// Act asks one broker to run the admin action at path, and decodes the result into into.
 func (conn *Connection) Act(ctx context.Context, broker kmsg.Requestor, path string, into any) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType, req.Topics = api.Action, []kmsg.ElectLeadersRequestTopic{}

@@ -25,13 +25,13 @@ const AdminRemedy = "give its URL with --admin or " + AdminEnv
 
 var ErrNoAdminListener = errors.New("has no admin listener")
 
-// IsAdminURL reports whether address has the form of an admin listener's.
+// IsAdminURL reports whether address is a well-formed URL for an admin listener.
 func IsAdminURL(address string) bool {
 	u, err := url.Parse(address)
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// FindAdmin sets c.admin to the address that the broker reports, unless the user
+// FindAdminListener sets c.Admin to the address that the broker reports, unless the user
 // gave one.
 func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
 	meta, err := adm.BrokerMetadata(ctx)
@@ -64,7 +64,7 @@ func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
 	return nil
 }
 
-// chooseAdmin picks the entry of a broker's admin.listeners that this machine can
+// chooseAdminListener picks the entry of a broker's admin.listeners that this machine can
 // reach. local says that the broker runs on this machine.
 func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
 	why := fmt.Errorf("%w; this command needs a Strandline broker with admin.listeners set", ErrNoAdminListener)
@@ -87,11 +87,11 @@ func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
 	return "", why
 }
 
-// adminNamesCluster reports whether the admin address outranks the bootstrap address,
+// adminURLSelectsCluster reports whether the admin address outranks the bootstrap address,
 // and so names the cluster itself.
 func (c *Flags) adminNamesCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
 
-// confirmAdmin keeps a command from acting on the default cluster when the user has
+// verifyAdminCluster keeps a command from acting on the default cluster when the user has
 // named another one by its admin listener.
 func (conn *Connection) confirmAdmin(ctx context.Context) error {
 	c := conn.Flags
@@ -122,7 +122,7 @@ func (c *Flags) prepareAdmin(ctx context.Context) error {
 	return err
 }
 
-// checkCluster rejects an answer from the admin listener of another cluster. Older
+// checkClusterID rejects an answer from the admin listener of another cluster. Older
 // brokers send no id, so they are trusted only at an address that the user chose.
 func (c *Flags) checkCluster(id string) error {
 	switch want := c.cluster.id(); {
@@ -137,7 +137,7 @@ func (c *Flags) checkCluster(id string) error {
 	return nil
 }
 
-// GetFromAdmin reads one page of the admin listener.
+// GetFromAdmin reads one status response from the admin listener.
 func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 	if c.security.dial != nil {
 		return ErrNoPage

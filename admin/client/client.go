@@ -33,7 +33,7 @@ func Discards(cmd *cobra.Command) bool {
 	return false
 }
 
-// source says where a setting came from. A greater source overrides a lesser one.
+// source says where a setting came from. A higher value takes precedence.
 type source int
 
 const (
@@ -45,10 +45,10 @@ const (
 
 // Flags holds the settings that all client commands share.
 type Flags struct {
-	Version string // of this program
+	Version string // this program's version
 
 	Bootstrap      string
-	Admin          string // empty until FindAdmin has asked the broker
+	Admin          string // empty until FindAdminListener has asked the broker
 	commandConfigs []string
 	registryURL    string
 	Output         string
@@ -60,13 +60,13 @@ type Flags struct {
 	fileOptions              []kgo.Opt
 	security                 security
 	fileOf                   map[string]string // the --command-config file that each key came from
-	settings                 map[string]string // of the --command-config files
+	settings                 map[string]string // the merged keys of the --command-config files
 	Stderr                   io.Writer
 
 	cluster        clusterIdentity
 	brokers        brokerBook
-	adminConfirmed atomic.Bool // see confirmAdmin
-	Stale          bool        // no controller confirmed the latest status page
+	adminConfirmed atomic.Bool // the admin listener is known to be in the bootstrap server's cluster
+	Stale          bool        // no controller confirmed the latest status response
 }
 
 // AddTo gives cmd and its subcommands the shared flags, and resolves them before a run.
@@ -136,7 +136,7 @@ func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source 
 	return FromDefault
 }
 
-// refuseEmpty rejects a variable that is set to nothing. That is usually an unset
+// rejectEmptyEnv rejects a variable that is set to nothing. That is usually an unset
 // variable of a script, which did not mean the default address.
 func refuseEmpty(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {

@@ -20,13 +20,13 @@ import (
 	"strandline/metadata/config"
 )
 
-// clientKey applies the value of one key of a --command-config file.
+// keySetter applies the value of one key of a --command-config file.
 type clientKey func(c *Flags, cmd *cobra.Command, value string) error
 
-// clientKeys are the Kafka client settings that take effect.
+// keySetters are the Kafka client settings that take effect.
 var clientKeys = map[string]clientKey{
 	"bootstrap.servers":       setBootstrap,
-	"metadata.broker.list":    setBootstrap, // librdkafka's other name for it
+	"metadata.broker.list":    setBootstrap, // librdkafka's alias of bootstrap.servers
 	"client.id":               textKey(kgo.ClientID),
 	"client.rack":             textKey(kgo.Rack),
 	"default.api.timeout.ms":  setTimeout,
@@ -74,9 +74,9 @@ var ineffectiveKeys = strings.Fields(`
 var (
 	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
 	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
-	// tuningKey matches the security settings that decide nothing about trust or identity.
+	// tuningKeyPattern matches the security settings that decide nothing about trust or identity.
 	tuningKey = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
-	// addressValue matches host:port.
+	// hostPortPattern matches host:port.
 	addressValue = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
 )
 
@@ -102,7 +102,7 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 			return nil, badFile(name, err)
 		}
 		delete(values, "config.providers")
-		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // of two variables, the more specific counts
+		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
 			delete(values, "bootstrap.servers")
 			delete(values, "metadata.broker.list")
 		}
@@ -149,11 +149,11 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	}
 	c.settings = values
 	var unknown []string
-	ineffective := map[string][]string{} // by file
-	// The order lets delivery.timeout.ms override default.api.timeout.ms.
+	ineffective := map[string][]string{} // the keys without effect, by file name
+	// Sorted order lets delivery.timeout.ms override default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch apply := clientKeys[key]; {
-		case registryKey.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // see Registry
+		case registryKey.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // Flags.Registry reads these keys later
 		case unusedKey(key, values):
 			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.Shown(key))
 		case slices.Contains(securityKeys, key):
@@ -182,7 +182,7 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	return c.setSecurity(values)
 }
 
-// unusedKey reports whether a known key has no effect, given the other values.
+// isUnusedKey reports whether a known key has no effect, given the other values.
 func unusedKey(key string, values map[string]string) bool {
 	switch {
 	case key == "group.id": // consume always commits when it is in a group
@@ -200,7 +200,7 @@ func unusedKey(key string, values map[string]string) bool {
 	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKey.MatchString(key)
 }
 
-// unknownKey warns about a key or rejects it. It never prints the value, which may
+// reportUnknownKey warns about a key or rejects it. It never prints the value, which may
 // be a password.
 func (c *Flags) unknownKey(key, value string) error {
 	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(clientKeys)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
@@ -250,7 +250,7 @@ func setGroup(c *Flags, cmd *cobra.Command, value string) error {
 	return setDefault(cmd, "group", value)
 }
 
-// setDefault sets a flag if the command has it and the user did not give it.
+// setFlagDefault sets a flag if the command has it and the user did not give it.
 func setDefault(cmd *cobra.Command, flag, value string) error {
 	if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed {
 		return f.Value.Set(value)
@@ -267,7 +267,7 @@ func onlyFor(command string, apply clientKey) clientKey {
 	}
 }
 
-// flagKey is a key that supplies the default of a flag.
+// flagSetter returns a setter that makes a key's value the default of a flag.
 func flagKey(flag string, choices ...string) clientKey {
 	return func(_ *Flags, cmd *cobra.Command, value string) error {
 		value = strings.ToLower(value)
@@ -297,7 +297,7 @@ func textKey[O kgo.Opt](option func(string) O) clientKey {
 	}
 }
 
-// numberKey clamps a value to the range that the client library accepts. As in
+// numberSetter clamps a value to the range that the client library accepts. As in
 // Kafka, -1 means no limit.
 func numberKey(least, most int64, option func(int64) kgo.Opt) clientKey {
 	return func(c *Flags, _ *cobra.Command, value string) error {

@@ -27,7 +27,7 @@ import (
 
 const (
 	defaultClientID = api.CommandClientID
-	// dialMax is how long one of several brokers may take before the next is tried.
+	// maxDialTimeout is how long one of several brokers may take before the next is tried.
 	dialMax = 5 * time.Second
 	// closeGrace is how long an orderly close may take before it is cut short.
 	closeGrace = 500 * time.Millisecond
@@ -47,12 +47,12 @@ func (c *clusterIdentity) id() string { return *cmp.Or(c.first.Load(), new(strin
 type Connection struct {
 	*kgo.Client
 	Flags *Flags
-	// Abort fails all requests at once and cancels life with the given cause.
+	// Abort fails all requests at once and cancels Life with the given cause.
 	Abort context.CancelCauseFunc
 	Life  context.Context
 	// dialErr is the result of the latest attempt to reach a broker.
 	dialErr atomic.Pointer[error]
-	// hungUp is the latest address that closed the connection without an answer.
+	// lastClosedBy is the latest address that closed the connection without an answer.
 	hungUp atomic.Pointer[string]
 }
 
@@ -85,7 +85,7 @@ func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, 
 	return ctx, conn, nil
 }
 
-// Failure returns the cause of an abort, or nil. Call it before close.
+// Failure returns the cause of an abort, or nil. Call it before Shutdown.
 func (conn *Connection) Failure() error { return context.Cause(conn.Life) }
 
 // Unreachable returns the error of the latest attempt to reach a broker, or nil.
@@ -139,8 +139,8 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 	return socket, nil
 }
 
-// notGreeted returns the error of a failed dial. It ends the command at once if no broker
-// will accept it.
+// handleDialError returns the error of a failed dial. It ends the command at once if no broker
+// will accept the command's security settings.
 func (conn *Connection) notGreeted(ctx context.Context, address string, err error) error {
 	c := conn.Flags
 	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { //nolint:errorlint // only the bare error of the socket
@@ -225,7 +225,7 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 	return err
 }
 
-// whyHungUp asks a node why it has hung up on this client. It returns nil if no
+// askDisconnectReason asks a node why it closed this client's connection. It returns nil if no
 // node answers at address.
 func (c *Flags) whyHungUp(ctx context.Context, address string) error {
 	if c.security.dial != nil {

@@ -43,7 +43,7 @@ func Denied(err error) bool {
 
 var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
 
-// storageFailed replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
+// storageErrorText replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
 const storageFailed = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
 
 // Describe is Explain without the advice about rights.
@@ -101,7 +101,7 @@ func KafkaErrorf(kafka *kerr.Error, format string, args ...any) error {
 	return &KafkaError{Kafka: kafka, Sentence: fmt.Sprintf(format, args...)}
 }
 
-// OfOneBroker returns the first error of a request that went to several brokers.
+// FirstBrokerError returns the first error of a request that went to several brokers.
 func OfOneBroker(err error) error {
 	if several := (*kadm.ShardErrors)(nil); errors.As(err, &several) && len(several.Errs) > 0 {
 		return several.Errs[0].Err

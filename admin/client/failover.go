@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// failoverMax is how long a command waits for a cluster to replace a broker.
+	// failoverTimeout is how long a command waits for a cluster to replace a broker.
 	failoverMax = 15 * time.Second
 	RetryPause  = 200 * time.Millisecond
-	// firstDialMax is how long one of several brokers may take at first. Each miss
-	// adds a third, up to dialMax, so a slow link works too.
+	// firstDialTimeout is how long one of several brokers may take to connect at first. Each failure
+	// adds a third, up to maxDialTimeout, so a slow link works too.
 	firstDialMax = 1500 * time.Millisecond
 )
 
-// brokerBook remembers across a command's connections which brokers exist and which
+// brokerTracker remembers across a command's connections which brokers exist and which
 // of them have not answered.
 type brokerBook struct {
 	mu     sync.Mutex
@@ -38,7 +38,7 @@ type brokerBook struct {
 	refusals map[string]error
 }
 
-// refusedBy records a refusal. It reports whether every listed broker has refused, or
+// recordRefusal records a broker's TLS or login failure. It reports whether every listed broker has refused, or
 // every seed if none is listed yet.
 func (b *brokerBook) refusedBy(address string, err error, seeds []string) bool {
 	b.mu.Lock()
@@ -52,7 +52,7 @@ func (b *brokerBook) refusedBy(address string, err error, seeds []string) bool {
 	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withPort(seed)] == nil })
 }
 
-// anyRefusal returns one of the refusals, or nil.
+// anyRefusal returns any broker's recorded TLS or login failure, or nil.
 func (b *brokerBook) anyRefusal() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,7 +97,7 @@ func (b *brokerBook) dialed(address string, err error) {
 	b.latest[address] = err
 }
 
-// stillDown returns the error of a listed broker that did not answer when last tried.
+// downBrokerError returns the error of a listed broker that did not answer when last tried.
 // A timeout is blamed on that broker rather than on the bootstrap servers.
 func (b *brokerBook) stillDown() error {
 	b.mu.Lock()
@@ -114,12 +114,12 @@ func (b *brokerBook) dialLimit(address string) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.listed) == 0 {
-		return dialMax // firstContact does not wait for it
+		return dialMax // findLiveSeed does not wait for a slow seed
 	}
 	return min(firstDialMax+time.Duration(b.misses[address])*firstDialMax/3, dialMax)
 }
 
-// seeds returns the given addresses and those of a cluster, the most reliable first.
+// seeds returns the given addresses and those that the cluster has listed, the most reliable first.
 func (b *brokerBook) seeds(given []string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,12 +133,12 @@ func (b *brokerBook) seeds(given []string) []string {
 	return seeds
 }
 
-// HasAlternatives reports whether a broker has answered and is not the only one known.
+// KnowsOtherBrokers reports whether a broker has answered and is not the only one known.
 func (c *Flags) HasAlternatives() bool {
 	return c.brokers.several() || len(c.Seeds) > 1 && c.cluster.id() != ""
 }
 
-// FailingOver reports whether err may pass once another broker has taken over.
+// IsFailoverError reports whether err may go away once another broker has taken over.
 func (c *Flags) FailingOver(err error) bool {
 	if err == nil || !c.HasAlternatives() || errors.As(err, new(*ExplainedError)) {
 		return false
@@ -175,7 +175,7 @@ func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connecti
 	}
 }
 
-// firstContact finds one of several bootstrap servers that answers, and puts it
+// findLiveSeed finds one of several bootstrap servers that answers, and puts it
 // first. For some requests, the client library tries only the first.
 func (conn *Connection) firstContact(ctx context.Context) error {
 	c := conn.Flags
@@ -203,7 +203,7 @@ func (conn *Connection) firstContact(ctx context.Context) error {
 	return conn.UpdateSeedBrokers(c.brokers.seeds(c.Seeds)...)
 }
 
-// withPort adds Kafka's default port to an address that has none.
+// withDefaultPort adds Kafka's default port to an address that has none.
 func withPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return net.JoinHostPort(strings.Trim(address, "[]"), "9092")

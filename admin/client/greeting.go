@@ -20,7 +20,7 @@ import (
 	"strandline/internal/keystore"
 )
 
-// probeMax bounds the search for the protocol of a listener that has hung up.
+// protocolProbeTimeout bounds the search for the protocol of a listener that has closed the connection.
 const probeMax = 2 * time.Second
 
 var (
@@ -135,8 +135,8 @@ func exchange(socket io.ReadWriter, req kmsg.Request, resp kmsg.Response) error 
 	return resp.ReadFrom(frame[4:])
 }
 
-// diagnose returns the refusal behind an error of greet, or nil if there is none. A
-// listener of another protocol just hangs up, so diagnose tries the others. It sends no
+// diagnose returns the TLS or login failure behind an error of connectAndIdentify, or nil if there is none. A
+// listener of another protocol just hangs up, so the other protocols are tried. It sends no
 // credentials for that.
 func (s security) diagnose(ctx context.Context, address string, err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
@@ -191,7 +191,7 @@ func (s security) mechanismsAt(ctx context.Context, address string) ([]string, e
 	return offer.SupportedMechanisms, nil
 }
 
-// speaksTLS reports whether a listener answers a TLS greeting with a certificate or an alert.
+// speaksTLS reports whether a listener answers a TLS ClientHello with a certificate or an alert.
 func speaksTLS(ctx context.Context, address string) bool {
 	socket, err := dialHost(ctx, "tcp", address)
 	if err != nil {

@@ -45,12 +45,12 @@ func GroupError(group string, err error, message string) error {
 	return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.Shown(group), k.Description)}
 }
 
-// DescribeMembers is the command that names the members of a group.
+// DescribeMembersCommand is the command that names the members of a group.
 func DescribeMembers(group string) string {
 	return "`strandline group describe " + output.ShellWord(group) + " --members`"
 }
 
-// WithGroups is WithConn for requests to a group's coordinator, or to all
+// WithGroupCoordinator is WithConn for requests to a group's coordinator, or to all
 // coordinators if group is "". It retries do while __consumer_offsets is being
 // created or loaded.
 func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
@@ -74,10 +74,10 @@ func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Co
 	})
 }
 
-// lateAnswerMax is how long lateAnswer may run past --timeout.
+// diagnosisTimeout is how long diagnoseGroupTimeout may run past --timeout.
 const lateAnswerMax = time.Second
 
-// lateAnswer looks for the cause of a timeout. The client library retries
+// diagnoseGroupTimeout looks for the cause of a timeout. The client library retries
 // FindCoordinator without reporting its errors.
 func lateAnswer(ctx context.Context, adm *kadm.Client, group string, err error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateAnswerMax)
@@ -88,5 +88,5 @@ func lateAnswer(ctx context.Context, adm *kadm.Client, group string, err error) 
 	return err
 }
 
-// TableGroup is the group that shows the position of a topic's table.
+// TableGroup names the group in which the table writer commits its offsets for a topic.
 func TableGroup(topic string) string { return "strandline-table-" + topic }

@@ -19,7 +19,7 @@ import (
 // ErrNoRegistry means that the cluster has no schema registry of its own.
 var ErrNoRegistry = errors.New("the cluster has no schema registry; set schema.registry.listeners on its brokers, or name another registry with --schema-registry")
 
-// ownRegistry carries REST requests to the cluster's own registry. They travel over a Kafka
+// builtinRegistryTransport carries REST requests to the cluster's own registry. They travel over a Kafka
 // listener, so the caller's login applies and no further port is needed.
 func (c *Flags) ownRegistry() http.RoundTripper { return registryTunnel{c} }
 
@@ -62,7 +62,7 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	}, nil
 }
 
-// registryCandidates returns a broker that answers, and then all: the registry may be switched on at only one.
+// registryCandidates returns a broker that answers, followed by all brokers, since only one may run the registry.
 func (conn *Connection) registryCandidates(ctx context.Context) (brokers []kmsg.Requestor, _ error) {
 	seed := conn.SeedBrokers()[0]
 	req := kmsg.NewPtrMetadataRequest()

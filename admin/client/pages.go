@@ -23,8 +23,8 @@ const hedgeDelay = 300 * time.Millisecond
 
 var ErrNoPage = errors.New("the broker does not offer this page on its Kafka listener")
 
-// GetJSON reads a status page over the Kafka listener. It uses the admin listener if
-// the user names one or the broker offers the page only there.
+// GetJSON reads a status response over the Kafka listener. It uses the admin listener if
+// the user names one or the broker serves the path only there.
 func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
 	if c.Admin == "" {
 		if err := c.GetPage(ctx, path, into); !errors.Is(err, ErrNoPage) {
@@ -34,12 +34,12 @@ func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
 	return c.GetFromAdmin(ctx, path, into)
 }
 
-// GetPage reads a status page over the Kafka listener.
+// GetStatus reads a status response over the Kafka listener.
 func (c *Flags) GetPage(ctx context.Context, path string, into any) error {
 	return c.getPage(ctx, path, into, (*Connection).FirstPage)
 }
 
-// GetPageOfOne is GetPage for a page that begins work on a broker: it asks only one.
+// GetStatusFromOneBroker is GetStatus for a request that starts work on a broker, so it asks only one broker.
 func (c *Flags) GetPageOfOne(ctx context.Context, path string, into any) error {
 	return c.getPage(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.Page, error) {
 		return askPage(ctx, conn.SeedBrokers()[0], path)
@@ -63,7 +63,7 @@ func (c *Flags) getPage(ctx context.Context, path string, into any, ask func(*Co
 	})
 }
 
-// FirstPage asks the seed brokers in turn, without waiting for a silent one. A page
+// FirstStatusResponse asks the seed brokers in turn, without waiting for a silent one. A response
 // from a broker that is cut off from the controller counts only if no better one
 // follows.
 func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Page, error) {
@@ -99,7 +99,7 @@ func firstPage(ctx context.Context, seeds []kmsg.Requestor, path string) (*repor
 		}
 		select {
 		case r := <-results:
-			// During an upgrade only some brokers offer the traffic.
+			// During an upgrade only some brokers serve the traffic status.
 			lacks := errors.Is(r.err, ErrNoPage)
 			if lacks && path != report.TrafficPath || r.err == nil && !r.page.Stale {
 				return r.page, r.err
@@ -119,9 +119,9 @@ func firstPage(ctx context.Context, seeds []kmsg.Requestor, path string) (*repor
 	return nil, failed
 }
 
-// askPageOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
+// requestStatusOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
 // A broker that answers an empty request gets a third of the remaining time. Every broker works
-// for each page, so further requests would only slow a large one down.
+// for each status request, so further requests would only slow a large one down.
 func askPageOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.Page, error) {
 	if hedge == nil {
 		return askPage(ctx, broker, path)
@@ -137,7 +137,7 @@ func askPageOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hed
 	return askPage(ctx, broker, path)
 }
 
-// PageOf reads a page that one broker must answer.
+// GetBrokerStatus reads a status response from the given broker.
 func (conn *Connection) PageOf(ctx context.Context, broker int32, path string, into any) error {
 	page, err := askPage(ctx, conn.Broker(int(broker)), path)
 	if err != nil {
@@ -169,7 +169,7 @@ func askPage(ctx context.Context, broker kmsg.Requestor, path string) (*report.P
 	return &page, nil
 }
 
-// WarnOfGaps says what the latest page lacks.
+// WarnIfIncomplete warns if the latest status response is stale or lacks some brokers' parts.
 func (c *Flags) WarnOfGaps(unanswered []report.Unanswered) {
 	if c.Stale {
 		c.Notef("warning: the broker reaches no controller, so this may be out of date; see `strandline cluster status`")

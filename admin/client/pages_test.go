@@ -16,11 +16,11 @@ import (
 	"strandline/broker/api"
 )
 
-// pageBroker answers an empty request after greeting, and a page after work.
+// statusBroker answers an empty request after greeting, and a status request after work.
 type pageBroker struct {
 	greeting, work time.Duration
 	stale          bool
-	pages          atomic.Int32 // asked for
+	pages          atomic.Int32
 }
 
 func (b *pageBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

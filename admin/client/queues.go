@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// QueueStarts is the start offsets of a share group, in the form of committed offsets. A start
+// ShareStartOffsets is the start offsets of a share group, in the form of committed offsets. A start
 // offset is the first one that is unfinished, or negative if none has been chosen.
 type QueueStarts struct {
 	kadm.FetchOffsetsResponse
-	// Lag has the partitions for which the coordinator knows it.
+	// Lag is by topic and partition. It omits partitions whose lag the coordinator does not know.
 	Lag map[string]map[int32]int64
 }
 
-// FetchQueueStarts has an entry for each group. Unlike the library's call, it keeps the
+// FetchShareStartOffsets returns each share group's start offsets. Unlike the library's call, it keeps the
 // other answers when a group is denied.
 func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) map[string]QueueStarts {
 	req, all := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), map[string]QueueStarts{}
@@ -58,7 +58,7 @@ func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) 
 	return all
 }
 
-// SetQueueStarts sets the start offsets of a share group without members. It creates a
+// SetShareStartOffsets sets the start offsets of a share group without members. It creates a
 // group that does not exist.
 func (conn *Connection) SetQueueStarts(ctx context.Context, group string, starts kadm.Offsets) (answers kadm.OffsetResponses, _ error) {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()

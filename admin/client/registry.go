@@ -29,12 +29,12 @@ import (
 const (
 	registryFlag   = "schema-registry"
 	registryPrefix = "schema.registry."
-	// registryAnswerMax leaves room for the list of a million subjects.
+	// maxRegistryResponseBytes leaves room for the list of a million subjects.
 	registryAnswerMax = 64 << 20
 	registryPause     = 200 * time.Millisecond
 )
 
-// registryKey matches Confluent's client settings that take effect.
+// registryKeyPattern matches Confluent's client settings that take effect.
 var registryKey = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
 
 // AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
@@ -68,7 +68,7 @@ func (c *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
 	return c.otherRegistry(urls, settings)
 }
 
-// RegistryWith returns a client of the registry that the settings name in schema.registry.url.
+// RegistryFromSettings returns a client of the registry that the settings name in schema.registry.url.
 func RegistryWith(settings map[string]string, timeout time.Duration) (*sr.Client, error) {
 	return (&Flags{Timeout: timeout}).otherRegistry(settings[registryPrefix+"url"], settings)
 }
@@ -79,7 +79,7 @@ func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Clie
 	for text := range strings.SplitSeq(urls, ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			// The text may hold a password.
+			// The error does not quote the URL, which may hold a password.
 			return nil, usage.Errorf("the schema registry's URL is not valid; want http://HOST:PORT or https://HOST:PORT, or several separated by commas")
 		}
 		user, u.User = cmp.Or(user, u.User), nil
@@ -138,7 +138,7 @@ func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.Client
 	return nil, nil
 }
 
-// registryTokens logs in with a provider's tokens. The keys bearer.auth.* override the inherited Kafka login.
+// registryOAuthOptions logs in with a provider's tokens. The keys bearer.auth.* override the inherited Kafka login.
 func registryTokens(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
 	values, badName := inJavaNames(inherited)
 	module, err := loginModule(values)
@@ -155,7 +155,7 @@ func registryTokens(get func(key string) string, inherited map[string]string) ([
 	next, err := sasl.Tokens(module, endpoint)
 	return []sr.ClientOpt{sr.PreReq(func(req *http.Request) error {
 		token, err := next()
-		if err != nil { // as from the transport, so that messages leave out the library's words
+		if err != nil { // wrap it like a transport error, so that messages omit the registry library's text
 			return &url.Error{Op: req.Method, URL: req.URL.String(), Err: &ExplainedError{Err: fmt.Errorf("no token for the schema registry: %w", err)}}
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -163,7 +163,7 @@ func registryTokens(get func(key string) string, inherited map[string]string) ([
 	})}, err
 }
 
-// registryKeys returns nil for the system's authorities and no certificate.
+// registryKeyStore opens the registry's TLS stores. nil means the system's CAs and no client certificate.
 func registryKeys(settings map[string]string) (*keystore.Store, error) {
 	own := map[string]string{}
 	for key, value := range settings {
@@ -179,7 +179,7 @@ func registryKeys(settings map[string]string) (*keystore.Store, error) {
 	return s.keys, err
 }
 
-// httpRegistry words its errors, which Describe would otherwise take for a broker's.
+// registryTransport rewords HTTP errors, so that DescribeError does not blame a broker for them.
 type httpRegistry struct{ http.Transport }
 
 func (t *httpRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -200,7 +200,7 @@ func (c *Flags) registryClient(transport http.RoundTripper, options ...sr.Client
 	}))...)
 }
 
-// patientRegistry bounds a request, and repeats it after a 503, as during a change of leader.
+// retryingTransport bounds a request, and repeats it after a 503, as during a change of leader.
 // It does not repeat a DELETE, since a second one fails if the first took effect.
 type patientRegistry struct {
 	next    http.RoundTripper

@@ -37,7 +37,7 @@ var librdkafkaNames = map[string]string{
 	"sasl.oauthbearer.client.secret": "sasl.oauthbearer.client.credentials.client.secret",
 }
 
-// librdkafkaFiles name a file that holds what Java's key holds inline.
+// librdkafkaFiles maps librdkafka's keys for PEM files to the Java keys that take the same PEM inline.
 var librdkafkaFiles = map[string]string{"ssl.key.location": "ssl.keystore.key", "ssl.certificate.location": "ssl.keystore.certificate.chain"}
 
 // jaasOptions are the keys that override an option of the JAAS line.
@@ -59,10 +59,10 @@ var securityKeys = slices.Concat(strings.Fields(`
 // security says how a command connects. The zero value is plaintext without a login.
 type security struct {
 	tls       bool                // for Kafka listeners; an admin listener's URL decides for itself
-	keys      *keystore.Store     // nil: the system's authorities, and no certificate
+	keys      *keystore.Store     // nil: trust the system's CAs, and send no client certificate
 	mechanism franzsasl.Mechanism // nil: no login
-	token     string              // for admin listeners
-	dial      Dialer              // replaces all of the above; see Through
+	token     string              // the bearer token for admin listeners
+	dial      Dialer              // if set, connects without TLS or a login; see FlagsWithDialer
 }
 
 func protocolOf(tls, login bool) string {
@@ -90,7 +90,7 @@ func readSecurity(given map[string]string) (s security, err error) {
 		return s, fmt.Errorf("security.protocol=%s: want one of %s", output.Shown(values["security.protocol"]), strings.Join(protocols, ", "))
 	}
 	s.tls, s.token = strings.HasSuffix(protocol, "SSL"), values["admin.token"]
-	// Without a protocol, the keys can only be meant for an admin listener.
+	// Without a protocol, TLS settings can only be meant for an admin listener.
 	if s.tls || values["security.protocol"] == "" && len(values) > 0 {
 		if s.keys, err = openKeys(values); err != nil {
 			return s, err
@@ -106,7 +106,7 @@ func inJavaNames(given map[string]string) (map[string]string, error) {
 	values := maps.Clone(given)
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		java, value := cmp.Or(librdkafkaNames[key], librdkafkaFiles[key]), given[key]
-		if java == "" || value == "" || key == "ssl.ca.location" && value == "probe" { // the system's authorities
+		if java == "" || value == "" || key == "ssl.ca.location" && value == "probe" { // librdkafka's "probe" means the system's CAs
 			continue
 		}
 		if librdkafkaFiles[key] != "" && !unusedKey(key, given) {
@@ -137,7 +137,7 @@ func pemBlocks(content string, certificates bool) string {
 			kept = append(kept, pem.EncodeToMemory(block)...)
 		}
 	}
-	return cmp.Or(string(kept), content) // the key store explains a file without any
+	return cmp.Or(string(kept), content) // with no matching block, package keystore gets the whole file and reports the error
 }
 
 func openKeys(values map[string]string) (*keystore.Store, error) {
@@ -189,7 +189,7 @@ func loginModule(values map[string]string) (jaas.Module, error) {
 	return module, nil
 }
 
-// forNodes returns the credentials of a direct call to a node. Only super users and node
+// peerCredentials returns the credentials of a direct call to a node. Only super users and node
 // principals get an answer.
 func (s security) forNodes(peer.Endpoint) (creds peer.Credentials, controller bool) {
 	creds.Login = s.mechanism
@@ -224,7 +224,7 @@ type handshakeError struct{ error }
 
 func (e *handshakeError) Unwrap() error { return e.error }
 
-// AskAdmin sends a request to an admin listener. The request's context bounds it.
+// DoAdminRequest sends a request to an admin listener. The request's context bounds it.
 func (c *Flags) AskAdmin(req *http.Request) (*http.Response, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost, DisableKeepAlives: true}
 	if s := c.security; req.URL.Scheme == "https" {

@@ -11,7 +11,7 @@ import (
 	"strandline/admin/output"
 )
 
-// UnknownPartition says which partitions a topic has.
+// UnknownPartitionError returns the error for a missing partition, naming the partitions that exist.
 func UnknownPartition(topic string, partition int32, have int) error {
 	return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("topic %s has %s, and so no partition %d", topic, output.Counted(int64(have), "partition"), partition)}
 }
@@ -28,7 +28,7 @@ func (c *Flags) FindTopic(ctx context.Context, name string) (t kadm.TopicDetail,
 	return t, err
 }
 
-// OneTopic returns the named topic or its error.
+// TopicByName returns the named topic or its error.
 func OneTopic(topics kadm.TopicDetails, name string) (kadm.TopicDetail, error) {
 	t, ok := topics[name]
 	if !ok {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// silenceMax is how long a command waits before it says what it waits for.
+	// maxNoticeDelay is how long a command waits before it says what it waits for.
 	silenceMax    = 3 * time.Second
 	watchInterval = 50 * time.Millisecond
 )
@@ -27,7 +27,7 @@ func (c *Flags) NoteIfSlow(what string) (done func() bool) {
 // output does not count.
 type Watchdog struct {
 	*Flags
-	What    string                // completes "waiting for"
+	What    string                // what the command waits for; printed after "waiting for"
 	Waiting func() bool           // reports whether the command depends on the broker now
 	Cause   func() string         // returns the likely reason for the wait
 	Inquire func(context.Context) // if set, runs in the background once a wait is reported

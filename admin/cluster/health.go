@@ -11,14 +11,14 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Trouble is a reason not to stop a node now.
+// Trouble is a reason why the cluster is not healthy, so that no node should be stopped now.
 type Trouble struct {
 	Cause   string
 	Remedy  string // whole sentences, with commands in backquotes
 	Planned bool   // nothing has failed: replicas are moving
 }
 
-// stateRemedies complete "node N is STATE".
+// stateRemedies holds the advice that is printed for each unhealthy node state.
 var stateRemedies = map[string]string{
 	report.Starting:    "Wait for it. If this lasts, read its log.",
 	report.Stopping:    "Wait until it has stopped, and start it again.",
@@ -28,7 +28,7 @@ var stateRemedies = map[string]string{
 	report.Sidelined:   "Check its inter-broker listener and the speed of its disks. It returns by itself when the fault ends.",
 }
 
-// TroubleOf returns the verdict of `cluster status --check`, or nil if the cluster is healthy.
+// CheckHealth returns the verdict of `cluster status --check`, or nil if the cluster is healthy.
 // command turns arguments into a command line.
 func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
 	t := FirstTrouble(s)
@@ -49,7 +49,7 @@ func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
 
 const OfflineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
 
-// StartingRemedy names the starting brokers that have replicas of offline partitions, or
+// StartingBrokersAdvice names the starting brokers that have replicas of offline partitions, or
 // returns "". While there are any, an election would give up records that are about to return.
 func StartingRemedy(s *report.Cluster, offline []report.Partition) string {
 	var starting []cluster.BrokerID
@@ -64,7 +64,7 @@ func StartingRemedy(s *report.Cluster, offline []report.Partition) string {
 	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.", output.IDList(starting))
 }
 
-// FirstTrouble ignores the note of an active node: it may be momentary, as after a topic is created.
+// FirstProblem returns the first health problem, or nil. It ignores an active node's Note, which may be momentary.
 func FirstTrouble(s *report.Cluster) *Trouble {
 	if !s.Quorum {
 		return &Trouble{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, WhyNoQuorum(s))}
@@ -81,13 +81,13 @@ func FirstTrouble(s *report.Cluster) *Trouble {
 	switch {
 	case t.Cause != "":
 		t.Remedy = "A log directory is full. Grow its disk, or shorten the retention of its topics."
-	case s.Offline > 0: // TroubleOf adds that remedy
+	case s.Offline > 0: // CheckHealth adds the remedy for offline partitions
 	case s.UnderReplicated+s.UnderMinISR > 0:
 		t.Remedy = "Replicas catch up by themselves. If this lasts, check the disks and links of their brokers."
 	default:
 		t.Remedy, t.Planned = "Wait until the moves have ended before you stop a node.", true
 	}
-	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); { // the list lacks hidden topics
+	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); { // s.Partitions omits topics that the caller may not describe
 	case count > 0:
 		t.Cause = output.Counted(int64(count), "partition") + " not in sync or moving"
 	case s.Moves != nil:
@@ -98,7 +98,7 @@ func FirstTrouble(s *report.Cluster) *Trouble {
 	return &t
 }
 
-// DamageTrouble comes last, because bad objects do not keep a node from stopping.
+// DamagedObjectsProblem reports bad objects in the store. It ranks last, as they do not keep a node from stopping.
 func DamageTrouble(s *report.Cluster) *Trouble {
 	objects := 0
 	for _, n := range s.Nodes {
@@ -174,8 +174,8 @@ func PartitionState(p report.Partition) string {
 	return strings.Join(states, "; ")
 }
 
-// ElectArgs returns the one command for those offline partitions that have a
-// survivor, or "".
+// ElectArgs returns the `cluster elect` arguments for the offline partitions that have a
+// surviving replica, or "".
 func ElectArgs(offline []report.Partition) (args string) {
 	var without []cluster.BrokerID
 	for _, p := range offline {

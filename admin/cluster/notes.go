@@ -8,16 +8,16 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Note is one cause, with the nodes that report it.
+// Note is one problem message, with the nodes that report it.
 type Note struct {
 	Nodes []cluster.BrokerID
 	Text  string
 }
 
-// Notes has each cause once.
+// Notes lists the nodes' problem messages, without duplicates.
 type Notes []Note
 
-// NotesOf collects the nodes' notes. Each finding is a cause of its own.
+// NotesOf collects the nodes' notes. Each finding becomes a separate Note.
 func NotesOf(nodes []report.Node) (all Notes) {
 	for _, n := range nodes {
 		for _, f := range n.Findings {

@@ -46,7 +46,7 @@ func MissingVoters(s *report.Cluster) string {
 		output.IDList(s.MissingVoters), s.ReportedBy)
 }
 
-// WhyNoQuorum completes a sentence about the reporting node.
+// WhyNoQuorum says why the reporting node has no quorum, as the end of a sentence.
 func WhyNoQuorum(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if n.Voter && n.State == report.Hung {

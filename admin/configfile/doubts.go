@@ -7,20 +7,20 @@ import (
 	"strandline/metadata/config"
 )
 
-// A doubt is a habit from shells, Windows or other formats that the server takes
+// valueWarning matches a habit from shells, Windows or other formats that the server takes
 // literally. Such a value is valid, so it gets a warning and no error.
 type doubt struct {
 	pattern *regexp.Regexp
 	text    string
 }
 
-// propertyDoubts apply to every value of a properties file.
+// propertyWarnings apply to every value of a properties file.
 var propertyDoubts = []doubt{
 	{regexp.MustCompile(`^(".*"|'.*'|[“„‘].*[”“’])\s*$`), "the quotes are part of the value; remove them if that is not intended"},
 	{regexp.MustCompile(`\s#`), "the text after # is part of the value; put a comment on its own line"},
 }
 
-// pathDoubts apply to the keys that name files or directories, from any source.
+// pathWarnings apply to the keys that name files or directories, from any source.
 var pathDoubts = []doubt{
 	{regexp.MustCompile(`(^|,)\s*~`), "~ is not expanded; write the home directory's path"},
 	{regexp.MustCompile(`\$[{(A-Za-z_]|%\w+%`), "variables are not expanded; write their values"},
@@ -31,7 +31,7 @@ var pathDoubts = []doubt{
 
 var pathKey = regexp.MustCompile(`\.(dirs?|file)$`)
 
-// doubtAbout returns the text of the first doubt that applies, or "".
+// firstWarning returns the text of the first warning whose pattern matches value, or "".
 func doubtAbout(value string, doubts []doubt) string {
 	for _, d := range doubts {
 		if d.pattern.MatchString(value) {
@@ -41,7 +41,7 @@ func doubtAbout(value string, doubts []doubt) string {
 	return ""
 }
 
-// doubtAboutContinuation detects a line that sets a key, but that a backslash has
+// continuationWarning detects a line that sets a key, but that a backslash has
 // joined to the line before it.
 func doubtAboutContinuation(line string) string {
 	key, _, _ := strings.Cut(line, "=")

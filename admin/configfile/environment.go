@@ -10,18 +10,18 @@ import (
 // envPrefix starts the name of an environment variable that sets a key.
 const envPrefix = "STRANDLINE_"
 
-// otherVariable matches the names, without the prefix, that are known to serve
+// nonConfigVariable matches the names, without the prefix, that are known to serve
 // another purpose than setting a key.
 var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
-	// The client commands and the tests.
+	// Variables of the client commands and the tests.
 	`BOOTSTRAP|ADMIN|COMMAND_CONFIG|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
-	// Container images and pod templates.
+	// Variables that container images and pod templates set.
 	`(.+_)?(VERSION|HOME|USER|UID|GID|OPTS|IMAGE|TAG|COMMIT|SHA256|IP)|NAME|GROUP|ENV_.+`,
 	// Kubernetes and Docker links to a service named strandline or strandline-anything.
 	`(.+_)?(SERVICE_HOST|SERVICE_PORT_.+|PORT_[0-9]+_(TCP|UDP|SCTP)(_.+)?|SERVICE_PORT)`,
 }, "|") + `)$`)
 
-// linkAddress matches the value of a service link's NAME_PORT variable.
+// serviceLinkPattern matches the value of a service link's NAME_PORT variable.
 var linkAddress = regexp.MustCompile(`^(tcp|udp|sctp)://`)
 
 // keyOfVariable turns a lower-case name into a key. As in Kafka's container image, two

@@ -58,7 +58,7 @@ func Expand(props map[string]string, environ []string) error {
 }
 
 type provider struct {
-	settings map[string]string // class and param.*
+	settings map[string]string // the provider's "class" and "param.*" keys
 	environ  []string
 }
 

@@ -10,11 +10,11 @@ import (
 	"strandline/metadata/config"
 )
 
-// Property is one key that was set, with where.
+// Property is the value of a key that was set, and its source.
 type Property struct {
 	Value  string
 	Source string // "--set", "environment NAME", "file NAME"
-	where  string // Source for a sentence, with a file's line
+	where  string // Source as worded in messages, including the line number in a file
 }
 
 // Sources are the places that configuration comes from, least important first:
@@ -66,7 +66,7 @@ func (s Sources) load() (*loaded, error) {
 	return l, nil
 }
 
-// emptyIsDoubtful reports whether an empty value selects the key's fallback. For a key
+// shouldWarnIfEmpty reports whether an empty value selects the key's fallback. For a key
 // with a default, that value is either meaningful or an error. An empty rack is how
 // Kubernetes says that a node has no zone.
 func emptyIsDoubtful(key string) bool {
@@ -113,7 +113,7 @@ func located(err error, set map[string]Property) error {
 	return err
 }
 
-// oldNames are the keys that speak for another one where it is not set.
+// fallbackKeys maps a key to the older key whose value applies if it is not set.
 var oldNames = map[string]string{"log.dirs": "log.dir", "node.id": "broker.id"}
 
 // EffectiveKey is one line of --check-config.
@@ -134,7 +134,7 @@ func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
 		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
 		if p, ok := set[v.Name]; ok {
 			e.Source = p.Source
-		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 is none
+		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 means unset
 			e.Value, e.Source = p.Value, p.Source+", as "+oldNames[v.Name]
 		}
 		switch {

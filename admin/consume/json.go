@@ -72,11 +72,11 @@ func NewJSONRecord(r ShownRecord) jsonRecord {
 type Decoding struct {
 	SchemaID *int
 	Decoded  bool
-	Reason   string // why it did not decode
+	Reason   string // why decoding failed
 	Message  string // the Protobuf type
 }
 
-// ShownRecord is a record as it is printed. A part that has decoded holds JSON.
+// DisplayRecord is a record as it is printed. A key or value that was decoded holds JSON.
 type ShownRecord struct {
 	*kgo.Record
 	KeyDecoding, ValueDecoding Decoding

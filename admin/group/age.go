@@ -16,14 +16,14 @@ import (
 	"strandline/admin/output"
 )
 
-// These limits bound the cost of AddAges. A record in the bucket costs two GETs if the
+// These limits bound the cost of AddTimeLag. A record in the bucket costs two GETs if the
 // broker's cache is cold.
 const (
-	// AgesMax is how many records AddAges looks for.
+	// MaxAgeProbes is how many records AddTimeLag looks for.
 	AgesMax = 100
-	// ageBytesMax is how many bytes it reads from one leader, and the last batch.
+	// ageBytesMax is how many bytes AddTimeLag reads from one leader. The last batch may exceed it.
 	ageBytesMax = 16 << 20
-	// agePartitionBytes is what it asks of one partition. A larger batch comes in a
+	// agePartitionBytes is the fetch size for one partition. A larger batch comes in a
 	// later fetch, since a broker sends the first batch of a response whole.
 	agePartitionBytes = 32 << 10
 	ageFetchWait      = 200 * time.Millisecond
@@ -33,13 +33,13 @@ const (
 type Unread struct {
 	// AgeMs is the time since the record's timestamp, or 0 if there is no such record.
 	AgeMs  output.Known
-	Offset int64 // of that record
+	Offset int64 // the offset of the first unread record
 	// Deleted counts the offsets that left the log before the group read them.
 	Deleted int64
-	Err     error // nil also if the limits left no room for this partition
+	Err     error // why the age is unknown; nil if AddTimeLag skipped the partition because of its limits
 }
 
-// Age is a group's lag in time: the greatest age that AddAges has found.
+// Age is a group's lag in time: the greatest age that AddTimeLag has found.
 type Age struct {
 	Ms      output.Known
 	AtLeast bool // a partition with an unknown age may be further behind
@@ -68,12 +68,12 @@ type probe struct {
 	place
 	next, end int64
 	Unread
-	offsets []*Offset // of the groups that stand here
+	offsets []*Offset // the entries of all groups that have committed this offset
 }
 
 func (p *probe) done() bool { return p.AgeMs.OK || p.Err != nil }
 
-// AddAges sets Unread in the offsets of groups, within wait. It needs the right to read
+// AddTimeLag sets Unread in the offsets of groups, within wait. It needs the right to read
 // the topics.
 func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -87,7 +87,7 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 		partitions.Add(p.topic, p.partition)
 	}
 	meta, err := conn.Admin().Metadata(ctx, partitions.Topics()...)
-	starts, _ := listOffsets(ctx, conn, partitions, logStart) // each partition has its error
+	starts, _ := listOffsets(ctx, conn, partitions, logStart) // errors are also reported per partition
 	byLeader := map[int32][]*probe{}
 	for _, p := range probes {
 		start, _ := starts.Lookup(p.topic, p.partition)
@@ -105,7 +105,7 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 	reading.Wait()
 	for _, p := range probes {
 		for _, o := range p.offsets {
-			if p.AgeMs.OK || !o.Unread.AgeMs.OK { // else a queue keeps the age of its batch
+			if p.AgeMs.OK || !o.Unread.AgeMs.OK { // if the probe found no age, a share group keeps the age that the broker reported
 				o.Unread = p.Unread
 			}
 		}
@@ -121,7 +121,7 @@ func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration,
 	readers, partitions := map[place][]string{}, kadm.TopicsSet{}
 	for _, g := range groups {
 		if g.Table() != "" {
-			continue // it never has members, and lags between two commits
+			continue // a table writer's group never has members, and lags between two commits
 		}
 		for _, o := range g.Offsets {
 			if at := (place{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
@@ -130,7 +130,7 @@ func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration,
 			}
 		}
 	}
-	recent, _ := listOffsets(ctx, conn, partitions, since.UnixMilli()) // each partition has its error
+	recent, _ := listOffsets(ctx, conn, partitions, since.UnixMilli()) // errors are also reported per partition
 	abandoned := map[string]bool{}
 	for at, names := range readers {
 		if l, ok := recent.Lookup(at.topic, at.partition); ok && l.Err == nil && l.Offset >= 0 {
@@ -197,7 +197,7 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 			return
 		}
 		for _, t := range resp.Topics {
-			// Version 13 and later answer with ids.
+			// Fetch v13 and later identify topics by id, not by name.
 			if i := slices.IndexFunc(req.Topics, func(r kmsg.FetchRequestTopic) bool { return r.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
 				t.Topic = req.Topics[i].Topic
 			}

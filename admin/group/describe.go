@@ -17,7 +17,7 @@ import (
 	"strandline/admin/report"
 )
 
-// Group is one line of group describe. Classic groups have no epochs.
+// Group is one output row of `group describe`. Classic groups have no epochs.
 type Group struct {
 	Group           string      `json:"group"`
 	Type            string      `json:"type"`
@@ -29,8 +29,8 @@ type Group struct {
 	Coordinator     Coordinator `json:"coordinator"`
 	Members         []Member    `json:"members"`
 	Offsets         []Offset    `json:"offsets"`
-	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
-	// Uncommitted has what TotalLag leaves out of the topics that the group has committed or reads.
+	TotalLag        int64       `json:"totalLag"` // the sum over the partitions with a known lag
+	// Uncommitted lists the partitions of the group's topics that have no committed offset. TotalLag omits them.
 	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
 	// Queue sums the queues of a share group. QueueError says why it is missing or incomplete.
 	Queue      *report.QueueWork `json:"queue,omitempty"`
@@ -80,18 +80,18 @@ type Offset struct {
 	ClientID    *string      `json:"clientId"`
 	Host        *string      `json:"host"`
 	Error       string       `json:"error,omitempty"`
-	Unread      Unread       `json:"-"` // set by AddAges
+	Unread      Unread       `json:"-"` // set by AddTimeLag
 	// Queue is set for a share group. Committed is then the start offset.
 	Queue *report.QueueWork `json:"queue,omitempty"`
 }
 
-// Describe returns one group with its members and lag. wait bounds each step of the lag.
+// Describe returns one group with its members and lag. wait is the timeout of each step in AddLag.
 func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, name string) (Group, error) {
 	groups, failed, err := DescribeGroups(ctx, conn, []string{name})
 	if len(groups) == 0 {
 		return Group{}, cmp.Or(err, failed)
 	}
-	_ = AddLag(ctx, conn, wait, groups) // the group says what is unknown
+	_ = AddLag(ctx, conn, wait, groups) // errors are also recorded in the group
 	AddQueues(ctx, conn, wait, groups)
 	return groups[0], nil
 }
@@ -141,10 +141,10 @@ func DescribeGroups(ctx context.Context, conn *client.Connection, names []string
 	return groups, failed, nil
 }
 
-// describeEach puts each group into described or refused, unless it fails as a whole.
+// describeEach puts each group into described or refused, unless the whole request fails.
 func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
 	described, refused = map[string]Group{}, map[string]error{}
-	if len(names) == 0 { // the library would describe all groups
+	if len(names) == 0 { // given no names, kadm would describe all groups
 		return described, refused, nil
 	}
 	// A broker without KIP-848 refuses the request: its groups are classic.

@@ -17,7 +17,7 @@ import (
 	"strandline/admin/output"
 )
 
-// PageWait is how long a page of the console waits for each step of a Survey.
+// ConsoleStepTimeout is how long a page of the console waits for each step of ListWithLag.
 const PageWait = 2 * time.Second
 
 // Lag returns the sum over the partitions with a known lag, if there are any.
@@ -136,7 +136,7 @@ func topicsRead(commits kadm.OffsetResponses, members []Member) kadm.TopicsSet {
 	return set
 }
 
-// unanswered names the broker's role in place of a timeout or an error of the socket.
+// unanswered replaces a timeout or socket error with one that names the broker's role, such as leader.
 func unanswered(err error, role string) error {
 	if errors.Is(err, context.DeadlineExceeded) || client.ConnectionLost(err) && !errors.As(err, new(*kerr.Error)) {
 		return client.KafkaErrorf(kerr.BrokerNotAvailable, "%s does not answer; see `strandline cluster status`", role)

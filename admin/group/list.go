@@ -22,7 +22,7 @@ func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	groups, leaderless, err := ListGroups(listing, conn, nil, nil)
-	_ = AddLag(ctx, conn, wait, groups) // each group says what is unknown
+	_ = AddLag(ctx, conn, wait, groups) // errors are also recorded in each group
 	groups, doubt := HideTables(ctx, conn, wait, groups)
 	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless, doubt)
 }
@@ -49,7 +49,7 @@ func ListGroups(ctx context.Context, conn *client.Connection, types, states []st
 		err = fmt.Errorf("listing groups: %w", client.OfOneBroker(err))
 	}
 	for _, g := range listed.Sorted() {
-		// A broker that is too old to filter names them all.
+		// A broker that is too old to filter by state returns all groups.
 		if len(states) == 0 || slices.Contains(states, g.State) {
 			at := coordinators[g.Coordinator]
 			at.ID = g.Coordinator

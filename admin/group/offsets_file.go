@@ -65,7 +65,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 	groupless := slices.IndexFunc(entries, func(e planEntry) bool { return e.group == "" })
 	for _, e := range entries {
 		if e.group != "" && e.group != group && e.group != strings.TrimSpace(group) {
-			if groupless >= 0 { // a stray separator, or merged cells
+			if groupless >= 0 { // a row lacks its group, as after a stray separator or merged spreadsheet cells
 				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both", e.place, output.Shown(e.group), entries[groupless].place)
 			}
 			others++
@@ -103,7 +103,7 @@ type jsonEntry struct {
 	Group, Topic                 string
 	Partition, Offset, NewOffset json.Number
 	Partitions                   []jsonEntry
-	// These two are from the JSON of group describe.
+	// CommittedOffset and Offsets accept the output of `group describe -o json`.
 	CommittedOffset json.Number
 	Offsets         []jsonEntry
 }
@@ -171,7 +171,7 @@ func tableEntries(text, group string) (entries []planEntry, title error) {
 			entries = append(entries, e)
 		case head != nil:
 			return nil, fmt.Errorf("%s: %w", e.place, err)
-		case title == nil: // an error unless a header follows
+		case title == nil: // an unparsable line is a title if a header row follows, and otherwise an error
 			title = fmt.Errorf("%s: %w", e.place, err)
 		}
 	}

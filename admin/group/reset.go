@@ -24,10 +24,10 @@ type Reset struct {
 	*client.Flags
 	Topics    []string
 	AllTopics bool
-	Share     bool // a new group is a share group
+	Share     bool // create a missing group as a share group
 
 	To         string
-	Shift      bool // by ShiftBy, which may be 0
+	Shift      bool // move the offsets by ShiftBy, which may be 0
 	ShiftBy    int64
 	ByDuration string
 	ToCurrent  bool
@@ -50,7 +50,7 @@ type partitionBounds struct {
 type resetRule struct {
 	partitions kadm.TopicsSet
 	share      bool         // the offsets are a share group's start offsets
-	millis     output.Known // records of this time or later are asked for
+	millis     output.Known // the timestamp to look up, for a reset by time
 	offset     func(b partitionBounds) (offset int64, note string, err error)
 }
 
@@ -153,7 +153,7 @@ func (f *Reset) fileRule(group string) (r resetRule, err error) {
 	return r, nil
 }
 
-// ResetOffset is one line of group reset-offsets.
+// ResetOffset is one output row of `group reset-offsets`.
 type ResetOffset struct {
 	Group     string       `json:"group"`
 	Topic     string       `json:"topic"`
@@ -168,8 +168,8 @@ type ResetOffset struct {
 type ResetResult struct {
 	Offsets []ResetOffset
 	IsNew   bool  // the group did not exist
-	Failed  error // of the partitions that were not committed
-	// Skipped has the partitions of these topics that have no offset and get none.
+	Failed  error // the errors of the partitions that were not committed
+	// Skipped has the partitions of the reset topics that have no committed offset and get none.
 	Skipped []Uncommitted
 }
 
@@ -342,7 +342,7 @@ func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group str
 
 func (b *partitionBounds) takeByTime(listed kadm.ListedOffsets) error {
 	at, err := client.ListedOffset(listed, b.topic, b.partition)
-	if err == nil && at.Timestamp >= 0 { // else it is the end of the log
+	if err == nil && at.Timestamp >= 0 { // a negative timestamp means that no record is that new
 		b.byTime = output.KnownTo(at.Offset)
 	}
 	return err
@@ -358,7 +358,7 @@ func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
 }
 
 // execute commits the offsets. It returns those that succeeded, and the errors of
-// the rest in failed.
+// the others in failed.
 func (r *resetRule) execute(ctx context.Context, conn *client.Connection, group string, resets []ResetOffset) (done []ResetOffset, failed, err error) {
 	offsets := kadm.Offsets{}
 	for _, r := range resets {

@@ -23,10 +23,10 @@ import (
 // committed offsets.
 func (d *Group) IsShare() bool { return d.Type == "share" }
 
-// describeShares describes those of the refused groups that are share groups.
+// describeShareGroups retries the groups in refused as share groups, and adds those it finds to described.
 func describeShares(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
 	names := slices.DeleteFunc(slices.Collect(maps.Keys(refused)), func(name string) bool { return !errors.Is(refused[name], kerr.GroupIDNotFound) })
-	if len(names) == 0 { // the library would describe all groups
+	if len(names) == 0 { // given no names, kadm would describe all groups
 		return
 	}
 	shares, err := conn.Admin().DescribeShareGroups(ctx, names...)
@@ -58,7 +58,7 @@ func shareGroup(g kadm.DescribedShareGroup) Group {
 	return d
 }
 
-// fetchPositions returns the committed offsets or start offsets of the groups. starts has the
+// fetchOffsetsOfGroups returns the committed offsets or start offsets of the groups. starts has the
 // share groups alone.
 func fetchPositions(ctx context.Context, conn *client.Connection, groups []Group) (commits kadm.FetchOffsetsResponses, starts map[string]client.QueueStarts) {
 	names := map[bool][]string{}
@@ -75,7 +75,7 @@ func fetchPositions(ctx context.Context, conn *client.Connection, groups []Group
 	return commits, starts
 }
 
-// Positions is fetchPositions for one group.
+// Positions returns one group's committed offsets, or its start offsets if share is set.
 func Positions(ctx context.Context, conn *client.Connection, group string, share bool) (kadm.OffsetResponses, error) {
 	if !share {
 		return conn.Admin().FetchOffsets(ctx, group)
@@ -102,7 +102,7 @@ func (d *Group) setQueueLag(lags map[string]map[int32]int64) {
 }
 
 // AddQueues asks the coordinators of the share groups for the state of their queues.
-// Apache Kafka has no such page.
+// Apache Kafka has no such status request.
 func AddQueues(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -168,7 +168,7 @@ func (d *Group) setQueues(queues report.Queues) {
 	}
 }
 
-// HeldRecords sums the records that members hold.
+// HeldRecords counts the records that the members of a share group have acquired.
 func HeldRecords(q *report.QueueWork) (held int64) {
 	for _, n := range q.Held {
 		held += n
@@ -176,7 +176,7 @@ func HeldRecords(q *report.QueueWork) (held int64) {
 	return held
 }
 
-// HeldBy returns the number of records that a member of a share group holds.
+// RecordsHeldBy returns the number of records that a member of a share group holds.
 func (d *Group) HeldBy(member string) output.Known {
 	if d.Queue == nil {
 		return output.Known{}

@@ -14,7 +14,7 @@ import (
 	"strandline/admin/client"
 )
 
-// Tasks are those of a member of a Streams group. A task is named as in the application's
+// Tasks lists the tasks of a member of a Streams group. A task is named as in the application's
 // log: subtopology, underscore, partition.
 type Tasks struct {
 	ProcessID string   `json:"processId"`
@@ -22,7 +22,7 @@ type Tasks struct {
 	Standby   []string `json:"standby"`
 }
 
-// describeStreams describes those of the refused groups that are Streams groups.
+// describeStreamsGroups retries the groups in refused as Streams groups, and adds those it finds to described.
 func describeStreams(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
 	var names []string
 	for name, err := range refused {
@@ -97,8 +97,8 @@ func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Grou
 	return d
 }
 
-// dropAbsentPartitions corrects assignments in which a task reads topics of different widths:
-// the narrower ones lack its partition. If the widths are unknown, the lag reports the error.
+// dropAbsentPartitions corrects assignments in which a task reads topics with different partition counts:
+// the smaller topics lack its partition. If the counts are unknown, the lag reports the error.
 func dropAbsentPartitions(ctx context.Context, adm *kadm.Client, groups map[string]Group) {
 	var lists []*[]Assignment
 	names := kadm.TopicsSet{}

@@ -9,7 +9,7 @@ import (
 	"strandline/admin/client"
 )
 
-// Table returns the topic if the group shows the position of a table, and else "". The table
+// Table returns the topic if the group belongs to a table writer, and else "". The table
 // writer commits offsets in that one topic, and never joins the group.
 func (d *Group) Table() string {
 	topic, named := strings.CutPrefix(d.Group, client.TableGroup(""))
@@ -19,8 +19,8 @@ func (d *Group) Table() string {
 	return topic
 }
 
-// HideTables drops the tables of topics that the caller may not describe, since their groups'
-// names reveal those topics. Offsets prove that right. With an error, it drops the doubtful ones.
+// FilterTableGroups drops the table writers' groups for topics that the caller may not describe, since the groups'
+// names reveal those topics. Visible offsets prove the right. On an error, it drops the unproven groups.
 func HideTables(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) ([]Group, error) {
 	doubtful := func(g Group) bool { return g.Table() != "" && len(g.Offsets) == 0 }
 	if !slices.ContainsFunc(groups, doubtful) {
@@ -32,7 +32,7 @@ func HideTables(ctx context.Context, conn *client.Connection, wait time.Duration
 	return slices.DeleteFunc(groups, func(g Group) bool { return doubtful(g) && !meta.Topics.Has(g.Table()) }), unanswered(err, "a broker")
 }
 
-// ShownState is the state, or "Table" for a table, whose state says nothing about its writer.
+// ShownState returns the group's state, or "Table" for a table writer's group, which never has members.
 func (d *Group) ShownState() string {
 	if d.Table() != "" {
 		return "Table"

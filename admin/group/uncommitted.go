@@ -19,7 +19,7 @@ import (
 type Uncommitted struct {
 	Topic      string  `json:"topic"`
 	Partitions []int32 `json:"partitions"`
-	// Records counts the offsets in their logs.
+	// Records counts the offsets in the logs of these partitions.
 	Records output.Known `json:"records"`
 }
 

@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/compaction"
 )
 
-// DescribeTierCompaction continues a partition's lines in topic describe.
+// DescribeTierCompaction prints a partition's compaction in the store, for `topic describe`.
 func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
 	fmt.Fprintf(w, "\tin the tier: %s live, %s dead, %s not indexed, %s\n\tcompaction: %s\n",
 		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Counted(c.Tombstones, "tombstone"), NextStepText(c))
@@ -30,7 +30,7 @@ func NextStepText(c *report.TierCompaction) string {
 	return text
 }
 
-// CompactionTroubles returns a sentence for a failure, and one for overdue erasure.
+// CompactionWarnings returns a sentence for a failure, and one for overdue erasure.
 func CompactionTroubles(c *report.TierCompaction) (troubles []string) {
 	if f := c.Failure; f != nil {
 		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Counted(int64(f.Count), "time"), oneLine(f.Error)))

@@ -41,7 +41,7 @@ func PrintJSON[T any](values []T) error {
 	return nil
 }
 
-// IsDocument reports whether b is a JSON object or array that can be indented. Deep
+// IsIndentableJSON reports whether b is a JSON object or array that can be indented. Deep
 // nesting makes the indentation grow with the square of the size.
 func IsDocument(b []byte) bool {
 	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
@@ -57,7 +57,7 @@ func IsDocument(b []byte) bool {
 		case quoted:
 		case c == '{' || c == '[':
 			depth++
-			spaces += 4 * depth // also of the closing line
+			spaces += 4 * depth // counts the indentation of the closing bracket's line too
 		case c == '}' || c == ']':
 			depth--
 		case c == ',':
@@ -67,7 +67,7 @@ func IsDocument(b []byte) bool {
 	return spaces <= 8*len(b)+4096
 }
 
-// Indented indents a text that passes IsDocument, and returns any other unchanged.
+// Indented indents a text that passes IsIndentableJSON, and returns any other unchanged.
 func Indented(text string) string {
 	var indented bytes.Buffer
 	if !IsDocument([]byte(text)) || json.Indent(&indented, []byte(text), "", "  ") != nil {

@@ -11,10 +11,10 @@ import (
 )
 
 // Stdout and Stderr carry all that the commands print. They escape what a terminal would obey,
-// apart from line ends and tabs. Text that must stay on its line also needs Shown or Line.
+// apart from line ends and tabs. Text that must stay on its line also needs SafeName or EscapeLine.
 var Stdout, Stderr = Escaping(os.Stdout), Escaping(os.Stderr)
 
-// Escaping returns a writer like Stdout. It is safe for concurrent use.
+// Escaping returns a writer that escapes terminal control characters. It is safe for concurrent use.
 func Escaping(w io.Writer) io.Writer { return &escaper{w: w} }
 
 type escaper struct {
@@ -38,7 +38,7 @@ func (e *escaper) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// escape uses JSON's notation for characters, so JSON keeps its meaning.
+// escape escapes control characters, except those in kept. It uses JSON's notation, so JSON stays valid.
 func escape(text, kept string) []byte {
 	out := make([]byte, 0, len(text))
 	for i, r := range text {
@@ -57,7 +57,7 @@ func escape(text, kept string) []byte {
 // Line escapes a sentence that may quote other people's text, so that it stays one line.
 func Line(text string) string { return string(escape(text, "")) }
 
-// LineError wraps an error so that its text is a Line. It returns nil for nil.
+// EscapeError wraps an error so that its text passes through EscapeLine. It returns nil for nil.
 func LineError(err error) error {
 	if err == nil {
 		return nil

@@ -32,7 +32,7 @@ func Shown(name string) string {
 	return strconv.Quote(name)
 }
 
-// ShellWord quotes a word so that it can be pasted into a shell.
+// ShellQuote quotes a word so that it can be pasted into a shell.
 func ShellWord(word string) string {
 	plain := func(r rune) bool {
 		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("-_.:@/+,", r)
@@ -66,7 +66,7 @@ func SettingText(key, value string) (printed, meaning string) {
 	return value, units.Bytes(n)
 }
 
-// FullDisk describes the first node that has a full log directory, or returns "".
+// FullDiskText describes the first node that has a full log directory, or returns "".
 func FullDisk(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if len(n.Full) > 0 {
@@ -104,7 +104,7 @@ func Counted(n int64, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// HeldText says what a partition's open transaction holds back, or "" if it has none.
+// OpenTransactionText says what a partition's open transaction holds back, or "" if it has none.
 func HeldText(t *report.OpenTransaction) string {
 	if t == nil {
 		return ""

@@ -19,10 +19,10 @@ const (
 	brokerBatchBytes = 1_048_588
 	// clientBatchBytes is the client library's default limit for a batch.
 	clientBatchBytes = 1_000_012
-	// cautiousBatchBytes limits batches if the broker does not tell the topic's limit.
+	// fallbackBatchBytes limits batches if the broker does not tell the topic's limit.
 	cautiousBatchBytes = 64 << 10
 
-	// These bound what the batch format adds to keys, values and headers.
+	// Upper bounds on the bytes that the batch format adds to keys, values and headers.
 	batchOverhead  = 61
 	recordOverhead = 32
 	headerOverhead = 10
@@ -34,7 +34,7 @@ type TopicLimits struct {
 	messageBytes, segmentBytes int
 }
 
-// AskLimits reads the topic's settings. For a topic that the first record will
+// FetchTopicLimits reads the topic's settings. For a topic that the first record will
 // create, it reads a broker's defaults.
 func AskLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
 	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
@@ -54,16 +54,16 @@ func AskLimits(ctx context.Context, c *client.Flags, topic string) (limits Topic
 		return nil
 	})
 	if errors.As(err, new(*kerr.Error)) {
-		err = nil // the broker may still take records
+		err = nil // the limits stay unknown, but producing may still work
 	}
 	return limits, err
 }
 
-// brokerDefaults returns the settings of the first broker that tells them.
+// brokerDefaults returns the settings of the first broker that returns them.
 func brokerDefaults(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDetails) kadm.ResourceConfigs {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// All are asked at once, so one that hangs delays nothing.
+	// All brokers are asked at once, so one that hangs delays nothing.
 	answers := make(chan kadm.ResourceConfigs, len(brokers))
 	for _, b := range brokers {
 		go func() {
@@ -98,7 +98,7 @@ func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 	}
 }
 
-// ClientBytes is the limit to give the client library. It is never lowered to the
+// ClientBatchLimit is the limit to give the client library. It is never lowered to the
 // topic's: the library applies it before compression, and so would refuse lines that
 // the topic takes.
 func (l TopicLimits) ClientBytes() int {
@@ -108,7 +108,7 @@ func (l TopicLimits) ClientBytes() int {
 	return min(l.messageBytes, client.MaxLineBytes)
 }
 
-// batchBytes is the size up to which a batch is sure to be taken.
+// batchBytes is the size up to which the topic is sure to accept a batch.
 func (l TopicLimits) batchBytes() int {
 	return min(l.ClientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
 }
@@ -136,7 +136,7 @@ type Pacer struct {
 	alone     bool // the previous record is sent alone
 }
 
-// FlushBefore counts r, and reports whether the earlier records must be flushed first.
+// NeedsFlushBefore counts r, and reports whether the earlier records must be flushed first.
 func (p *Pacer) FlushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), p.batchBytes()
 	alone := p.MayRefuse(r)

@@ -22,10 +22,10 @@ type Single struct {
 	Key, Value []byte   // nil is null
 	Headers    []string // KEY=VALUE
 
-	RawHeaders []kgo.RecordHeader // follow Headers; Arguments cannot express them
+	RawHeaders []kgo.RecordHeader // appended after Headers; they have no command-line form
 }
 
-// Write stores the record as the command does, and returns it with its partition and offset.
+// Write stores the record as `strandline produce` does, and returns it with its partition and offset.
 func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

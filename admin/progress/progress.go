@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// progressDelay keeps the bar away from short jobs.
+	// progressDelay is the time before the bar appears, so that short jobs show none.
 	progressDelay    = time.Second
 	progressInterval = 200 * time.Millisecond
 	progressCells    = 20
@@ -61,7 +61,7 @@ func TerminalColumns(f *os.File) int {
 	return int(size.Col)
 }
 
-// DataOut returns standard output for records and schemas. A terminal gets them escaped, and a
+// DataWriter returns standard output for records and schemas. A terminal gets them escaped, and a
 // pipe or a file gets their exact bytes.
 func DataOut() io.Writer {
 	if TerminalColumns(os.Stdout) > 0 {

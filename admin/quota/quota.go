@@ -16,7 +16,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// EntityTypes are Kafka's names, which are also the names of the flags.
+// EntityTypes are Kafka's quota entity types, which are also the names of the flags.
 var EntityTypes = []string{"user", "client-id", "ip"}
 
 // row is the quotas of one entity. A null name is the default.
@@ -72,7 +72,7 @@ func LinesOf(rows []row) (lines []Line) {
 	return lines
 }
 
-// Describe returns the entities that have the given parts, and with exact no others.
+// Describe returns the quotas of the entities that match entity. With exact, they may have no further components.
 func Describe(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, exact bool) ([]row, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for _, part := range entity {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// ClientsPath is the page of the busiest clients.
+// ClientsPath is the status path that lists the busiest clients.
 const ClientsPath = "/clients/top"
 
 // Clients lists what the busiest clients did in about the last minute, on all brokers.
@@ -19,7 +19,7 @@ type Clients struct {
 type Client struct {
 	User        string `json:"user"`
 	ClientID    string `json:"clientId"`
-	Connections int    `json:"connections"` // open now
+	Connections int    `json:"connections"` // currently open connections
 	// PeriodMs is the time that the counts below cover. It is shorter for a new client.
 	PeriodMs      int64 `json:"periodMs"`
 	ProducedBytes int64 `json:"producedBytes"`

@@ -10,20 +10,20 @@ import (
 	"strandline/internal/finding"
 )
 
-// Cluster is the page behind `cluster status`.
+// Cluster is the status response for `cluster status`.
 type Cluster struct {
 	ClusterID  string           `json:"clusterId"`
 	Controller cluster.BrokerID `json:"controller"` // -1 without a quorum
 	Nodes      []Node           `json:"nodes"`
-	// These four count partitions. An offline partition counts in the first two too.
+	// Numbers of partitions. An offline partition also counts as UnderReplicated and UnderMinISR.
 	UnderReplicated int `json:"underReplicated"`
 	UnderMinISR     int `json:"underMinIsr"`
 	Offline         int `json:"offline"`
 	Moving          int `json:"moving"`
-	// Quorum says that a controller has confirmed the metadata behind this page.
+	// Quorum says that a controller has confirmed the metadata behind this response.
 	Quorum     bool             `json:"quorum"`
 	ReportedBy cluster.BrokerID `json:"reportedBy"`
-	// Partitions lists those that count in one of the four numbers.
+	// Partitions lists the partitions that are under-replicated, under min ISR, offline or moving.
 	Partitions []Partition `json:"partitions"`
 	// MissingVoters are in the reporting node's controller.quorum.voters, and have no vote yet.
 	MissingVoters []cluster.BrokerID `json:"missingVoters,omitempty"`
@@ -36,10 +36,10 @@ const (
 	Active      = "active"
 	Starting    = "starting"
 	Stopping    = "stopping"
-	Fenced      = "fenced"      // the controller lets it lead nothing
+	Fenced      = "fenced"      // the controller lets the broker lead no partition
 	Unreachable = "unreachable" // not fenced, but it does not answer
 	Hung        = "hung"        // a call to one of its disks does not return
-	Sidelined   = "sidelined"   // it leads only what no other replica can take over
+	Sidelined   = "sidelined"   // the broker leads only partitions that no other replica can take over
 )
 
 // Node is one member of the cluster.
@@ -48,7 +48,7 @@ type Node struct {
 	Roles    []string         `json:"roles"`
 	State    string           `json:"state"`
 	Rack     string           `json:"rack"`
-	Host     string           `json:"host"` // host:port for clients, or QuorumAddress without a broker
+	Host     string           `json:"host"` // host:port for clients, or QuorumAddress on a controller-only node
 	Admin    string           `json:"admin"`
 	Version  string           `json:"version"`
 	Voter    bool             `json:"voter"`
@@ -62,12 +62,12 @@ type Node struct {
 	// QuorumAddress and Directory identify the node in the metadata quorum.
 	QuorumAddress string `json:"quorumAddress"`
 	Directory     string `json:"directoryId"`
-	// VoteLost says that the node runs on a new disk, and the vote is still the old one's.
+	// VoteLost says that the node runs on a new disk, while the quorum still lists the old disk as the voter.
 	VoteLost bool `json:"voteLost,omitempty"`
 	// Full has a sentence for each log directory that refuses writes. It is nil if
 	// that is unknown.
 	Full []string `json:"full,omitzero"`
-	// Unreached are the brokers whose inter-broker listener it cannot reach.
+	// Unreached are the brokers whose inter-broker listener this node cannot reach.
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
 	// Recovery says why the object store needs `tier recover`, or may need it.
 	Recovery string `json:"recovery,omitempty"`
@@ -81,7 +81,7 @@ type Node struct {
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
-	// Cordoned says that all its log directories are in cordoned.log.dirs.
+	// Cordoned says that all the node's log directories are in cordoned.log.dirs.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
@@ -89,7 +89,7 @@ type Node struct {
 	Findings []finding.Finding `json:"findings,omitempty"`
 }
 
-// BrokenLinks is the sentence for Node.Unreached.
+// UnreachableBrokersText says in a sentence which brokers a node cannot reach.
 func BrokenLinks(unreached []cluster.BrokerID) string {
 	return "it cannot connect to the inter-broker listener of broker " + strings.ReplaceAll(strings.Trim(fmt.Sprint(unreached), "[]"), " ", " or ")
 }
@@ -121,11 +121,11 @@ func (p *Partition) Offline() bool { return p.Leader == cluster.NoBroker }
 // Moving reports whether a reassignment is running.
 func (p *Partition) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// Copy is what one broker has of an offline partition.
+// Copy describes one broker's replica of an offline partition.
 type Copy struct {
 	Broker      cluster.BrokerID    `json:"broker"`
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
-	LastEpoch   cluster.LeaderEpoch `json:"lastEpoch"` // of the last record; -1: none
+	LastEpoch   cluster.LeaderEpoch `json:"lastEpoch"` // the leader epoch of the last record; -1: none
 	EndOffset   cluster.Offset      `json:"endOffset"`
 	// HoleAt is the first offset of a lost segment below EndOffset, if there is one.
 	HoleAt *cluster.Offset `json:"holeAt,omitempty"`

@@ -13,10 +13,10 @@ type TierCompaction struct {
 	// UnreadableBatches have malformed records. They are kept whole, and escape erasure.
 	UnreadableBatches int64 `json:"unreadableBatches,omitempty"`
 
-	// Activity is what happens next, or why nothing does. Detail says it to people.
+	// Activity is a code for compaction's next step, or for why it is idle. Detail is the readable form.
 	Activity string `json:"activity"`
 	Detail   string `json:"detail"`
-	// WaitSeconds is set for a wait that ends by itself.
+	// WaitSeconds is the time until compaction goes on, if it only waits for time to pass.
 	WaitSeconds *float64 `json:"waitSeconds,omitempty"`
 	// OverdueSeconds is how long a superseded record may have outlived max.compaction.lag.ms.
 	OverdueSeconds float64            `json:"overdueSeconds"`
@@ -37,14 +37,14 @@ type LocalCompaction struct {
 	EndOffset      cluster.Offset `json:"endOffset"` // later records may not be compacted yet
 }
 
-// NotRequested is the activity of a tiered topic that only a broker default makes compacted.
+// CompactionNotRequested is the activity of a tiered topic that only a broker default makes compacted.
 const NotRequested = "not_requested"
 
-// CompactionFailure is a step that failed and is tried again.
+// CompactionFailure is a compaction step that failed and is tried again.
 type CompactionFailure struct {
-	During     string  `json:"during"`           // an activity
+	During     string  `json:"during"`           // the TierCompaction.Activity that failed
 	Object     string  `json:"object,omitempty"` // the key of an object that could not be read
 	Error      string  `json:"error"`
 	AgeSeconds float64 `json:"ageSeconds"`
-	Count      int     `json:"count"` // in a row
+	Count      int     `json:"count"` // consecutive failures
 }

@@ -6,7 +6,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Paths of the pages about moving replicas. Only Kafka listeners offer them.
+// Paths of the status responses about moving replicas. Only Kafka listeners offer them.
 const (
 	MovesPath         = "/cluster/moves"
 	RebalancePlanPath = "/cluster/rebalance-plan"
@@ -24,7 +24,7 @@ const (
 // Values of Node.Drain.
 const (
 	Draining = "draining"
-	Drained  = "drained" // its machine may go
+	Drained  = "drained" // the node is empty and can be shut down
 )
 
 // Moves is the progress of the controller's rebalance and drains.
@@ -40,7 +40,7 @@ type Moves struct {
 	Waiting string `json:"waiting,omitempty"`
 	Running []Move `json:"running,omitempty"`
 
-	// Only the page at MovesPath has these two. BytesLeft is an upper limit, and
+	// Only the response at MovesPath has the byte counts. BytesLeft is an upper limit, and
 	// BytesCopied is what the new replicas of the running moves have.
 	BytesLeft   int64 `json:"bytesLeft,omitempty"`
 	BytesCopied int64 `json:"bytesCopied,omitempty"`
@@ -51,17 +51,17 @@ type Drain struct {
 	Node cluster.BrokerID `json:"node"`
 	// Automatic says that the node is gone, and auto.rebalance.enable replaces its replicas.
 	Automatic bool `json:"automatic,omitempty"`
-	Replicas  int  `json:"replicas"` // that it still has
+	Replicas  int  `json:"replicas"` // replicas still on the node
 	Voter     bool `json:"voter"`
 }
 
-// Move gives a partition other replicas. Both lists begin with the preferred leader.
+// Move is the reassignment of one partition. From and To begin with the preferred leader.
 type Move struct {
 	Topic     string             `json:"topic"` // empty if the caller may not describe it
 	Partition int32              `json:"partition"`
 	From      []cluster.BrokerID `json:"from"`
 	To        []cluster.BrokerID `json:"to"`
-	// Only a plan has these two. Bytes sums what all new replicas must copy.
+	// Bytes and Reason are set only in a RebalancePlan. Bytes sums what all new replicas must copy.
 	Bytes  int64  `json:"bytes"`
 	Reason Reason `json:"reason,omitempty"`
 }
@@ -74,7 +74,7 @@ func (m Move) Leaves(id cluster.BrokerID) bool {
 // Reason says why a partition moves.
 type Reason string
 
-// The reasons.
+// The reasons why a partition moves.
 const (
 	BrokerLeaves  Reason = "drain"
 	RackSpread    Reason = "racks"
@@ -95,7 +95,7 @@ type RebalancePlan struct {
 	Unanswered []Unanswered `json:"unanswered,omitempty"`
 }
 
-// BrokerShare is a broker before and after a rebalance. It counts preferred leaders.
+// BrokerLoad counts a broker's replicas and preferred leaderships before and after a rebalance.
 type BrokerShare struct {
 	ID            cluster.BrokerID `json:"id"`
 	Rack          string           `json:"rack"`
@@ -109,7 +109,7 @@ type BrokerShare struct {
 // Exclusion says why a rebalance gives a broker no replicas.
 type Exclusion string
 
-// The exclusions.
+// The reasons why a rebalance gives a broker no replicas.
 const (
 	ExcludedDrained  Exclusion = "drained"
 	ExcludedDown     Exclusion = "down"

@@ -7,7 +7,7 @@ import (
 	"strandline/internal/finding"
 )
 
-// Paths of the status pages that this package describes.
+// Paths of the status responses that this package describes.
 const (
 	ClusterPath  = "/cluster/status"
 	TierPath     = "/tier/status"
@@ -16,30 +16,30 @@ const (
 	SizesPath    = "/topics/sizes"
 )
 
-// RecoveryPlanPath follows a run of `tier recover` that only plans. Kafka listeners serve it.
+// RecoveryPlanPath reports the progress of a `tier recover` that only plans. Kafka listeners serve it.
 const RecoveryPlanPath = "/tier/recovery-plan"
 
 // SchemasPath is followed by a request to the schema registry, as JSON. Kafka listeners answer
-// it with a Page that holds the response, or has the status 501 if the broker has no registry.
+// it with a StatusResponse that holds the registry's answer, or has the status 501 if the broker has no registry.
 const SchemasPath = "/schemas?"
 
-// ClusterIDHeader carries the cluster id in the answers of the status pages. The
+// ClusterIDHeader carries the cluster id in the admin listener's status responses. The
 // commands compare it with the id that the bootstrap server reports.
 const ClusterIDHeader = "Strandline-Cluster-Id"
 
-// StaleHeader carries Page.Stale in the answers of the admin listener.
+// StaleHeader carries StatusResponse.Stale in the answers of the admin listener.
 const StaleHeader = "Strandline-Stale"
 
-// Page is a status page as a Kafka listener delivers it.
+// Page is the envelope in which a Kafka listener returns a status body or an error.
 type Page struct {
-	Status int    `json:"status"` // as in HTTP
+	Status int    `json:"status"` // an HTTP status code
 	Error  string `json:"error,omitempty"`
-	// Stale says that no controller confirmed the metadata behind the page.
+	// Stale says that no controller confirmed the metadata behind the response.
 	Stale bool            `json:"stale,omitempty"`
 	Body  json.RawMessage `json:"body,omitempty"`
 }
 
-// Unanswered names a broker whose part of a page is missing.
+// Unanswered names a broker whose part of a status response is missing.
 type Unanswered struct {
 	Broker cluster.BrokerID `json:"broker"`
 	Error  string           `json:"error"`
@@ -54,7 +54,7 @@ type Sizes struct {
 	Unanswered []Unanswered     `json:"unanswered,omitempty"`
 }
 
-// ProbeMethod is the call between nodes that takes a Probe and returns a Probed. A
+// ProbeMethod is the call between nodes that takes a ProbeRequest and returns a ProbeResult. A
 // node answers it from the moment that it listens.
 const ProbeMethod = "status.node"
 
@@ -63,21 +63,21 @@ type Probe struct {
 	Partitions []cluster.TopicPartition `json:"partitions"`
 }
 
-// Probed is a node's answer to a Probe.
+// Probed is a node's answer to a ProbeRequest.
 type Probed struct {
 	Node       cluster.BrokerID   `json:"node"`
-	Directory  string             `json:"directoryId"` // of metadata.log.dir
+	Directory  string             `json:"directoryId"` // the directory id of metadata.log.dir
 	Serving    bool               `json:"serving"`
-	Reasons    []string           `json:"reasons"`            // why it is not ready
-	Findings   []finding.Finding  `json:"findings,omitempty"` // Reasons with their fields
-	Full       []string           `json:"full"`               // as in Node
+	Reasons    []string           `json:"reasons"`            // why the node is not ready
+	Findings   []finding.Finding  `json:"findings,omitempty"` // Reasons in structured form
+	Full       []string           `json:"full"`               // a message for each log directory that refuses writes
 	Hung       bool               `json:"hung,omitempty"`
-	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // as in Node
-	Recovery   string             `json:"recovery,omitempty"`   // as in Node
-	Copies     []Copy             `json:"copies"`               // in the order asked; none unless Serving
-	StoreError string             `json:"storeError,omitempty"` // as in Node
-	Unopened   bool               `json:"unopened,omitempty"`   // as in Node
-	BadObjects int                `json:"badObjects,omitempty"` // as in Node
+	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // the brokers that this node cannot reach
+	Recovery   string             `json:"recovery,omitempty"`   // why the store needs `tier recover`, or may need it
+	Copies     []Copy             `json:"copies"`               // in the order of ProbeRequest.Partitions; empty unless Serving
+	StoreError string             `json:"storeError,omitempty"` // why the broker cannot use the object store
+	Unopened   bool               `json:"unopened,omitempty"`   // the broker cannot open replicas that it should lead
+	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
 
-	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // as in Node
+	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles
 }

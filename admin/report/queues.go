@@ -1,7 +1,7 @@
 package report
 
 // QueuesPath describes the queues of share groups. Only their coordinator answers it, on its
-// Kafka listeners. The parameter group may repeat, and the page has a Queues for each.
+// Kafka listeners. The parameter group may repeat, and the response has a Queues for each.
 const QueuesPath = "/groups/queues"
 
 // Queues lists the queues of a share group that have a start offset.
@@ -18,16 +18,16 @@ type Queue struct {
 	QueueWork
 }
 
-// QueueWork says what happens to the records of one or more queues.
+// QueueWork counts the records of one or more share partitions by delivery state.
 type QueueWork struct {
 	// OldestAgeMs is the age of the oldest unfinished record: 0 without one, nil if unknown.
 	OldestAgeMs *int64 `json:"oldestUnfinishedAgeMs"`
 	// Held counts the locked records by member id.
 	Held map[string]int64 `json:"held"`
-	// These records wait for another attempt, or for the dead-letter topic.
+	// Numbers of records that wait for another delivery attempt, or for the dead-letter topic.
 	AwaitingRetry      int64 `json:"awaitingRetry"`
 	AwaitingDeadLetter int64 `json:"awaitingDeadLetter"`
-	// These count since the queue's creation. Expired records left the log unfinished.
+	// Totals since the queue's creation. Expired records left the log unfinished.
 	// Dropped records were rejected or had no attempt left, and got no dead letter.
 	Retries     int64 `json:"retries"`
 	DeadLetters int64 `json:"deadLetters"`

@@ -5,7 +5,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// Paths of the pages about rights. Only Kafka listeners offer them.
+// Paths of the status responses about rights. Only Kafka listeners offer them.
 const (
 	WhoamiPath = "/security/whoami"
 	// ExplainPath takes the query parameter "question": an authorizer.Question in JSON.
@@ -35,9 +35,9 @@ type Whoami struct {
 // Explanation is a broker's decision about one right.
 type Explanation struct {
 	Allowed bool              `json:"allowed"`
-	Ground  authorizer.Ground `json:"ground,omitempty"` // none without an authorizer
+	Ground  authorizer.Ground `json:"ground,omitempty"` // the basis of the decision; empty without an authorizer
 	Reason  string            `json:"reason"`
-	ACL     *access.ACL       `json:"acl,omitempty"` // the deciding one
+	ACL     *access.ACL       `json:"acl,omitempty"` // the ACL that decided
 	ACLs    Enforcement       `json:"acls"`
 }
 

@@ -7,26 +7,26 @@ import (
 	"strandline/tiering/billing"
 )
 
-// Tier is the page behind `tier status`.
+// Tier is the status response for `tier status`.
 type Tier struct {
 	Store      Store           `json:"store"`
 	Cache      Cache           `json:"cache"`
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
-	// DeletionErrors say, with the topic's name, what keeps them.
+	// DeletionErrors say why the objects of deleted topics remain, and name each topic.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
-	// Undeleted has DeletionErrors with their fields. Only brokers send it to each other.
+	// Undeleted is DeletionErrors in structured form. Only brokers send it to each other.
 	Undeleted []finding.Finding `json:"undeleted,omitempty"`
 	// Damage is also described in its partition's LastError, or else in the store's warnings.
 	Damage []Damage `json:"damage,omitempty"`
-	// In a cluster, Store and Cache sum up Brokers.
+	// In a cluster, Brokers has each broker's view, and Store and Cache are the totals.
 	Brokers    []BrokerTier `json:"brokers,omitempty"`
 	Unanswered []Unanswered `json:"unanswered,omitempty"`
-	// Brokers send each other Usage, and the page has Cost. Both need a bucket.
+	// Brokers send each other Usage, and clients get Cost. Both need a bucket.
 	Usage *StoreUsage       `json:"usage,omitempty"`
 	Cost  *billing.Estimate `json:"cost,omitempty"`
-	// Brokers send each other ZoneUsage, and the page has Zones. Both need broker.rack.
+	// Brokers send each other ZoneUsage, and clients get Zones. Both need broker.rack.
 	ZoneUsage *ZoneUsage `json:"zoneUsage,omitempty"`
 	Zones     *Zones     `json:"zones,omitempty"`
 }
@@ -64,7 +64,7 @@ type Cache struct {
 	LimitBytes int64 `json:"limitBytes"`
 }
 
-// TierPartition is one row of Tier.
+// TierPartition is one partition's state in `tier status`.
 type TierPartition struct {
 	Topic                string         `json:"topic"`
 	Partition            int32          `json:"partition"`
@@ -116,7 +116,7 @@ type StoreUsage struct {
 	Prices config.Prices `json:"prices"`
 }
 
-// ZoneUsage is one broker's part of Zones.
+// ZoneUsage is one broker's measurement of the traffic between zones.
 type ZoneUsage struct {
 	billing.ZoneReading
 	Prices config.Prices `json:"prices"`
@@ -131,18 +131,18 @@ type Zones struct {
 	billing.ZoneEstimate
 	// ClientsHidden says that the caller lacks DescribeConfigs on the cluster.
 	ClientsHidden bool `json:"clientsHidden,omitempty"`
-	// These brokers now send or take the records of bucket topics direct, because the store fails.
+	// PutsFail and GetsFail list the brokers that bypass the failing store for the records of bucket topics.
 	PutsFail []cluster.BrokerID `json:"putsFailOn,omitempty"`
 	GetsFail []cluster.BrokerID `json:"getsFailOn,omitempty"`
 }
 
-// Unsaved describes the decided records that are not in the store.
+// Unsaved describes the records below the last stable offset that are not in the store yet.
 type Unsaved struct {
-	UnsavedRecords int64   `json:"unsavedRecords"` // offsets, so markers count too
-	UnsavedSeconds float64 `json:"unsavedSeconds"` // age of the oldest
+	UnsavedRecords int64   `json:"unsavedRecords"` // counts offsets, so it includes transaction markers
+	UnsavedSeconds float64 `json:"unsavedSeconds"` // age of the oldest record that is not in the store
 }
 
-// Backup says what a loss of all disks would cost now.
+// Backup says which data would be lost if all disks failed now.
 type Backup struct {
 	// Unsaved sums up the tiered partitions, apart from UnknownPartitions, whose leaders did not report.
 	Unsaved

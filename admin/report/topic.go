@@ -2,13 +2,13 @@ package report
 
 import "strandline/internal/cluster"
 
-// Topic is the page behind `topic describe`.
+// Topic is the status response for `topic describe`.
 type Topic struct {
 	Topic      string           `json:"topic"`
 	ID         string           `json:"id"`
 	Tiered     bool             `json:"tiered"`
 	Retention  []ConfigSource   `json:"retention"`
-	Overrides  []ConfigSource   `json:"overrides,omitempty"` // all that is set on the topic itself
+	Overrides  []ConfigSource   `json:"overrides,omitempty"` // the configs that are set on the topic itself
 	Partitions []PartitionState `json:"partitions"`
 	Unanswered []Unanswered     `json:"unanswered,omitempty"`
 }
@@ -39,7 +39,7 @@ type PartitionState struct {
 	Offline          string              `json:"offline,omitempty"`
 	Replicas         []cluster.BrokerID  `json:"replicas"`
 	ISR              []cluster.BrokerID  `json:"isr"`
-	Copies           []ReplicaState      `json:"copies"` // of the brokers that answered
+	Copies           []ReplicaState      `json:"copies"` // the replicas on the brokers that answered
 
 	// ActiveOffset is the start of the active segment. Older releases leave it out.
 	ActiveOffset    *cluster.Offset  `json:"activeSegmentOffset,omitempty"`

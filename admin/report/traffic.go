@@ -2,11 +2,11 @@ package report
 
 import "strandline/internal/cluster"
 
-// TrafficPath is the page of Traffic.
+// TrafficPath is the status path that returns Traffic.
 const TrafficPath = "/topics/traffic"
 
 // Traffic says how fast clients write and read now. Replication is not included. Each
-// broker measures since the previous request for the page, or briefly if that was long ago.
+// broker measures since the previous traffic request, or briefly if that was long ago.
 type Traffic struct {
 	Total      Rate                      `json:"total"`
 	Brokers    map[cluster.BrokerID]Rate `json:"brokers"`

@@ -10,6 +10,6 @@ type OpenTransaction struct {
 	AgeSeconds float64 `json:"ageSeconds"`
 	// HeldRecords lie between the last stable offset and the high watermark.
 	HeldRecords  int64 `json:"heldRecords"`
-	HeldSegments int   `json:"heldSegments"` // sealed, and kept from the tier
+	HeldSegments int   `json:"heldSegments"` // sealed segments whose upload the transaction blocks
 	Others       int   `json:"others"`       // later transactions that are open too
 }

@@ -9,7 +9,7 @@ import (
 	"strandline/admin/units"
 )
 
-// LossText says what tiered topics would lose with all disks.
+// DataAtRiskText says what tiered topics would lose if all disks failed.
 func LossText(b *report.Backup, damage []report.Damage) string {
 	lost := "no record"
 	if b.UnsavedRecords > 0 {

@@ -16,7 +16,7 @@ import (
 	"strandline/tiering/billing"
 )
 
-// WhyNoCost explains a status page without an estimate.
+// WhyNoCost says why the tier's status has no cost estimate.
 func WhyNoCost(storeURL string) string {
 	if strings.HasPrefix(storeURL, "s3:") {
 		return "no cost estimate: the broker runs a release without one"
@@ -29,7 +29,7 @@ var costLabels = map[string]string{
 	billing.Get: "GET, HEAD requests", billing.Delete: "DELETE requests", billing.Download: "downloads",
 }
 
-// Bill is an estimate in words.
+// Bill is a cost estimate, formatted for display.
 type Bill struct {
 	Total string // as in "about $1.50"
 	Items []BillItem
@@ -85,7 +85,7 @@ func costNotes(e *billing.Estimate) []string {
 	return notes
 }
 
-// threeDigits rounds a projection, so that it does not look exact.
+// roundToThreeDigits rounds a projection, so that it does not look exact.
 func threeDigits(v float64) int64 {
 	step := max(1, math.Pow(10, math.Floor(math.Log10(max(v, 1)))-2))
 	return int64(math.Round(v/step) * step)

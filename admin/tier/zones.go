@@ -33,10 +33,10 @@ const Tuning = "To go through the store, a Java producer needs `batch.size=10000
 	"Put `producer.override.` before each for a connector, and `TARGET.producer.` for MirrorMaker. " +
 	"librdkafka needs `linger.ms=100`, and few partitions if it is idempotent. No producer may wait for each record."
 
-// untunedShown is the least share of a topic's bytes for which the text mentions untuned producers.
+// minUntunedShare is the least share of a topic's bytes for which the text mentions untuned producers.
 const untunedShown = 0.01
 
-// ZoneBill is the traffic between zones in words.
+// ZoneBill is the cost of traffic between zones, formatted for display.
 type ZoneBill struct {
 	Total    string // as in "about $1.50"
 	Causes   []ZoneItem
@@ -47,7 +47,7 @@ type ZoneBill struct {
 // ZoneItem is one line of a ZoneBill.
 type ZoneItem struct{ Cause, Meaning, SinceStart, PerMonth, Cost string }
 
-// ZoneItemOf describes the bytes of a cause.
+// ZoneItemOf formats the bytes and cost of one cause of cross-zone traffic, such as replication.
 func ZoneItemOf(z *report.Zones, cause string, p billing.Priced) ZoneItem {
 	item := ZoneItem{cause, causeLabels[cause], output.SizeText(int64(p.SinceStart)), "-", "-"}
 	if z.ObservedSeconds > 0 {
@@ -71,7 +71,7 @@ func ZoneCostText(z *report.Zones, c billing.ZoneCost) string {
 	return low + " to " + high
 }
 
-// SwitchText says what write.path=bucket would change for a topic.
+// BucketPathSavingText says what write.path=bucket would change for a topic.
 func SwitchText(t *billing.ZoneTopic) string {
 	switch {
 	case t.WritePath == config.WritePathBucket:

@@ -9,7 +9,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// BackupGap says why the backup does not cover a new topic, with the remedy. It is "" if the
+// BackupWarning says why the backup does not cover a new topic, with the remedy. It is "" if the
 // topic is covered, and if the answer cannot tell: Apache Kafka has no such backup, and
 // a caller without DescribeConfigs gets no configs. command turns arguments into a command line.
 func BackupGap(created kadm.CreateTopicResponse, command func(args string) string) string {

@@ -14,7 +14,7 @@ import (
 	"strandline/admin/report"
 )
 
-// Listed is one row of topic list. LocalBytes covers all replicas.
+// Listed is one output row of `topic list`. LocalBytes covers all replicas.
 type Listed struct {
 	ID          string       `json:"id"`
 	Internal    bool         `json:"internal"`
@@ -29,7 +29,7 @@ type Listed struct {
 	Out output.Known `json:"outBytesPerSecond,omitzero"`
 
 	Offline         int `json:"-"` // partitions without a leader
-	UnderReplicated int `json:"-"` // other partitions with a replica that is not in sync
+	UnderReplicated int `json:"-"` // online partitions with a replica that is not in sync
 }
 
 // Listing is the topics by name, and the reasons for sizes that are missing.
@@ -93,7 +93,7 @@ func (l *Listing) SetTraffic(t report.Traffic) {
 	l.Unanswered = WithTrafficGaps(l.Unanswered, t)
 }
 
-// WithTrafficGaps adds the brokers of which only the traffic is missing.
+// MergeUnansweredBrokers adds to gaps the brokers that failed to answer only the traffic request.
 func WithTrafficGaps(gaps []report.Unanswered, t report.Traffic) []report.Unanswered {
 	for _, u := range t.Unanswered {
 		if !slices.ContainsFunc(gaps, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {

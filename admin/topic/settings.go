@@ -38,13 +38,13 @@ func readSettings(ctx context.Context, adm *kadm.Client, name string) (Settings,
 
 // Change is what `topic alter` does to a topic, apart from its replicas.
 type Change struct {
-	Partitions int32    // -1 keeps the number
+	Partitions int32    // the new partition count; -1: unchanged
 	Set        []string // KEY=VALUE
 	Reset      []string // keys
 	Force      bool     // add partitions even to the transaction log
 }
 
-// layers rebuilds the places that the values come from.
+// layers sorts the values into config layers by their source.
 func (s Settings) layers() config.Layers {
 	l := config.Layers{Topic: map[string]string{}, Broker: map[string]string{}, Cluster: map[string]string{}, Static: map[string]string{}}
 	places := map[config.Source]map[string]string{config.SourceDynamicBroker: l.Broker, config.SourceDynamicAll: l.Cluster, config.SourceStatic: l.Static}
@@ -78,7 +78,7 @@ func (s Settings) Inherited() map[string]string {
 }
 
 // Losses returns a sentence for each way in which a change discards data that the present
-// settings keep. Local retention is none: it removes only copies of uploaded records.
+// settings keep. Local retention does not count: it removes only copies of uploaded records.
 func (s Settings) Losses(name string, change Change) (losses []string) {
 	l := s.layers()
 	before := config.EffectiveTopic(l)

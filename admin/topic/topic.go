@@ -43,7 +43,7 @@ func WithMessage(name string, err error, message string) error {
 	return err
 }
 
-// refusedConfig is withMessage for rejected configs. It suggests a key for the first unknown one.
+// invalidConfigError is WithMessage for rejected configs. It suggests a key for the first unknown one.
 func refusedConfig(topic string, configs map[string]*string, err error, message string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if _, known := config.TopicKey(name); !known && errors.Is(err, kerr.InvalidConfig) {
@@ -78,7 +78,7 @@ func Create(ctx context.Context, c *client.Flags, name string, partitions int32,
 // IDText is a topic id as Kafka writes it.
 func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
-// guardInternal runs before a topic is deleted or gets partitions. Coordinators find an
+// guardInternalTopic runs before a topic is deleted or gets partitions. Coordinators find an
 // id by its hash over the partitions of their topic, so either change loses their state.
 // The broker allows both, as Apache Kafka does.
 func guardInternal(c *client.Flags, name string, force bool) error {
@@ -91,7 +91,7 @@ func guardInternal(c *client.Flags, name string, force bool) error {
 	return nil
 }
 
-// InternalLoss says what else is lost if a topic is deleted or gets partitions, or returns "".
+// InternalTopicWarning says what else is lost if a topic is deleted or gets partitions, or returns "".
 func InternalLoss(name string) string {
 	switch name {
 	case cluster.TransactionsTopic:
@@ -154,7 +154,7 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 	})
 }
 
-// checkDeleted rejects --delete-config with an unknown key. Brokers accept such a
+// checkDeletedKeys rejects --delete-config with an unknown key. Brokers accept such a
 // key, so a typo would leave the intended setting in place.
 func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []string) error {
 	if len(keys) == 0 {
@@ -176,7 +176,7 @@ func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []str
 	return nil
 }
 
-// Status reads a topic's status page. With the admin listener, comparing topic ids
+// Status reads a topic's status response. With the admin listener, comparing topic ids
 // detects the wrong cluster even if an older broker sends no cluster id.
 func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
 	path := report.TopicPath + "?topic=" + url.QueryEscape(name)

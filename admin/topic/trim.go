@@ -24,14 +24,14 @@ type Trim struct {
 	Partitions        []int32 // empty: all
 }
 
-// TrimPlan is a preview, or what was done.
+// TrimPlan lists what a trim would delete, or has deleted.
 type TrimPlan struct {
 	Topic, TopicID string
 	Cuts           []Cut
 	Warnings       []string
 }
 
-// Cut is one line of topic trim.
+// Cut is the change of one partition's log start offset: one line of `topic trim`.
 type Cut struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -42,7 +42,7 @@ type Cut struct {
 	Note      string `json:"note,omitempty"`
 }
 
-// Offsets counts what the cut deletes. Compaction and markers leave some offsets without a record.
+// Offsets counts the offsets that the trim deletes. Compaction and markers leave some offsets without a record.
 func (c Cut) Offsets() int64 { return c.New - c.Old }
 
 func (p TrimPlan) Offsets() (n int64) {
@@ -70,7 +70,7 @@ func (t Trim) position(c *client.Flags) (client.Position, error) {
 	return before, err
 }
 
-// logBounds are the offsets of a partition that decide a cut.
+// logBounds are the offsets of a partition that decide where it is trimmed.
 type logBounds struct {
 	start, stable, end int64
 	byTime             output.Known // the first offset at or after the time, if there is one
@@ -147,7 +147,7 @@ func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan T
 	return plan, err
 }
 
-// cutsOf lists the ends before it looks the time up. A record that arrives meanwhile is
+// planPartitionTrims lists the end offsets before it looks up the timestamp. A record that arrives meanwhile is
 // thus never deleted as too old.
 func cutsOf(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []Cut, _ error) {
 	// A leader that does not answer matters only for its own partitions.
@@ -201,7 +201,7 @@ func (p TrimPlan) unread(groups []group.Group) (warnings []string) {
 }
 
 // Apply deletes exactly the previewed records, unless the topic has been created again since.
-// It returns the cuts that were made, also beside an error.
+// It returns the trims that succeeded, even with an error.
 func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) {
 	cuts := slices.Clone(p.Cuts)
 	err := c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
@@ -220,13 +220,13 @@ func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) 
 	return p, err
 }
 
-// deleteBefore makes the cuts that are not executed yet. It also sends those that delete
+// deleteBefore sends DeleteRecords for the trims not executed yet. It also sends those that delete
 // nothing, since the broker's answer confirms an earlier trim that timed out.
 func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []Cut) error {
 	var offsets kadm.Offsets
 	for _, c := range cuts {
 		if !c.Executed {
-			offsets.AddOffset(name, c.Partition, max(c.New, 0), -1) // -1 would mean the end
+			offsets.AddOffset(name, c.Partition, max(c.New, 0), -1) // to DeleteRecords, -1 would mean the high watermark
 		}
 	}
 	answers, lost := adm.DeleteRecords(ctx, offsets)

@@ -77,7 +77,7 @@ func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 	return open, err
 }
 
-// PartitionChoice selects partitions. An empty topic and negative numbers select all.
+// PartitionFilter selects partitions. An empty topic and negative numbers select all.
 type PartitionChoice struct {
 	Topic             string
 	Partition, Leader int32
@@ -116,7 +116,7 @@ func (c PartitionChoice) OpenTxns(ctx context.Context, conn *client.Connection) 
 	return openTxns(ctx, conn, chosen)
 }
 
-// Hanging is one line of txn find-hanging.
+// Hanging is one output row of `txn find-hanging`.
 type Hanging struct {
 	TopicPartition
 	StartOffset      int64  `json:"startOffset"`

@@ -33,7 +33,7 @@ var (
 	States     = slices.Concat([]string{Empty}, OpenStates, []string{CompleteCommit, CompleteAbort, "Dead"})
 )
 
-// WithTxns is WithConn for transaction coordinators. It repeats do while a coordinator
+// WithCoordinators is WithConn for transaction coordinators. It repeats do while a coordinator
 // is loading or a transaction is changing its state.
 func WithTxns(ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
@@ -51,7 +51,7 @@ func WithTxns(ctx context.Context, c *client.Flags, do func(context.Context, *cl
 	})
 }
 
-// tenure is a partition's leader with its leader epoch.
+// leadership is a partition's leader with its leader epoch.
 type tenure struct{ leader, epoch int32 }
 
 // txnCoordinators returns the leaders of the transaction log by partition. There are
@@ -99,7 +99,7 @@ func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTran
 		for _, d := range described.Sorted() {
 			if d.Err == nil {
 				found = append(found, d)
-			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // it has just expired
+			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // an id that is not found has expired since it was listed
 				failed = cmp.Or(failed, ErrorOf(d.TxnID, d.Err))
 			}
 		}
@@ -113,7 +113,7 @@ func noTxnCoordinator(partition int32) error {
 }
 
 // listTxnsOf asks one coordinator. ListTransactions does not say which partitions it
-// covers, so the broker must agree with tenures before and after it.
+// covers, so the broker must report the given leaderships before and after the request.
 func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, tenures map[int32]tenure) (ids []string, err error) {
 	agrees := func() error {
 		own, err := txnCoordinators(ctx, broker)
@@ -156,7 +156,7 @@ func DescribeTxn(ctx context.Context, conn *client.Connection, id string) (d kad
 	return d, ErrorOf(id, cmp.Or(client.OfOneBroker(err), d.Err))
 }
 
-// ErrorOf adds the transactional id to its error.
+// WrapError adds the transactional id to its error.
 func ErrorOf(id string, err error) error {
 	switch {
 	case err == nil:

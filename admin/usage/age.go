@@ -46,7 +46,7 @@ func ParseAge(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// AgeFlag is a flag in the forms of ParseAge.
+// AgeFlag is a duration flag that accepts what ParseAge accepts.
 type AgeFlag time.Duration
 
 func (a *AgeFlag) Set(s string) error {

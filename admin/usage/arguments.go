@@ -27,7 +27,7 @@ func (s *single) Set(text string) error {
 	return s.Value.Set(text)
 }
 
-// OneValue applies single to flags. The flag library would let the last value win.
+// RejectConflictingRepeats makes the flags reject a second, different value. The flag library would let the last value win.
 func OneValue(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		f := flags.Lookup(name)
@@ -53,7 +53,7 @@ func TopicOrAll(all *bool) cobra.PositionalArgs {
 	}
 }
 
-// OneOf maps each value to its spelling in words, ignoring case.
+// MatchChoices maps each value to its spelling in words, ignoring case.
 func OneOf(flag string, values, words []string) (found []string, err error) {
 	for _, v := range values {
 		i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, strings.TrimSpace(v)) })
@@ -65,7 +65,7 @@ func OneOf(flag string, values, words []string) (found []string, err error) {
 	return found, nil
 }
 
-// ExactArgs is cobra.ExactArgs with our exit code and a sentence.
+// ExactArgs is cobra.ExactArgs with the exit code ExitUsage and a message that names the arguments.
 func ExactArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {

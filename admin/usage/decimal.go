@@ -18,7 +18,7 @@ func (d decimal) Set(text string) error {
 	return d.Value.Set(leadingZeros.ReplaceAllString(text, "$1$2"))
 }
 
-// UseDecimals applies decimal to the integer flags of a command and its subcommands.
+// UseDecimals makes the integer flags of a command and its subcommands read 010 as ten, not as octal.
 func UseDecimals(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if strings.HasPrefix(f.Value.Type(), "int") {

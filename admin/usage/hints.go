@@ -52,7 +52,7 @@ func closest(word string, candidates []string) string {
 	return config.NearestOf(word, candidates)
 }
 
-// ParentOf sets up a command that only groups subcommands. Run alone, it prints its
+// AsCommandGroup sets up a command that only groups subcommands. Run alone, it prints its
 // help.
 func ParentOf(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
@@ -87,7 +87,7 @@ var kafkaFlags = map[string]string{
 	"duration-filter": "older-than", "max-transaction-timeout": "older-than", "transactional-id-pattern": "pattern", "json": "output json",
 }
 
-// ExplainFlag is the FlagErrorFunc of a root command.
+// ExplainFlagError is the FlagErrorFunc of a root command.
 func ExplainFlag(cmd *cobra.Command, err error) error {
 	hint := ""
 	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
@@ -96,7 +96,7 @@ func ExplainFlag(cmd *cobra.Command, err error) error {
 	return Errorf("%w%s; `%s --help` lists the flags", FlagError(err), hint, cmd.CommandPath())
 }
 
-// UnknownFlag returns a hint with the closest flag, or "" if none is close.
+// UnknownFlagHint returns a hint with the closest flag, or "" if none is close.
 func UnknownFlag(cmd *cobra.Command, name string) string {
 	if flag, _, _ := strings.Cut(kafkaFlags[name], " "); cmd.Flag(flag) != nil {
 		return " (did you mean --" + kafkaFlags[name] + "?)"

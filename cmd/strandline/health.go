@@ -75,7 +75,7 @@ func newHealth() *cobra.Command {
 	return cmd
 }
 
-// awaitReady asks once, or with wait until ctx ends. Its error has the last reason.
+// awaitReady checks a node's readiness once or, with wait, until it is ready or ctx ends. The error has the last reason.
 func awaitReady(ctx context.Context, c *client.Flags, address string, wait bool) (admin.Readiness, error) {
 	var last error
 	for {

@@ -2,7 +2,7 @@
 // client commands work with any Kafka-protocol broker.
 //
 // This package builds the tree of commands and holds the small ones. Each family of
-// commands is a package below it, and so is what they share: client, output, progress
+// commands is a package below it. What they share is in admin/: client, output, progress
 // and usage. Package server/serve assembles the server.
 package main
 
@@ -60,7 +60,7 @@ func main() {
 	os.Exit(code)
 }
 
-// untilSignal returns a context that the first SIGINT or SIGTERM cancels. A second
+// signalContext returns a context that the first SIGINT or SIGTERM cancels. A second
 // signal ends the process at once. This is the only signal handler, so an early
 // signal cannot get lost.
 func untilSignal() context.Context {

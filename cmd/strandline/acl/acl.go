@@ -25,7 +25,7 @@ authorizer.class.name.
   strandline acl list --topic orders
   strandline acl revoke --principal bob --all`
 
-// Command returns the family's root.
+// Command returns `strandline acl` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
@@ -33,7 +33,7 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// principalOf completes a bare user name.
+// principalOf adds the prefix "User:" to a bare user name.
 func principalOf(name string) string {
 	if strings.Contains(name, ":") {
 		return name

@@ -108,7 +108,7 @@ func aclOf(r ops.Row) (access.ACL, error) {
 	return a, nil
 }
 
-// named returns the value from first to last that has a name, or 0.
+// named returns the enum value between first and last whose String matches name, or 0.
 func named[T interface {
 	~int8
 	fmt.Stringer

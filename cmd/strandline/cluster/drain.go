@@ -33,7 +33,7 @@ func newDrain(c *client.Flags) *cobra.Command {
 				node, err = findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
 				return err
 			})
-			if errors.Is(err, kerr.BrokerIDNotRegistered) && replicasOf(node.ID, node.status) > 0 { // after `forget --force`
+			if errors.Is(err, kerr.BrokerIDNotRegistered) && replicasOf(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
 				node.Replicas, err = replicasOf(node.ID, node.status), nil
 			}
 			if err != nil {
@@ -49,10 +49,10 @@ func newDrain(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// drained is the JSON of the command.
+// drained is the JSON output of `cluster drain`.
 type drained struct {
 	Node     cluster.BrokerID `json:"node"`
-	Replicas int              `json:"replicas"` // that it had
+	Replicas int              `json:"replicas"` // replicas on the node before the drain
 	Complete bool             `json:"complete"`
 	// Voters is the new controller.quorum.voters, if the node had a vote.
 	Voters string `json:"voters,omitempty"`
@@ -83,7 +83,7 @@ func (m *mover) drain(ctx context.Context, node report.Node) error {
 	if err != nil {
 		return err
 	}
-	// The drain of a forgotten node leaves no mark when it ends.
+	// An unregistered node is not in the status, so it never shows as drained.
 	forgotten := !slices.ContainsFunc(status.Nodes, func(n report.Node) bool { return n.ID == node.ID })
 	if !asked(last) && (!forgotten || replicasOf(node.ID, status) > 0) {
 		return fmt.Errorf("the drain of node %d was cancelled; keep its machine", node.ID)
@@ -100,7 +100,7 @@ func (m *mover) drain(ctx context.Context, node report.Node) error {
 	return m.Print(result, text)
 }
 
-// replicasOf counts the replicas of a node that is not registered. None of them is in sync.
+// countReplicas counts the replicas of a node that is not registered. None of them is in sync.
 func replicasOf(id cluster.BrokerID, s *report.Cluster) (n int) {
 	for _, p := range s.Partitions {
 		if slices.Contains(p.Replicas, id) {
@@ -129,7 +129,7 @@ func votersSetting(s *report.Cluster) string {
 	return strings.Join(voters, ",")
 }
 
-// takenBack reports whether a cancelled drain has no move left. A move off the node goes on
+// drainCancelComplete reports whether a cancelled drain has no move left. A move off the node goes on
 // if a rebalance or another drain needs it.
 func takenBack(s report.Moves, id cluster.BrokerID) bool {
 	return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool {

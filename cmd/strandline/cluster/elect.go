@@ -39,7 +39,7 @@ type electFlags struct {
 	without     []int32
 }
 
-// election is one line of cluster elect.
+// election is one output row of `cluster elect`.
 type election struct {
 	Topic     string              `json:"topic"`
 	Partition int32               `json:"partition"`
@@ -113,7 +113,7 @@ func (f *electFlags) checkTarget(ctx context.Context, topics []string) error {
 	return err
 }
 
-// chooseLeader picks the longest copy, unless one that is not given up is unknown.
+// chooseLeader picks the longest replica. It fails if a replica's length is unknown and without does not list its broker.
 func chooseLeader(p report.Partition, without []int32) (election, error) {
 	best, unknown := p.Longest()
 	if best == nil {
@@ -190,7 +190,7 @@ func (f *electFlags) print(elections []election) error {
 	return nil
 }
 
-// holeNote returns the words to append for a copy that has lost a segment, or "".
+// lostSegmentNote returns the words to append for a copy that has lost a segment, or "".
 func holeNote(at *cluster.Offset) string {
 	if at == nil {
 		return ""

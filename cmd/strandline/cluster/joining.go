@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// joinMax bounds the wait for a broker that runs but takes no replicas yet.
+	// brokerJoinTimeout bounds the wait for a broker that runs but takes no replicas yet.
 	joinMax = 15 * time.Second
-	// arrivalMax is how long an empty plan is held back. The cluster does not know of a
+	// emptyPlanDelay is how long an empty plan is held back. The cluster does not know of a
 	// broker in the first moments of its process.
 	arrivalMax = 3 * time.Second
 	joinPoll   = 250 * time.Millisecond
 )
 
-// planWithJoiners reads the plan once the brokers that are starting have joined. late lists
+// planAfterBrokersJoin reads the plan once the brokers that are starting have joined. late lists
 // those that have not.
 func (m *mover) planWithJoiners(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
 	for began, noted := time.Now(), false; ; {
@@ -29,7 +29,7 @@ func (m *mover) planWithJoiners(ctx context.Context) (plan report.RebalancePlan,
 			return plan, nil, err
 		}
 		var status report.Cluster
-		_ = m.GetPage(ctx, report.ClusterPath, &status) // without it, no broker is known to start
+		_ = m.GetPage(ctx, report.ClusterPath, &status) // on an error, assume that no broker is starting
 		limit := joinMax
 		if late = joining(&plan, &status); len(late) == 0 {
 			if limit = arrivalMax; len(plan.Moves) > 0 {
@@ -60,7 +60,7 @@ func joining(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.
 	return ids
 }
 
-// warnOfAbsent names the brokers that get no share, although they should have one.
+// warnOfAbsentBrokers names the brokers that get no replicas in the plan, although they should.
 func (m *mover) warnOfAbsent(plan *report.RebalancePlan, late []cluster.BrokerID) {
 	var down []cluster.BrokerID
 	for _, b := range plan.Brokers {

@@ -51,7 +51,7 @@ type member struct {
 	directory cluster.UUID
 }
 
-// findMember looks a node up. missing is the error's name if there is none.
+// findMember looks a node up. missing is the Kafka error to return if the node does not exist.
 func findMember(ctx context.Context, c *client.Flags, number string, missing *kerr.Error) (m member, err error) {
 	id, err := strconv.ParseUint(number, 10, 31)
 	if err != nil {

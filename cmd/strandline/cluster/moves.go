@@ -21,11 +21,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// stallMax bounds a wait without progress, unless --timeout is given. It outlasts the
+// stallTimeout bounds a wait without progress, unless --timeout is given. It outlasts the
 // controller's own wait for a dead broker.
 const stallMax = time.Minute
 
-// unknownObstacle is for copies that stall although the controller sees no cause.
+// unknownStallAdvice is the advice for moves that stall although the controller sees no cause.
 const unknownObstacle = "see the logs of the receiving brokers, and `strandline tier status`: a new replica of a tiered topic needs the store"
 
 const waitHelp = "The controller carries the moves out, so they continue after Ctrl-C and after a failover.\n" +
@@ -37,7 +37,7 @@ type mover struct {
 	cancel, noWait bool
 	rate           string
 
-	query url.Values // of the action
+	query url.Values // the parameters of the rebalance or drain request
 	stall time.Duration
 }
 
@@ -127,7 +127,7 @@ func (m *mover) await(ctx context.Context, what string, bytes int64, done func(r
 	}
 }
 
-// watched is what a wait has seen of the moves.
+// watched records the progress of replica moves while a command waits for them.
 type watched struct {
 	last      report.Moves
 	advanced  time.Time // when a move last began, copied or ended

@@ -42,7 +42,7 @@ func newRebalance(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// rebalanced is the JSON of the command.
+// rebalanced is the JSON output of `cluster rebalance`.
 type rebalanced struct {
 	report.RebalancePlan
 	Executed bool `json:"executed"`
@@ -67,7 +67,7 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 	for _, n := range silent {
 		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)
 	}
-	if !execute || m.noWait || len(r.Brokers) == 1 { // else the end of the rebalance counts
+	if !execute || m.noWait || len(r.Brokers) == 1 { // a command that waits warns when the rebalance ends
 		m.warnOfAbsent(&plan, late)
 	}
 	switch {
@@ -141,7 +141,7 @@ func (m *mover) cancelRebalance(ctx context.Context) error {
 	return m.Print(map[string]any{"cancelled": before.Rebalancing}, text)
 }
 
-// why explains the reasons, in the order in which the planner takes them.
+// why describes each reason for a move, in the planner's order.
 var why = []struct {
 	reason report.Reason
 	text   string

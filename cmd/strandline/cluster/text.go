@@ -14,10 +14,10 @@ import (
 	"strandline/internal/cluster"
 )
 
-// listedMax bounds the partitions with a leader that the text lists.
+// maxListedPartitions bounds the partitions with a leader that the text lists.
 const listedMax = 20
 
-// listedInternalMax bounds the listed partitions of internal topics that still accept
+// maxListedInternalPartitions bounds the listed partitions of internal topics that still accept
 // writes. One stopped broker affects dozens of them alike.
 const listedInternalMax = 3
 
@@ -125,7 +125,7 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 	}
 }
 
-// printCopies shows what each broker has of offline partitions.
+// printSurvivingReplicas lists each broker's replicas of the offline partitions.
 func printCopies(w io.Writer, offline []report.Partition) {
 	fmt.Fprintln(w, "\noffline partition\tbroker\tlast epoch\tend offset\tnote")
 	said := map[[2]string]bool{}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// quietMax is how long a bounded read waits before it asks whether any records are left.
+// idleCheckDelay is how long a bounded read waits before it asks whether any records are left.
 const quietMax = 500 * time.Millisecond
 
 // exhausted returns partitions that have no record from next[p] to open[p]. Compaction

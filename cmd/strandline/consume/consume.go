@@ -149,7 +149,7 @@ func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 // span is a range of offsets in a partition. end is exclusive.
 type span struct{ from, end int64 }
 
-// errEnough stops reading after --count records.
+// errCountReached stops reading after --count records.
 var errEnough = errors.New("enough records")
 
 func (f *consumeFlags) run(ctx context.Context, topic string) error {
@@ -229,7 +229,7 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 }
 
 // await waits for records. It removes the partitions that have none left from open, and
-// returns nothing once that was the last.
+// returns no records once open is empty.
 func (f *consumeFlags) await(ctx context.Context, c *consumer, next, open map[int32]int64) kgo.Fetches {
 	if len(open) == 0 {
 		return c.PollFetches(ctx)
@@ -310,7 +310,7 @@ func (f *consumeFlags) ends(ctx context.Context, adm *kadm.Client, topic string)
 	ends := map[int32]int64{}
 	for p, l := range listed[topic] {
 		switch {
-		case p >= 0 && f.partition >= 0 && p != f.partition: // -1 carries the topic's error
+		case p >= 0 && f.partition >= 0 && p != f.partition: // partition -1 carries the topic's error
 		case l.Err != nil:
 			return nil, client.TopicError(topic, l.Err)
 		default:

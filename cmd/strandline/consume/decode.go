@@ -57,7 +57,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 	if !errors.Is(err, serde.ErrNotFramed) {
 		p.SchemaID = &id
 	} else if name == "key" {
-		return p, nil // plain keys are common beside framed values
+		return p, nil // keys often have no schema id even if the values do
 	}
 	if err == nil {
 		p.Message = f.decoder.codec.Message(ctx, *data)
@@ -68,7 +68,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 	p.Reason = client.Explain(err)
 	unavailable := errors.As(err, new(*serde.UnavailableError))
 	if name == "key" && len(*data) == serde.NumberBytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
-		return p, nil // a number is a plain key too
+		return p, nil // a binary number can look like a schema id, so treat the key as plain
 	}
 	if unavailable {
 		if ctx.Err() != nil {
@@ -85,7 +85,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 	return p, nil
 }
 
-// finishDecoding combines the error that ended reading with what --decode has met.
+// finishDecoding combines the error that ended reading with the failures of --decode.
 func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
 	if f.decoder == nil {
 		return err

@@ -51,11 +51,11 @@ func (w *worker) execute(r ops.ShownRecord) verdict {
 	return verdict{status: kgo.AckRelease}
 }
 
-// input is what consume would print. A shell's read fails on a line without its newline.
+// input returns the standard input for --exec: the record as consume prints it. A shell's read fails on a line without its newline.
 func (w *worker) input(r ops.ShownRecord) []byte {
 	var text bytes.Buffer
 	out := bufio.NewWriter(&text)
-	_, _ = w.printRecord(out, r), out.Flush() // a buffer takes every write
+	_, _ = w.printRecord(out, r), out.Flush() // writes to a memory buffer cannot fail
 	return text.Bytes()
 }
 

@@ -30,7 +30,7 @@ import (
 // the group have committed.
 const groupPollInterval = 500 * time.Millisecond
 
-// joinPatience is how long joining may take without a message. It exceeds the
+// joinNoticeDelay is how long joining may take without a message. It exceeds the
 // default of group.initial.rebalance.delay.ms.
 const joinPatience = 5 * time.Second
 
@@ -47,7 +47,7 @@ type groupReader struct {
 	printed int64
 	// open holds the end offsets that the group has yet to reach, for --exit-at-end.
 	open map[int32]int64
-	// from holds where the group was last seen in those partitions.
+	// from holds the group's last known offset in each partition of open.
 	from map[int32]int64
 	// mu guards owned and since, which the client's callbacks also write. owned holds
 	// this member's partitions. since is the time of the last rebalance or record.
@@ -100,7 +100,7 @@ func (f *consumeFlags) explainShareGroup(ctx context.Context, err error) error {
 		return err
 	}
 	var listed kadm.ListedGroups
-	_ = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // without an answer, err stands
+	_ = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // if this lookup fails, the original error is returned
 		listed, err = adm.ListGroups(ctx)
 		return err
 	})
@@ -110,7 +110,7 @@ func (f *consumeFlags) explainShareGroup(ctx context.Context, err error) error {
 	return client.KafkaErrorf(kerr.InconsistentGroupProtocol, "%s is a share group; join it with --share instead of --group", output.Shown(f.group))
 }
 
-// asMember runs read and then leaves the group.
+// readThenLeaveGroup runs read and then leaves the group.
 func (f *consumeFlags) asMember(ctx context.Context, cl *consumer, read func() error) error {
 	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the
 	// process, so the member can leave its group first.
@@ -225,7 +225,7 @@ func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
 	return g.ownOpenLocked()
 }
 
-// ownOpenLocked returns this member's part of open.
+// ownedEndOffsetsLocked returns the end offsets of the unfinished partitions assigned to this member.
 func (g *groupReader) ownOpenLocked() map[int32]int64 {
 	open := maps.Clone(g.open)
 	maps.DeleteFunc(open, func(p int32, _ int64) bool { return !g.owned[p] })
@@ -276,7 +276,7 @@ func (f *consumeFlags) check(group string, fetches kgo.Fetches) error {
 	return nil
 }
 
-// movedOn reports whether the group has rebalanced without this member.
+// isMembershipLost reports whether the group has rebalanced without this member.
 func movedOn(err error) bool {
 	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
 }
@@ -383,7 +383,7 @@ func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, err
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
 	committed, err := kadm.NewClient(g.cl.Client).FetchOffsets(ctx, g.group)
-	if err != nil { // unless it is final, the next poll asks again
+	if err != nil { // unless the error is fatal, the next poll asks again
 		if k := (*kerr.Error)(nil); errors.As(err, &k) && !k.Retriable {
 			return false, client.GroupError(g.group, err, "")
 		}

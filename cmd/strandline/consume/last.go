@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// recordMark identifies a record without holding its data.
+// recordPosition identifies a record without holding its data.
 type recordMark struct {
 	partition      int32
 	offset, millis int64

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// shareRecordsMax is how many records a worker that prints holds at once.
+	// shareRecordsMax is how many records a worker without --exec acquires at once.
 	shareRecordsMax = 500
 	// shareFetchWait is short, because a worker asks its brokers in turn. Otherwise it would
 	// hold records that it has not begun with.
@@ -92,7 +92,7 @@ func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) 
 	return f.asMember(ctx, w.cl, func() error { return w.read(ctx, spans) })
 }
 
-// beginQueues makes a group that is new to the topic start at --offset. Brokers would start it
+// initShareStartOffsets makes a group that is new to the topic start at --offset. Brokers would start it
 // at the end. A group's own share.auto.offset.reset counts, unless the user chose an offset.
 func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection, topic string, spans map[int32]span, chosen bool) error {
 	group := output.Shown(f.share)
@@ -138,11 +138,11 @@ func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection,
 	return err
 }
 
-// hasBegun reports whether the group has a start offset in any partition of the topic.
+// hasShareStartOffset reports whether the group has a start offset in any partition of the topic.
 func (f *consumeFlags) hasBegun(ctx context.Context, conn *client.Connection, topic string) (bool, error) {
 	starts := conn.FetchQueueStarts(ctx, f.share)[f.share]
 	for _, o := range starts.Fetched[topic] {
-		if o.Err != nil || o.At >= 0 { // only a partition with a start can have an error
+		if o.Err != nil || o.At >= 0 { // only a partition with a start offset can have an error
 			return true, nil
 		}
 	}
@@ -158,7 +158,7 @@ func (w *worker) read(ctx context.Context, spans map[int32]span) error {
 	for {
 		fetches := w.poll(ctx, w.cl)
 		if ctx.Err() != nil {
-			return nil // leaving releases the records
+			return nil // leaving the group releases the acquired records
 		}
 		if err := w.check(w.share, fetches); err != nil {
 			return err
@@ -221,7 +221,7 @@ type verdict struct {
 // work handles the records in order, and renews the locks of those that are left. It
 // acknowledges every record, since the next poll would accept the others.
 func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
-	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // it changes no earlier verdict
+	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // releases only the records that are not acknowledged yet
 	// If a record's lock expired before the poll, another member may have acquired the record.
 	records = slices.DeleteFunc(records, func(r *kgo.Record) bool {
 		if r.Attrs.IsControl() {
@@ -252,7 +252,7 @@ func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
 		case <-renewal.C:
 			w.renew(ctx, records)
 		case <-signalled:
-			if signalled = nil; w.exec == "" { // a command runs to its end
+			if signalled = nil; w.exec == "" { // a signal does not interrupt a running --exec command
 				abandon = time.After(writeGrace)
 			}
 		case <-abandon:
@@ -263,7 +263,7 @@ func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
 	}
 }
 
-// handle sends a verdict for each record that it has printed or run the command for.
+// handle sends an outcome for each record that it has printed or run the command for.
 func (w *worker) handle(ctx context.Context, records []*kgo.Record, verdicts chan<- verdict) {
 	defer close(verdicts)
 	for _, r := range records {

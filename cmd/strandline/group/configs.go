@@ -20,11 +20,11 @@ import (
 	"strandline/metadata/config"
 )
 
-// setting is one line of group configs.
+// setting is one output row of `group configs`.
 type setting struct {
 	Key   string  `json:"key"`
 	Value *string `json:"value"`
-	Own   bool    `json:"own"` // the group sets it
+	Own   bool    `json:"own"` // set on the group itself, not a default
 }
 
 func readSettings(ctx context.Context, conn *client.Connection, group string) (all []setting, _ error) {
@@ -127,7 +127,7 @@ func alter(ctx context.Context, conn *client.Connection, group string, changes [
 	return err
 }
 
-// warnOf names the new settings that will not work as they read. It leaves out what it
+// warnOfIneffectiveSettings names the new settings that will not have the expected effect. It leaves out what it
 // cannot look up, because the change is made.
 func warnOf(ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
@@ -149,7 +149,7 @@ func warnOf(ctx context.Context, c *client.Flags, group string, changes []kmsg.I
 	})
 }
 
-// deadLetterFault says why a topic cannot take dead letters, or returns "".
+// deadLetterTopicProblem says why a topic cannot take dead letters, or returns "".
 func deadLetterFault(ctx context.Context, adm *kadm.Client, topic string) string {
 	const enableKey, prefixKey = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.topic.name.prefix"
 	var broker kadm.ResourceConfigs
@@ -169,7 +169,7 @@ func deadLetterFault(ctx context.Context, adm *kadm.Client, topic string) string
 	return ""
 }
 
-// valueIn returns the value of a key, or "" if the answer lacks it.
+// configValue returns the value of a key, or "" if the answer lacks it.
 func valueIn(resources kadm.ResourceConfigs, key string) string {
 	for _, r := range resources {
 		for _, c := range r.Configs {

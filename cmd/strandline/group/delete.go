@@ -26,7 +26,7 @@ func newGroupDelete(c *client.Flags) *cobra.Command {
 	}
 }
 
-// deletedGroup is one line of group delete.
+// deletedGroup is one output row of `group delete`.
 type deletedGroup struct {
 	Group   string `json:"group"`
 	Deleted bool   `json:"deleted"`
@@ -88,7 +88,7 @@ func newGroupDeleteOffsets(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// deletedOffset is one line of group delete-offsets.
+// deletedOffset is one output row of `group delete-offsets`.
 type deletedOffset struct {
 	Group     string       `json:"group"`
 	Topic     string       `json:"topic"`

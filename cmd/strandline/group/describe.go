@@ -68,7 +68,7 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 
 func (f *groupDescribeFlags) showsOffsets() bool { return f.offsets || !f.members || f.JSON() }
 
-// needsLag is also true for the members of a share group, which show their held records.
+// needsLag reports whether the output shows offsets, or the records that a share group's members hold.
 func (f *groupDescribeFlags) needsLag(groups []ops.Group) bool {
 	return f.showsOffsets() || slices.ContainsFunc(groups, func(g ops.Group) bool { return g.IsShare() })
 }
@@ -106,7 +106,7 @@ func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []op
 	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 		listed = ops.WithMembers(ctx, conn, lagWait(f.Flags), listed)
 		if f.needsLag(listed) {
-			_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+			_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // errors are also recorded in each group
 			ops.AddQueues(ctx, conn, lagWait(f.Flags), listed)
 		}
 		return listed
@@ -215,7 +215,7 @@ func assignmentText(all []ops.Assignment) string {
 	return output.OrDash(strings.Join(topics, ";"))
 }
 
-// lagWait is how long a list of groups waits for each step of their lag: 5 s by default.
+// lagStepTimeout is how long a list of groups waits for each step of their lag: 5 s by default.
 func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
 
 func printTasks(w *tabwriter.Writer, d ops.Group) {

@@ -37,7 +37,7 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// someGroups requires at least one group name.
+// requireGroupArgs requires at least one group name.
 func someGroups(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usage.Errorf("want the name of a group, or several, as in `%s`", cmd.UseLine())
@@ -45,7 +45,7 @@ func someGroups(cmd *cobra.Command, args []string) error {
 	return checkGroups(args)
 }
 
-// oneGroup requires exactly one group name.
+// requireOneGroupArg requires exactly one group name.
 func oneGroup(cmd *cobra.Command, args []string) error {
 	if err := usage.ExactArgs(1, "one group name")(cmd, args); err != nil {
 		return err

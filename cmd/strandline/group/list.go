@@ -24,7 +24,7 @@ var (
 	groupTypes  = []string{"classic", "consumer", "share", "streams"}
 )
 
-// namedMax bounds the groups whose partitions without a commit the text names.
+// maxUncommittedNotes is how many groups get a note about their partitions without a committed offset.
 const namedMax = 10
 
 type groupListFlags struct {
@@ -43,7 +43,7 @@ func newGroupList(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// listedGroup is one line of group list.
+// listedGroup is one output row of `group list`.
 type listedGroup struct {
 	Group        string `json:"group"`
 	Type         string `json:"type"`
@@ -53,7 +53,7 @@ type listedGroup struct {
 	// TotalLag sums the partitions with a known lag. LagError says why a lag is unknown.
 	TotalLag output.Known `json:"totalLag"`
 	LagError string       `json:"lagError,omitempty"`
-	// Uncommitted is as in Group.
+	// Uncommitted lists the partitions without a committed offset, which TotalLag omits.
 	Uncommitted []ops.Uncommitted `json:"uncommitted,omitempty"`
 	leftOut     string
 }
@@ -68,7 +68,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 		return err
 	}
 	groups, failed := withListed(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
-		_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+		_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // errors are also recorded in each group
 		return listed
 	})
 	if failed != nil && len(groups) == 0 {
@@ -120,7 +120,7 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 	return err
 }
 
-// withListed lists the groups and returns what complete makes of them. It waits for a
+// listAndComplete lists the groups and returns what complete makes of them. It waits for a
 // failover of a coordinator. If that fails, it returns the other groups with the error.
 func withListed(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
 	var gap error

@@ -12,7 +12,7 @@ import (
 	"strandline/admin/units"
 )
 
-// printQueueTotals adds lines to the head of a description.
+// printQueueTotals prints a share group's record counts at the top of `group describe`.
 func printQueueTotals(w io.Writer, d ops.Group) {
 	if q := d.Queue; q != nil {
 		age := ageText(q.OldestAgeMs)

@@ -20,7 +20,7 @@ type encoding struct {
 	encoder          *serde.Encoder // nil: the bytes go unchanged
 }
 
-// tried names the schema for an error, and the Protobuf message if flag has a choice.
+// tried names the schema for an error, and the Protobuf message if flag could select another.
 func (e encoding) tried(flag string) string {
 	text := fmt.Sprintf("version %d of %s", e.encoder.Version, e.encoder.Subject)
 	if m, err := e.encoder.Schema.Message(e.message); err == nil && m.ParentFile().Messages().Len() > 1 {

@@ -25,18 +25,18 @@ const (
 	ctrlZ = "\x1a"
 )
 
-// binaryBytes reports whether a line has control characters that text lacks, NUL aside.
+// looksBinary reports whether a line has control characters that text lacks, NUL aside.
 func binaryBytes(line []byte) bool {
 	return slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != 0 && b != '\t' && b != '\r' && b != ctrlZ[0] })
 }
 
-// wideText reports whether a line is mostly ASCII text in undecoded UTF-16 or UTF-32.
+// looksLikeUTF16Or32 reports whether a line is mostly ASCII text in undecoded UTF-16 or UTF-32.
 func wideText(line []byte) bool {
 	zeros := bytes.Count(line, []byte{0})
 	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !binaryBytes(line) && !bytes.Contains(line, []byte{0, 0, 0, 0})
 }
 
-// notedLines counts the lines of one kind for a closing warning.
+// lineCounter counts the lines of one kind for a closing warning.
 type notedLines struct {
 	count atomic.Int64
 	first atomic.Pointer[string]
@@ -114,7 +114,7 @@ func (p *produceFlags) record(ctx context.Context, topic string, number int, lin
 	return r
 }
 
-// unlessNull returns nil if text equals --null-marker.
+// nilIfNullMarker returns nil if text equals --null-marker.
 func (p *produceFlags) unlessNull(text []byte) []byte {
 	if p.nullMarker != "" && string(text) == p.nullMarker {
 		return nil

@@ -13,7 +13,7 @@ type inputLine struct {
 	context.Context
 	record     kgo.Record
 	number     int
-	prev, next *inputLine // in the ledger
+	prev, next *inputLine // neighbours in the unackedLines list
 }
 
 func lineOf(r *kgo.Record) *inputLine {
@@ -56,7 +56,7 @@ func (l *ledger) remove(line *inputLine) {
 	line.prev, line.next = nil, nil
 }
 
-// firstMissing returns the number of the first line that is not acknowledged.
+// firstLineNumber returns the number of the first line that is not acknowledged.
 func (l *ledger) firstMissing() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -71,7 +71,7 @@ func Command(c *client.Flags) *cobra.Command {
 		Args:  usage.ExactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, flag := range []string{"schema", "key-schema"} {
-				if given := cmd.Flag(flag); given.Changed && given.Value.String() == "" { // usually an unset variable
+				if given := cmd.Flag(flag); given.Changed && given.Value.String() == "" { // an empty value usually comes from an unset shell variable
 					return usage.Errorf("--%s is empty; want SUBJECT[:VERSION]", flag)
 				}
 			}
@@ -199,8 +199,8 @@ func (p *produceFlags) newWatchdog(ctx context.Context, conn *client.Connection,
 	}
 }
 
-// topicTrouble says whether a topic is missing or offline now. It returns "" if it is
-// neither, or if no broker tells soon.
+// topicProblem says whether a topic is missing or offline now. It returns "" if it is
+// neither, or if no broker answers soon.
 func (p *produceFlags) topicTrouble(ctx context.Context, conn *client.Connection, topic string) string {
 	answers := make(chan *kmsg.MetadataResponse, 1)
 	go func() { // the client library ignores a deadline during its handshake
@@ -231,7 +231,7 @@ func (p *produceFlags) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool)
 	p.throttled.Store(true)
 }
 
-// noteFullDisk names a full log directory, if the cluster's status shows one. The
+// warnOfFullDisk names a full log directory, if the cluster's status shows one. The
 // client library retries a refused write without passing on the broker's reason.
 func (p *produceFlags) noteFullDisk(ctx context.Context, conn *client.Connection) {
 	var status report.Cluster

@@ -43,7 +43,7 @@ var keys = []string{
 	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
 }
 
-// Command returns the family of commands.
+// Command returns `strandline quota` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "quota", Short: "Limit clients, and show the busiest ones", Long: help, Example: example})
 	c.AddTo(cmd)

@@ -72,7 +72,7 @@ type settings struct {
 // contents is all that an import copies.
 type contents struct {
 	versions []stored            // each after the versions that it refers to
-	settings map[string]settings // by subject; "" is the registry
+	settings map[string]settings // by subject; "" holds the global settings
 }
 
 func configPath(subject string) string {
@@ -136,7 +136,7 @@ func referencesFirst(versions []stored) (ordered []stored) {
 	return ordered
 }
 
-// inImportMode restores the mode even after a signal, or after a switch with an unknown result.
+// inImportMode runs work in IMPORT mode. It restores the old mode even after a signal or an unanswered switch.
 func (s session) inImportMode(ctx context.Context, work func() error) error {
 	var before struct {
 		Mode string `json:"mode"`
@@ -177,7 +177,7 @@ type importer struct {
 	imported, present, refused int
 }
 
-// note reports a refusal, and returns any other error.
+// note prints the registry's rejection of one change, and returns any other error.
 func (i *importer) note(err error, what string, args ...any) error {
 	if !refusal(err) {
 		return err
@@ -216,7 +216,7 @@ func (i *importer) write(ctx context.Context, from contents) error {
 	}
 	for _, v := range slices.Backward(doomed) {
 		err := i.registry.DeleteSchema(ctx, v.Subject, v.Version, sr.SoftDelete)
-		if serde.NotFound(err) { // it is deleted already
+		if serde.NotFound(err) { // the version is already deleted
 			continue
 		}
 		if err := i.note(err, "version %d of %s is not deleted", v.Version, output.Shown(v.Subject)); err != nil {

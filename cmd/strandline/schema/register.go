@@ -75,7 +75,7 @@ func detect(name, text string) format.Type {
 	}
 	var members map[string]any
 	if json.Unmarshal([]byte(text), &members) != nil {
-		return format.JSON // both parsers name the fault in the same words
+		return format.JSON // for invalid JSON, the Avro and JSON Schema parsers give the same error
 	}
 	switch members["type"] {
 	case "record", "enum", "fixed", "map", "int", "long", "float", "double", "bytes":
@@ -116,7 +116,7 @@ func (o *offer) read(ctx context.Context, s session, name string) (schema sr.Sch
 	return schema, nil
 }
 
-// withRemedy names --reference if the registry has refused a schema that lacks an import.
+// addReferenceHint names --reference if the registry has refused a schema that lacks an import.
 // The registry's code is the same for every invalid schema, so the schema is parsed here too.
 func (s session) withRemedy(ctx context.Context, schema sr.Schema, err error) error {
 	if hasCode(err, sr.ErrInvalidSchema) {
@@ -153,7 +153,7 @@ func newRegister(c *client.Flags) *cobra.Command {
 	}))
 }
 
-// everyVersion asks for the check that a registration would get.
+// everyVersion is the version number that requests the same compatibility check as a registration.
 const everyVersion = -2
 
 func newCheck(c *client.Flags) *cobra.Command {

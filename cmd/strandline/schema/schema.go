@@ -35,7 +35,7 @@ type session struct {
 	registry *sr.Client
 }
 
-// Command returns the family of commands.
+// Command returns `strandline schema` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "schema", Short: "Register, check and import Avro, Protobuf and JSON schemas", Long: help, Example: example})
 	c.AddTo(cmd)
@@ -44,7 +44,7 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// running makes run the action of cmd.
+// running makes cmd create a registry client and call run.
 func running(c *client.Flags, cmd *cobra.Command, run func(context.Context, session, []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if slices.Contains(args, "") {

@@ -103,7 +103,7 @@ func (n node) folder() string { return "node-" + strconv.Itoa(n.id) }
 var (
 	hostName   = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
 	clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
-	// takenName ignores case, as some file systems do.
+	// reservedNamePattern matches the names that no client may have. It ignores case, as some file systems do.
 	takenName = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + nodeName + `)$`)
 )
 

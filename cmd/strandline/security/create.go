@@ -25,7 +25,7 @@ func create(dir string, files []file) (written []string, err error) {
 	return written, nil
 }
 
-// createWhole gives the file its name only once it is complete. Unlike a rename, a link
+// createAtomically gives the file its name only once it is complete. Unlike a rename, a link
 // fails if another run has taken the name.
 func createWhole(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

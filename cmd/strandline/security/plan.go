@@ -21,7 +21,7 @@ import (
 
 const (
 	adminName = "admin"
-	// nodeName is the subject of every node, so a new node needs no change on the others.
+	// nodeName is the certificate subject of every node, so a new node needs no change on the others.
 	nodeName = "strandline-node"
 
 	authorityDays = 3650
@@ -43,13 +43,13 @@ type file struct {
 	content []byte
 }
 
-// site is what the first run decides and later runs read back.
+// site holds the CA, voters and password that the first `security init` chooses and later runs reuse.
 type site struct {
 	options
 	now      time.Time
 	ca       authority.Pair
 	voters   []node
-	password string // the administrator's
+	password string // the administrator's password
 }
 
 // plan returns every file for the options, in the order in which to write them.

@@ -47,7 +47,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	return cmd
 }
 
-// AsExit keeps the exit code of a server's error.
+// AsExitError turns a server's error into a usage.ExitError with the same exit code.
 func AsExit(err error) error {
 	var e *serve.ExitError
 	switch {
@@ -79,7 +79,7 @@ func printConfig(src configfile.Sources) error {
 	for _, warning := range warnings {
 		fmt.Fprintln(output.Stderr, "strandline: warning:", warning.Text)
 	}
-	broker, _, _, _ := configfile.Parse(src) // Effective has parsed it
+	broker, _, _, _ := configfile.Parse(src) // cannot fail: EffectiveConfig has already parsed src
 	// Settings are also checked before their files are installed, or by another user.
 	if err := serve.CheckSecurity(broker); errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		fmt.Fprintln(output.Stderr, "strandline: warning: a start would fail now:", err)

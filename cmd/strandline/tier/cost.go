@@ -27,7 +27,7 @@ func tierStatusHelp() string {
 	return help.String()
 }
 
-// repriced applies other prices to the estimates of a status page, and keeps all other fields.
+// repriced applies other prices to the estimates of a status response, and keeps all other fields.
 func repriced(page json.RawMessage, status *report.Tier, prices config.Prices) (json.RawMessage, error) {
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(page, &raw); err != nil {

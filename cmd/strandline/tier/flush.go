@@ -48,7 +48,7 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 	}
 }
 
-// followFlush asks for a run until it has ended. If the broker restarts, the run begins again.
+// followFlush polls a flush until it has ended. If the broker restarts, the flush begins again.
 func followFlush(ctx context.Context, c *client.Flags, topic []string) (last backup.Flushed, _ error) {
 	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
 	bar := progress.Start(os.Stderr, "partition", 0)
@@ -85,7 +85,7 @@ func flushedText(f backup.Flushed) string {
 	return text
 }
 
-// printBackup prints the part of `tier status` that a flush improves. An older broker sends none.
+// printBackup prints the backup's lag for `tier status`. An older broker sends none.
 func printBackup(w io.Writer, b *report.Backup, damage []report.Damage) {
 	if b == nil {
 		return

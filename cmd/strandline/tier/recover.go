@@ -101,7 +101,7 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 	return err
 }
 
-// followRecovery asks for a run until it has ended. If the broker restarts, the next
+// followRecovery polls a recovery run until it has ended. If the broker restarts, the next
 // request continues the run.
 func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
 	query := "?" + r.Query(cluster.NewUUID().String()).Encode()
@@ -134,7 +134,7 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 	}
 }
 
-// brokenOff explains a connection that the broker closed during an execution. The client
+// explainLostConnection explains a connection that the broker closed during an execution. The client
 // library takes that for a missing login, because each request has a new connection.
 func brokenOff(c *client.Flags, r recovery.Request, err error) error {
 	if !r.Execute || !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
@@ -143,7 +143,7 @@ func brokenOff(c *client.Flags, r recovery.Request, err error) error {
 	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", executeCommand(c, r))
 }
 
-// executeCommand is the command that carries r out.
+// executeCommandLine returns the `tier recover` command line that executes r.
 func executeCommand(c *client.Flags, r recovery.Request) string {
 	words := []string{"tier recover"}
 	for _, name := range r.Names {
@@ -198,7 +198,7 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 	return w.Flush()
 }
 
-// afterPlan says what follows a run that has succeeded.
+// nextStepsText tells the user what to do after a successful `tier recover`.
 func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
 	switch topics := len(p.Topics) + p.HiddenTopics; {
 	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.LeaveRest:

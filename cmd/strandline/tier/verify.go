@@ -71,7 +71,7 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	return err
 }
 
-// followVerification asks for a run until it has ended. It returns the findings so far with an error too.
+// followVerification polls a `tier verify` run until it has ended. It returns the findings so far with an error too.
 func followVerification(ctx context.Context, c *client.Flags, query url.Values) (verify.Report, error) {
 	bar := progress.Start(os.Stderr, "object", 0)
 	defer bar.Stop()

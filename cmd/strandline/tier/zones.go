@@ -11,10 +11,10 @@ import (
 	"strandline/tiering/billing"
 )
 
-// NoZones explains a status page without traffic between zones.
+// NoZonesText is printed if the tier's status has no traffic between zones.
 const NoZones = "traffic between zones is not counted: that needs brokers with a broker.rack, of this release or a later one"
 
-// zoneTopicsMax is how many topics the text lists.
+// zoneTopicsMax is how many topics the table of cross-zone traffic lists.
 const zoneTopicsMax = 20
 
 func printZones(w io.Writer, z *report.Zones) {

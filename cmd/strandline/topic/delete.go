@@ -28,7 +28,7 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 	return f.Print(result, "deleted topic "+name)
 }
 
-// awaitGone polls until the tier holds no object of a deleted topic and no broker
+// awaitDeletion polls until the tier holds no object of a deleted topic and no broker
 // hosts it. It returns the brokers that could not be asked.
 func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswered, error) {
 	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms")()
@@ -42,7 +42,7 @@ func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswe
 			lone = errors.Is(err, client.ErrNoPage)
 		}
 		if lone {
-			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // it has "deleting" too
+			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // the tier's status has the same "deleting" field
 		}
 		switch _, hosted := sizes.Local[id]; {
 		case err == nil && !f.Stale && !hosted && !slices.Contains(sizes.Deleting, id):

@@ -17,7 +17,7 @@ import (
 	"strandline/admin/usage"
 )
 
-// trafficSpan is how long `topic list --sort traffic` lets the brokers measure.
+// trafficWindow is how long `topic list --sort traffic` lets the brokers measure.
 const trafficSpan = 2 * time.Second
 
 // Orders are the values of --sort. Sizes and traffic put the largest first.

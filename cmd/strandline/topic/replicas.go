@@ -24,7 +24,7 @@ import (
 	"strandline/metadata/placement"
 )
 
-// placed is where one partition is, or is going.
+// placed holds a partition's current replicas, or the target of its reassignment.
 type placed struct {
 	topic     string
 	partition int32
@@ -42,10 +42,10 @@ func (p *placed) lagging() []int32 {
 // complete reports whether every replica is in its place and in sync with a leader.
 func (p *placed) complete() bool { return !p.moving && p.leader >= 0 && len(p.lagging()) == 0 }
 
-// layout is where all partitions of a cluster are.
+// layout holds the replica assignments of all partitions, and the brokers' racks.
 type layout struct {
-	racks      map[int32]string // of the running brokers
-	partitions []*placed        // by topic and number
+	racks      map[int32]string // the rack of each running broker
+	partitions []*placed        // sorted by topic and partition
 }
 
 type partitionName struct {
@@ -132,7 +132,7 @@ func convertIDs[To, From ~int32](ids []From) []To {
 type resize struct {
 	*topicFlags
 	name           string // "" with --all
-	bytesPerSecond int64  // of --rate; 0: no limit
+	bytesPerSecond int64  // the value of --rate; 0: no limit
 	// moved holds the partitions that this run has changed or found moving.
 	moved  map[partitionName]bool
 	failed output.Failures
@@ -213,7 +213,7 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 	return err
 }
 
-// readRoom returns the drained and the cordoned brokers, and the room on the others. Both are
+// readBrokerCapacity returns the drained and the cordoned brokers, and the room on the others. Both are
 // nil if the cluster does not say.
 func readRoom(ctx context.Context, conn *client.Connection) (closed []int32, room placement.Room) {
 	var status report.Cluster
@@ -261,7 +261,7 @@ func (r *resize) plan() (change []*placed, err error) {
 	return change, nil
 }
 
-// whyShort explains why the plan has too few replicas for a partition. An open broker that
+// tooFewBrokersError explains why the plan has too few replicas for a partition. An eligible broker that
 // runs and got none is full.
 func (r *resize) whyShort(p *placed) error {
 	full := slices.DeleteFunc(slices.Sorted(maps.Keys(r.last.racks)), func(id int32) bool {
@@ -295,7 +295,7 @@ func (r *resize) moveLeaders(ctx context.Context) {
 	}
 }
 
-// resized is one line of topic alter --replication-factor.
+// resized is one output row of `topic alter --replication-factor`.
 type resized struct {
 	Topic             string `json:"topic"`
 	ReplicationFactor int    `json:"replicationFactor"`

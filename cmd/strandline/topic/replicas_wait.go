@@ -57,7 +57,7 @@ func (r *resize) await(ctx context.Context) error {
 	return r.checkOutcome()
 }
 
-// pending returns the partitions that have the wanted replicas, but not all copies.
+// pending returns the partitions that are assigned the wanted replicas, but are not fully in sync.
 // That includes a partition that this run had no need to change.
 func (r *resize) pending() []*placed {
 	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *placed) bool { return !r.covers(p) || !r.fits(p) || p.complete() })
@@ -79,12 +79,12 @@ func (r *resize) obstacle(pending []*placed) (why string) {
 	return why
 }
 
-// checkOutcome notices what another client has undone during the wait.
+// checkOutcome fails if another client has undone the change during the wait.
 func (r *resize) checkOutcome() error {
 	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
 		return client.TopicError(r.name, kerr.UnknownTopicOrPartition)
 	}
-	refused := r.failed.Err() != nil // those partitions do not fit either, and are listed
+	refused := r.failed.Err() != nil // refused partitions also have the wrong factor, but are already reported
 	for _, p := range r.last.partitions {
 		if r.covers(p) && !r.fits(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
 			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", output.Counted(int64(len(p.replicas)), "replica")))
@@ -99,7 +99,7 @@ type replicaName struct {
 	broker int32
 }
 
-// sizesMax is how long a poll waits for the brokers' sizes.
+// replicaSizesTimeout is how long a poll waits for the brokers' sizes.
 const sizesMax = 3 * time.Second
 
 // sizes returns the bytes of the partitions' replicas, from the brokers that answer.
@@ -139,7 +139,7 @@ func newCopying(pending []*placed, now time.Time) *copying {
 	return c
 }
 
-// observe takes one poll. It returns the bytes that lagging replicas lack beside their
+// observe records the result of one poll. It returns the bytes that lagging replicas lack beside their
 // leaders. That is an upper limit, since tiered segments are not copied.
 func (c *copying) observe(pending []*placed, sizes map[replicaName]int64, now time.Time) (missing int64) {
 	lagging := 0

@@ -123,7 +123,7 @@ func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) erro
 	return f.Print(map[string]any{"topic": name}, "altered topic "+name)
 }
 
-// waitLimit bounds a wait for the cluster's background work by an explicit --timeout.
+// withWaitTimeout bounds a wait for the cluster's background work by an explicit --timeout.
 func (f *topicFlags) waitLimit(ctx context.Context) (context.Context, context.CancelFunc) {
 	if f.forever {
 		return context.WithCancel(ctx)

@@ -108,7 +108,7 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 	return a.throughCoordinator(ctx, conn, open[i].Owner)
 }
 
-// throughCoordinator moves the abort on, given the id's present state. It never touches
+// abortViaCoordinator takes the abort's next step, given the transactional id's state. It never touches
 // a later transaction that it sees.
 func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
 	if a.target == nil {
@@ -124,7 +124,7 @@ func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connecti
 	}
 	if d.StartTimestamp != a.target.StartTimestamp || d.State == ops.Empty {
 		if !a.fenced {
-			a.marker = nil // it may be that of a later transaction
+			a.marker = nil // the next marker may belong to a later transaction
 		}
 		d.State = a.marker.outcome(ctx, a.Flags)
 	}
@@ -159,7 +159,7 @@ func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.Describe
 	return ops.ErrorOf(d.TxnID, err)
 }
 
-// onPartition writes the abort marker of a hanging transaction.
+// writeAbortMarker writes the abort marker of a hanging transaction.
 func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t ops.OpenTxn) error {
 	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.Owner.TxnID, ProducerID: t.ProducerID, Partitions: []ops.TopicPartition{{Topic: t.Topic, Partition: t.Partition}}}
 	if a.dryRun {

@@ -12,10 +12,10 @@ import (
 	ops "strandline/admin/txn"
 )
 
-// markerSearchMax bounds each part of the search for a marker. An abort works without it.
+// markerSearchTimeout bounds each part of the search for a marker. An abort works without it.
 const markerSearchMax = 5 * time.Second
 
-// markerPlace is a position in a log after which an open transaction's marker will appear.
+// markerSearch is a position in a log after which an open transaction's marker will appear.
 // The coordinator forgets how a transaction ended when it fences the producer, so only
 // the marker shows whether a commit came first.
 type markerPlace struct {
@@ -23,7 +23,7 @@ type markerPlace struct {
 	producer, offset int64
 }
 
-// markerPlaceOf returns nil if no partition that answers has records of the transaction.
+// newMarkerSearch chooses where to look for d's marker. It returns nil if no reachable partition has records of d.
 func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) *markerPlace {
 	ctx, cancel := context.WithTimeout(ctx, min(markerSearchMax, conn.Flags.Timeout/4))
 	defer cancel()
@@ -38,7 +38,7 @@ func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.Describe
 	return nil
 }
 
-// outcome returns txnCompleteAbort, txnCompleteCommit, or "" if it finds no marker.
+// outcome returns CompleteAbort, CompleteCommit, or "" if it finds no marker.
 func (m *markerPlace) outcome(ctx context.Context, c *client.Flags) string {
 	if m == nil {
 		return ""

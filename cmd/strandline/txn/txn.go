@@ -29,7 +29,7 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// oneTxnID requires exactly one transactional id.
+// requireOneTxnID requires exactly one transactional id.
 func oneTxnID(cmd *cobra.Command, args []string) error {
 	if slices.Contains(args, "") {
 		return usage.Errorf("want a transactional id that is not empty")

@@ -33,7 +33,7 @@ const setHelp = `Create a user, or replace its password, for SCRAM-SHA-256 and S
 The password comes from --password-file, else from a prompt or standard input.
 A line break at its end is dropped.`
 
-// Command returns the family's root.
+// Command returns `strandline user` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "user", Short: "Create, list and delete SCRAM users", Long: userHelp})
 	c.AddTo(cmd)
@@ -41,7 +41,7 @@ func Command(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// oneName never repeats its arguments, because a second one may be a password.
+// requireOneName requires exactly one user name. Its error omits the arguments, as a second one may be a password.
 func oneName(_ *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
 		return usage.Errorf("want one user name; a password is never an argument")
@@ -80,7 +80,7 @@ func newSet(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// setPassword takes a request for each mechanism, because Kafka allows one change per user.
+// setPassword sends one request per SCRAM mechanism, because Kafka allows one change per user in a request.
 func setPassword(ctx context.Context, conn *client.Connection, name, password string, iterations int32) error {
 	for i, m := range access.Mechanisms() {
 		salt := access.NewSalt()
