@@ -6,5 +6,5 @@
 //
 // Files: tls-overrides.json in metadata.log.dir.
 //
-// Goroutines: one, which the function that Follow returns ends.
+// Goroutines: one, which Follow starts and its stop function ends.
 package dynamicconfig

@@ -2,7 +2,7 @@
 // an incarnation, sends heartbeats, learns when it is unfenced, and asks to be
 // shut down. At a stop, it hands its partitions over without failing their clients.
 //
-// Owns: machine, the pure rules that choose the next request and interpret
+// Owns: stateMachine, the pure rules that choose the next request and interpret
 // responses, the lease, and Lifecycle, which sends the requests. HandOver runs the steps
 // of an orderly stop, and WriteGate holds writes back during them. A step that fails or
 // runs out of time does not prevent the stop. Leadership says what this broker is sure to lead.

@@ -14,10 +14,10 @@ import (
 const (
 	drainMax   = 100 * time.Millisecond // for followers to copy the last appends
 	resignMax  = 3 * time.Second        // for the controller to move the leaders
-	spreadMax  = 50 * time.Millisecond  // for the other brokers to learn of it
-	pauseMax   = 500 * time.Millisecond // for which writes wait for these three
+	spreadMax  = 50 * time.Millisecond  // for the other brokers to learn the new leaders
+	pauseMax   = 500 * time.Millisecond // the longest that writes are held back during a handover
 	lingerMax  = 600 * time.Millisecond // for clients to turn to the new leaders
-	lingerIdle = 150 * time.Millisecond // of silence, which ends that wait
+	lingerIdle = 150 * time.Millisecond // this long without a request ends the wait for clients
 )
 
 // HandOver passes this node's duties to others while it still answers clients. Writes

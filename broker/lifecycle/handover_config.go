@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// HandoverConfig holds the parts of one broker. All fields are required.
+// HandoverConfig holds what HandOver and Leadership need of a broker. All fields are required.
 type HandoverConfig struct {
 	Self     cluster.BrokerID
 	Metadata Metadata
-	Replicas iter.Seq[Replica] // the open ones, at the time of each iteration
+	Replicas iter.Seq[Replica] // the replicas that are open at the time of each iteration
 	Roles    Roles
 	Disks    Disks
 	Logger   *slog.Logger

@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// roleMax is how long after a change of the image a request may wait for a replica
+// roleChangeTimeout is how long after a change of the image a request may wait for a replica
 // to take its new role.
 const roleMax = 250 * time.Millisecond
 
-// Leadership follows this broker's place in a cluster. It implements api.Leadership.
+// Leadership says which partitions this broker is sure to lead. It implements api.Leadership.
 type Leadership struct {
 	Lease
 	cfg     HandoverConfig
@@ -48,7 +48,7 @@ func (s *Leadership) Hung() bool {
 	return s.cfg.Disks.Condition() == cluster.Unfit && s.cfg.Metadata.Image().Clustered()
 }
 
-// Blocked reports whether an append to a partition would then wait for that disk.
+// Blocked reports whether an append to a partition would wait for a hung disk.
 func (s *Leadership) Blocked(tp cluster.TopicPartition) bool {
 	if !s.Hung() {
 		return false
@@ -74,7 +74,7 @@ func (s *Leadership) AwaitRole(tp cluster.TopicPartition) bool {
 	return s.cfg.Roles.AwaitLeadership(ctx, tp) && s.Leads(tp)
 }
 
-// Ready is the part of readiness that only a cluster has.
+// Ready runs the readiness checks that apply only to a broker in a cluster.
 func (s *Leadership) Ready() (bool, []string) {
 	for replica := range s.cfg.Replicas {
 		tp := replica.TopicPartition()

@@ -16,7 +16,7 @@ import (
 type lease struct {
 	session time.Duration
 	until   time.Time
-	// harmless holds, after until, how long each other broker cannot have taken over.
+	// harmless extends an expired lease: the time until which each other broker cannot have become leader.
 	harmless map[cluster.BrokerID]time.Time
 }
 
@@ -50,7 +50,7 @@ func (s lease) covers(img *image.Image, p *image.Partition, self cluster.BrokerI
 // Leads reports whether this broker leads a partition and can still be sure of it.
 // It takes no lock and does not allocate.
 func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
-	s := l.lease.Load() // before the image, which is then at least as new
+	s := l.lease.Load() // load the lease first, so that the image is at least as new
 	img := l.cfg.Cluster.Image()
 	_, p, ok := img.Partition(tp)
 	return ok && p.Leader == l.cfg.Registration.Broker && s.covers(img, p, p.Leader, time.Now())
@@ -103,7 +103,7 @@ func (l *Lifecycle) DisksChanged() {
 	l.Poke()
 }
 
-// keepWitnesses asks the other nodes while heartbeats go unanswered.
+// pollWitnesses asks the other nodes to vouch for this broker's lease while heartbeats go unanswered.
 func (l *Lifecycle) keepWitnesses() {
 	next := time.Now()
 	for chans.Sleep(l.ctx, time.Until(next)) {

@@ -66,7 +66,7 @@ type Lifecycle struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	lease  atomic.Pointer[lease]
-	poke   chan struct{} // cap 1: look again at once
+	poke   chan struct{} // cap 1; asks for the next heartbeat at once
 
 	unreached atomic.Pointer[[]cluster.BrokerID]
 
@@ -77,7 +77,7 @@ type Lifecycle struct {
 	activate sync.Once
 }
 
-// Start begins to register.
+// Start begins to register the broker with the controller, in the background.
 func Start(cfg Config) *Lifecycle {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -125,7 +125,7 @@ func (l *Lifecycle) run() {
 	}
 }
 
-// step sends one request and takes its answer in.
+// step sends one registration or heartbeat and handles the response.
 func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.condition(), Unreached: l.Unreached()}
 	if l.cfg.Cordoned != nil {
@@ -171,14 +171,14 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	switch {
 	case err != nil:
 	case beat.Condition != l.condition():
-		wait = 0 // the controller acts on an outdated one
+		wait = 0 // report the changed condition at once, since the controller acts on the old one
 	case beat.Condition == cluster.Unfit && l.Phase() == Fenced:
-		wait = l.cfg.HeartbeatEvery // hurrying would not unfence it
+		wait = l.cfg.HeartbeatEvery // faster heartbeats would not unfence the broker
 	}
 	return wait, true
 }
 
-// noteLocked logs a phase change and wakes the waiters.
+// onPhaseChangeLocked logs a phase change and wakes the waiters.
 func (l *Lifecycle) noteLocked(before Phase) {
 	if l.machine.phase == before {
 		return
@@ -192,7 +192,7 @@ func (l *Lifecycle) noteLocked(before Phase) {
 	l.changed = make(chan struct{})
 }
 
-// Phase returns where the broker is.
+// Phase returns the broker's current lifecycle phase.
 func (l *Lifecycle) Phase() Phase {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
 const missedPingsMax = 2
 
-// keepLinks pings the other unfenced brokers four times in a session. Replication cannot
+// pingBrokers pings the other unfenced brokers four times in a session. Replication cannot
 // tell as much: it stops dialling a broker that has lost its partitions, and would not
 // notice that the link is back.
 func (l *Lifecycle) keepLinks() {

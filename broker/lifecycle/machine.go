@@ -17,7 +17,7 @@ var (
 	ErrNotRegistered = errors.New("the broker could not register")
 )
 
-// Phase is where a broker is in its life.
+// Phase is a broker's state between registration and shutdown.
 type Phase int8
 
 // Phases, in order; Fenced and Running alternate.
@@ -26,7 +26,7 @@ const (
 	Fenced                   // registered, serves nothing
 	Running                  // unfenced
 	Stopping                 // asks to be shut down
-	Stopped                  // may go, or failed
+	Stopped                  // the controller has allowed the shutdown, or the broker has failed
 )
 
 func (p Phase) String() string {
@@ -48,10 +48,10 @@ type machine struct {
 	leased         bool
 
 	phase    Phase
-	began    time.Time // of the registration
+	began    time.Time // when registration began
 	epoch    cluster.BrokerEpoch
 	stopping bool
-	failures int // in a row
+	failures int // consecutive failed requests
 	fatal    error
 }
 
@@ -62,7 +62,7 @@ func newMachine(cfg Config, now time.Time) *machine {
 	}
 }
 
-// next returns the request to send, nil in phase Stopped. beat has the broker's news.
+// next returns the request to send, or nil in phase Stopped. beat holds the state to report in a heartbeat.
 func (m *machine) next(beat request.Heartbeat) request.Request {
 	switch m.phase {
 	case Stopped:
@@ -78,7 +78,7 @@ func (m *machine) next(beat request.Heartbeat) request.Request {
 	return beat
 }
 
-// answered takes an answer in and returns how long to wait before the next
+// answered applies the controller's response and returns how long to wait before the next
 // request.
 func (m *machine) answered(result request.Result, err error, now time.Time) time.Duration {
 	if err != nil {
@@ -117,8 +117,8 @@ func (m *machine) beat(r request.HeartbeatResult) {
 	}
 }
 
-// refused decides about an error: a node id that another process has is waited
-// for (a former process may still be going), anything else is retriable.
+// refused handles a failed request and returns the pause before the next. If another
+// process has the node id, the broker waits, since its predecessor may still be stopping.
 func (m *machine) refused(err error, now time.Time) time.Duration {
 	switch {
 	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:

@@ -47,7 +47,7 @@ func (t *WriteGate) Leave() {
 	}
 }
 
-// pause holds new writes back until resume is called, for pauseMax at most.
+// pause holds new writes back until resume is called, for writePauseMax at most.
 func (t *WriteGate) pause() (resume func()) {
 	p := &pause{resumed: make(chan struct{}), left: make(chan struct{}, 1)}
 	t.paused.Store(p)

@@ -14,7 +14,7 @@ var levels = map[string]slog.Level{
 	"INFO":  slog.LevelInfo,
 	"WARN":  slog.LevelWarn,
 	"ERROR": slog.LevelError,
-	"FATAL": slog.LevelError + 4, // no line has it
+	"FATAL": slog.LevelError + 4, // nothing is logged at this level
 }
 
 // Parse returns the level of a name in upper case.

@@ -11,7 +11,7 @@ import (
 type PendingAck struct {
 	done chan struct{}
 	err  error
-	need int // queues that it is still in
+	need int // how many ack queues still hold this ack
 }
 
 // Done is closed when the outcome is known.
@@ -39,13 +39,12 @@ func (c *PendingAck) resolve(err error) {
 	close(c.done)
 }
 
-// ackQueue holds acks by the offset that they wait for. Appends arrive in
-// offset order, duplicates may come later. Its bound is the bound on requests in
-// flight.
+// ackQueue holds pending acks by the offset that they wait for. Appends arrive in offset
+// order, but duplicates may come later. The limit on requests in flight bounds its length.
 type ackQueue struct{ waiting []waitingAck }
 
 type waitingAck struct {
-	next cluster.Offset // exclusive: resolved once the bound reaches it
+	next cluster.Offset // the end offset (exclusive) that must be flushed or replicated
 	ack  *PendingAck
 }
 
@@ -85,8 +84,8 @@ func (p *Partition) failAcksLocked(err error) {
 	p.mu.flusherDone.failAll(err)
 }
 
-// awaitLocked returns an ack that is done once everything below next is as
-// durable as acks ask, or nil where it is already.
+// pendingAckLocked returns an ack that completes once all records below next are as durable as
+// acks requires, or nil if they already are.
 func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil

@@ -44,9 +44,9 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	return result, p.afterAppend(req, result, rolled, settings), nil
 }
 
-// afterAppend advances the watermarks after an append and says what it waits for;
-// writeMu is held. The flusher is started where the append must be synced, and
-// where it sealed a segment, which otherwise cannot leave for the tier.
+// afterAppend advances the watermarks and returns the append's pending ack, if any;
+// writeMu is held. It starts the flusher if the append must be synced, or if it sealed a
+// segment, which cannot be uploaded before a sync.
 func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled bool, settings *config.Topic) *PendingAck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +63,7 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	if !req.FlushLater {
 		ack = p.awaitLocked(req.RequiredAcks, result.LastOffset+1, due)
 	}
-	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after admit
+	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
 		p.advanceLocked(r)
 	}
 	if due && unflushed > 0 || rolled {
@@ -104,7 +104,7 @@ func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
 	return fmt.Errorf("%s: %w: %d, here %d", p.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
 }
 
-// admit runs the checks that do not depend on the records.
+// admit runs the checks of an append that do not depend on its records.
 func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) error {
 	if err := p.Withheld(); err != nil {
 		return err
@@ -199,8 +199,8 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	return result, info.Rolled, nil
 }
 
-// checkProducers checks every batch against its producer's state. Only an append
-// of a single batch can be a duplicate: nothing else may be answered for it.
+// checkProducers checks every batch against its producer's state. Only an append of a
+// single batch can be reported as a duplicate.
 func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (producerstate.Verdict, error) {
 	var verdict producerstate.Verdict
 	for rest := req.Records; len(rest) > 0; {

@@ -24,15 +24,15 @@ func (p *Partition) NeedsBackfill() bool {
 	return p.catalogStart() < min(p.log.LocalStartOffset(), p.remoteEnd())
 }
 
-// Backfill copies those records from the tier to the front of the local log, in any
-// role, and all or none. Appends and reads go on. It fails with locallog.ErrSourceChanged
-// if the log or its settings changed under the copy.
+// Backfill copies the records that only the tier has to the front of the local log,
+// atomically and in any role. Appends and reads go on. It fails with locallog.ErrSourceChanged
+// if the log or its settings changed during the copy.
 func (p *Partition) Backfill(ctx context.Context) error {
 	from, local := p.catalogStart(), p.log.LocalStartOffset()
 	var prefix *locallog.Prefix
 	defer func() {
 		if prefix != nil {
-			_ = prefix.Abort() // the next Open removes what is left
+			_ = prefix.Abort() // the next locallog.Open removes leftover files
 		}
 	}()
 	var batches []byte
@@ -73,7 +73,7 @@ func (p *Partition) Backfill(ctx context.Context) error {
 func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluster.Offset) (_ []byte, next cluster.Offset, err error) {
 	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{Offset: from, Bound: bound, MaxBytes: backfillStepBytes, MinOneBatch: true})
 	switch {
-	case errors.Is(err, ErrOffsetOutOfRange): // retention was faster
+	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
 		return dst, from, locallog.ErrOvertaken
 	case err != nil:
 		return dst, from, p.remoteError(ctx, err)

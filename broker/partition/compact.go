@@ -29,13 +29,13 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
-	if p.settings.Load().Tiered { // P15
+	if p.settings.Load().Tiered { // a tiered topic's log is never compacted (P15)
 		return locallog.ErrOvertaken
 	}
 	return p.install(rw, removedBelow)
 }
 
-// install publishes a rewrite; structure is held.
+// install swaps compacted segments into the log; the structure lock is held.
 func (p *Partition) install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()

@@ -19,7 +19,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return &scratch{} }}
 
-// scratchBytesMax is the largest buffer that a scratch keeps.
+// appendBufferBytesMax is the size of the largest buffer that returns to the pool.
 const scratchBytesMax = 4 << 20
 
 func (s *scratch) free() {
@@ -35,19 +35,18 @@ func (s *scratch) free() {
 // conformed is a validated append in the format and codec to be stored.
 type conformed struct {
 	records                []byte
-	upgraded, recompressed int // records
+	upgraded, recompressed int // counts of records
 }
 
-// former brings appends into their stored form.
+// former validates produced batches and converts them to their stored format and codec.
 type former struct {
-	name string // of the partition, for messages
+	name string // the partition's name, for error messages
 	now  func() time.Time
 }
 
-// conform checks each batch and brings it into its stored form. Message sets of
-// the old formats become batches. A batch is compressed anew if it is irregular
-// or the topic wants another codec. Other batches are not copied. The result is
-// valid until the scratch is freed.
+// conform checks each batch and converts it to its stored form. Message sets of the old
+// formats become batches. A batch is recompressed if it is irregular or the topic wants
+// another codec. Other batches are not copied. The result is valid until s is freed.
 func (f former) conform(req AppendRequest, settings *config.Topic, s *scratch) (conformed, error) {
 	rules := recordbatch.Rules{
 		KeysRequired:    settings.CleanupPolicy.Compact(),
@@ -125,8 +124,8 @@ func (f former) examine(records []byte, settings *config.Topic, rules *recordbat
 	return conformed{records: s.stored, recompressed: int(b.RecordCount())}, f.tooLarge(len(s.stored), settings)
 }
 
-// upgrade makes batches of a message set, with the set's codec where the topic
-// wants the producer's. A set whose records fit no single batch becomes several.
+// upgrade converts a v0 or v1 message set to batches, several if one is too small. With
+// compression.type=producer they keep the set's codec.
 func (f former) upgrade(set []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
 	var (
 		up  recordbatch.Upgraded
@@ -197,7 +196,7 @@ func (f former) tooLarge(bytes int, settings *config.Topic) error {
 	return nil
 }
 
-// examineOne checks a batch and, for CreateTime, corrects a header that claims
+// validateBatch checks a batch and, for CreateTime, corrects a header that claims
 // another highest timestamp than the records have.
 func examineOne(b recordbatch.Batch, rules *recordbatch.Rules) (recordbatch.Findings, error) {
 	found, err := b.Examine(*rules)

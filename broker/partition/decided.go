@@ -12,8 +12,8 @@ import (
 type LogState struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Leading     bool // this replica leads under LeaderEpoch
-	// LogStartOffset <= HighWatermark <= LogEndOffset, as of one moment or
-	// between moments in which each only rose.
+	// LogStartOffset <= HighWatermark <= LogEndOffset always holds, although the three may
+	// have been read at different moments.
 	LogStartOffset cluster.Offset
 	HighWatermark  cluster.Offset
 	LogEndOffset   cluster.Offset
@@ -40,8 +40,8 @@ func (p *Partition) LogState() LogState {
 	}
 }
 
-// EpochAt returns the leader epoch of the record at an offset of the log, false
-// where it has none there.
+// EpochAt returns the leader epoch of the record at an offset, or false if the log has
+// none there.
 func (p *Partition) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 	if o < p.log.StartOffset() || o >= p.log.EndOffset() {
 		return cluster.NoLeaderEpoch, false
@@ -49,10 +49,9 @@ func (p *Partition) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 	return p.log.EpochAt(o)
 }
 
-// ReadDecided appends to dst whole batches of the local log from the one that
-// reaches past an offset on, below the high watermark, whatever this replica's
-// role is: at most maxBytes, but one batch where there is one. It fails with
-// ErrOffsetOutOfRange outside the log.
+// ReadDecided appends whole local batches below the high watermark to dst, in any role. It
+// starts with the batch that holds or follows from. It reads at most maxBytes, but at
+// least one batch if there is any. It fails with ErrOffsetOutOfRange outside the log.
 func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error) {
 	if err := p.online(); err != nil {
 		return dst, err

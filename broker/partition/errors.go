@@ -18,7 +18,7 @@ var (
 	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
 	// ErrOffsetOutOfRange: below LogStartOffset or past the end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrPastEnd is the ErrOffsetOutOfRange of an offset that a later leader may have.
+	// ErrPastEnd is ErrOffsetOutOfRange for an offset past this log's end, which a later leader may have.
 	ErrPastEnd = fmt.Errorf("%w", ErrOffsetOutOfRange)
 	// ErrMovedToTier: a follower asked for an offset that only the remote tier has.
 	ErrMovedToTier = errors.New("offset moved to the remote tier")
@@ -54,26 +54,26 @@ var (
 	// ErrUnverified: a batch would open a transaction without a valid guard. Nothing
 	// was appended, and the batch may be verified again.
 	ErrUnverified = errors.New("unverified transaction")
-	// ErrSendAgain: a batch of a bucket topic may have been overtaken. Nothing was appended.
+	// ErrSendAgain: a batch of a bucket topic may have arrived out of order. Nothing was appended.
 	ErrSendAgain = producerstate.ErrSendAgain
 	// ErrCoordinatorFenced: a marker of a former transaction coordinator.
 	ErrCoordinatorFenced = errors.New("fenced transaction coordinator")
 	// ErrNotEnoughReplicas: the in-sync set is below min.insync.replicas, and
 	// nothing was appended.
 	ErrNotEnoughReplicas = errors.New("not enough in-sync replicas")
-	// ErrNotEnoughReplicasAfterAppend: the same, found after the append.
+	// ErrNotEnoughReplicasAfterAppend: the ISR fell below min.insync.replicas after the append.
 	ErrNotEnoughReplicasAfterAppend = errors.New("not enough in-sync replicas after the append")
 	// ErrPolicyViolation: records of a topic that does not delete cannot be
 	// deleted by offset.
 	ErrPolicyViolation = errors.New("the topic's cleanup.policy does not delete")
-	// ErrDiskFull: the log directory has no room; see Shortage.
+	// ErrDiskFull: the log directory has no room; see DiskShortage.
 	ErrDiskFull = errors.New("the disk is full")
 	// ErrWithheld: Config.Withheld forbids appends and deletions for now.
 	ErrWithheld = errors.New("the partition takes no writes")
 	// ErrStorage: the log failed or is corrupt; the replica is offline.
 	ErrStorage = errors.New("log storage failed")
-	// ErrRemoteTimeout: a remote read outlived its context; it goes on into
-	// the cache.
+	// ErrRemoteTimeout: a remote read outlived its context. The download continues into the
+	// cache.
 	ErrRemoteTimeout = errors.New("remote read still under way")
 	// ErrRemote: the remote tier failed; retriable.
 	ErrRemote = errors.New("remote tier failed")

@@ -9,8 +9,8 @@ func (p *Partition) floor() cluster.Offset {
 		return 0
 	}
 	floor := p.cfg.Remote.Floor(p.cfg.TopicPartition)
-	// If no import covered this log, objects may hold values whose tombstones it has
-	// lost. A reader must then get all offsets below those from one of the two (P15).
+	// Unless this log was imported, the tier may hold values whose tombstones the log has lost.
+	// All offsets below those tombstones must then be read from one source, log or tier (P15).
 	switch lost := p.log.CompactedTombstonesBelow(); {
 	case lost <= floor || !p.continuesTier():
 		return floor

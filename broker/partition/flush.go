@@ -16,7 +16,7 @@ func (p *Partition) FlushSoon() {
 // current sync may have begun before this append.
 func (p *Partition) flushLocked() { p.dueLocked(true) }
 
-// dueLocked records that a sync is due. With start it starts the flusher. Without,
+// markFlushDueLocked records that a sync is due. With start it starts the flusher. Without,
 // the sync is left to a running flusher or to FlushAppended.
 func (p *Partition) dueLocked(start bool) {
 	if p.mu.closed || p.online() != nil {
@@ -53,7 +53,7 @@ func (p *Partition) syncEarlyLocked(appended int) {
 	}
 }
 
-// boardLocked makes the caller the flusher; false: there is one.
+// becomeFlusherLocked makes the caller the flusher. It returns false if one is already running.
 func (p *Partition) boardLocked() bool {
 	if p.mu.flushing {
 		return false

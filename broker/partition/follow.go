@@ -26,16 +26,16 @@ type FetchPosition struct {
 	Bucket bool
 }
 
-// Fetched is a leader's answer without an error or a divergence.
+// Fetched is a leader's fetch response for one partition, without an error or a divergence.
 type Fetched struct {
-	LeaderEpoch cluster.LeaderEpoch // as asked
-	Offset      cluster.Offset      // as asked
+	LeaderEpoch cluster.LeaderEpoch // the epoch in the fetch request
+	Offset      cluster.Offset      // the offset in the fetch request
 	// Records holds batches, of which the last may be cut off. They are not kept.
 	Records         []byte
 	HighWatermark   cluster.Offset
 	LogStartOffset  cluster.Offset
-	TombstonesBelow cluster.Offset // see ReadResult
-	Boundaries      []Boundary     // none from a leader of an earlier release
+	TombstonesBelow cluster.Offset // the leader may have removed tombstones below this offset
+	Boundaries      []Boundary     // where the leader's segments start; earlier releases send none
 }
 
 // FetchPosition returns false unless the replica is online and follows a leader. It
@@ -158,8 +158,8 @@ func (p *Partition) uncompared(f Fetched) bool {
 	return ok && epoch < f.LeaderEpoch
 }
 
-// alignAndAppend handles uncompared records, removed tombstones (P10) and a first batch
-// that begins below the log's end. The locks of restructure are held.
+// alignAndAppend appends after handling an unverified tail, removed tombstones (P10) or a
+// first batch that begins below the log's end. It runs inside restructureAsFollower.
 func (p *Partition) alignAndAppend(f Fetched) error {
 	if f.Offset != p.log.EndOffset() {
 		return nil
@@ -224,9 +224,9 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 	if len(batches) == 0 {
 		return false, nil
 	}
-	// Internal topics may use the reserve, as they do on the leader.
+	// Internal topics may use the reserved disk space, as they do on the leader.
 	if p.cfg.DiskFull != nil && p.cfg.DiskFull() && !cluster.InternalTopic(p.cfg.Topic) {
-		// So may markers. They release the uploads and compactions that free the disk.
+		// Transaction markers may use the reserved space: they unblock uploads and compaction, which free the disk.
 		if batches = leadingMarkers(batches); len(batches) == 0 {
 			return false, p.diskFull()
 		}

@@ -43,7 +43,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	// An electable follower has every record below the high watermark, so it has
 	// missed no tombstone and must not start over (P10).
 	if !electable {
-		// A bound that rose during the read says nothing about the bytes at hand.
+		// If compaction removed tombstones during the read, the new bound does not describe the bytes read.
 		if result.TombstonesBelow = p.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
 			result.Release()
 			result.Bytes, result.NextOffset = 0, req.Offset
@@ -55,7 +55,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	return result, nil
 }
 
-// fetchedBy records a fetch that does not diverge. It reports whether the controller
+// recordFollowerFetch records a fetch that does not diverge. It reports whether the controller
 // could elect that follower.
 func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offset) (electable bool, err error) {
 	p.mu.Lock()
@@ -92,13 +92,13 @@ func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offse
 	return electable, nil
 }
 
-// admitFetch checks that a fetch proves what its follower holds.
+// validateFollowerFetch checks that the fetch offset can be trusted as the follower's progress.
 func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) error {
 	if (!f.known || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
 		if epoch, _ := p.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
 			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d", p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
 		}
-		f.known = false // another incarnation
+		f.known = false // the follower has another broker epoch now
 	}
 	b := p.bounds()
 	// An empty log has no epoch to compare. If it starts after this one, an unclean

@@ -47,11 +47,11 @@ func (p *Partition) Prepare(req AppendRequest) (Prepared, error) {
 	return Prepared{Records: bytes.Clone(form.records), Arrival: at, Upgraded: form.upgraded, Recompressed: form.recompressed}, err
 }
 
-// checkWay applies the rules for a batch that may have been overtaken on its way (P17, P18);
+// checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18);
 // writeMu is held.
 func (p *Partition) checkWay(req *AppendRequest, b recordbatch.Batch) error {
 	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() && !planted.On(planted.BatchAfterItsMarker) {
-		// Markers from before this tenure may be known only from a snapshot.
+		// Markers from before this leadership may be known only from a snapshot.
 		afterMarker := max(p.role.Load().epochStart, p.log.Producers().AfterMarker(b.ProducerID()))
 		if p.sharedUntil(f.Arrival) < afterMarker {
 			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d", producerstate.ErrSendAgain, b.ProducerID())
@@ -63,7 +63,7 @@ func (p *Partition) checkWay(req *AppendRequest, b recordbatch.Batch) error {
 	return p.newcomers.Check(p.log.Producers(), b, p.cfg.Now())
 }
 
-// sharedUntil returns up to where the receiver's log was equal to this one, or NoOffset.
+// commonPrefixEnd returns the offset up to which the forwarding broker's log matched this log, or NoOffset.
 func (p *Partition) sharedUntil(a Arrival) cluster.Offset {
 	if a.LastEpoch < 0 {
 		return a.End

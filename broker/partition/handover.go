@@ -2,7 +2,7 @@ package partition
 
 import "strandline/internal/cluster"
 
-// handOverSealed is where a segment passes from the local log to the tier. It calls
+// offerSealedForUpload is where a segment passes from the local log to the tier. It calls
 // Config.OnOffer once for each roll, as soon as the sealed segment is flushed (I6).
 // The archive then asks Archivable and uploads on its own goroutines, so a slow
 // store never delays the flusher.
@@ -16,8 +16,8 @@ func (p *Partition) handOverSealed() {
 	}
 }
 
-// offerAgainLocked has the flusher repeat the last offer, if a transaction held that
-// segment back and the last stable offset has now passed it.
+// repeatUploadOfferLocked has the flusher offer the last sealed segment for upload again, if an
+// open transaction held it back and the last stable offset has now passed it.
 func (p *Partition) offerAgainLocked(wasStable, stable cluster.Offset) {
 	if end := cluster.Offset(p.offered.Load()); wasStable < end && end <= stable {
 		p.offered.Store(0)

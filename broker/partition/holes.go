@@ -7,7 +7,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// localFrom returns the first offset that is read from the local log. That is
+// firstLocalReadOffset returns the first offset that is read from the local log. That is
 // LocalLogStartOffset or the floor, unless a later segment was lost and the tier has it.
 func (p *Partition) localFrom() cluster.Offset {
 	from := max(p.log.LocalStartOffset(), p.floor())
@@ -24,7 +24,7 @@ func (p *Partition) localFrom() cluster.Offset {
 	return from
 }
 
-// notFound is the error of a read that found its offset in neither tier. Inside the
+// offsetNotFoundError is the error of a read that found its offset in neither tier. Inside the
 // log it is retriable: ErrOffsetOutOfRange would make the consumer reset its position.
 func (p *Partition) notFound(offset cluster.Offset) error {
 	if b := p.bounds(); offset < b.start || offset > b.end {
@@ -43,7 +43,8 @@ func (p *Partition) reportHole() {
 	}
 }
 
-// ChangedRange is locallog.ChangedRange for a closed replica, which does not need what the tier has.
+// ChangedRange returns the offsets that a closed replica lost through changed files,
+// ignoring those in the tier.
 func (p *Partition) ChangedRange() (locallog.Missing, error) {
 	return p.log.log.Load().ChangedRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

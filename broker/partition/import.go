@@ -27,7 +27,7 @@ func (p *Partition) importing() bool {
 	return p.cfg.Remote != nil && p.cfg.Remote.Importing(p.cfg.TopicPartition)
 }
 
-// offerImport wakes the archive of a leader that may have to begin an import.
+// offerImport wakes the archiver if this leader may have to upload a locally compacted log.
 func (p *Partition) offerImport() {
 	if p.cfg.OnOffer == nil || !p.role.Load().leading || !p.settings.Load().Tiered {
 		return

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// proposeAgain is the pause after a failed proposal, and expandAgain the pause
+	// proposalBackoff is the pause after a failed proposal, and isrExpandBackoff the pause
 	// before the next one may add a replica.
 	proposeAgain = 100 * time.Millisecond
 	expandAgain  = 500 * time.Millisecond
-	// lostAfter is how long a member may fetch below the high watermark. One such
-	// fetch may be a late duplicate. If it goes on, the member has lost records.
+	// belowWatermarkTimeout is how long an ISR member may fetch below the high watermark. One such fetch
+	// may be a late duplicate. If it goes on, the member has lost records.
 	lostAfter = 2 * time.Second
 	// FollowerReadEvery is how often a follower's session must repeat a read that has ReadResult.Again.
 	// The session may add one long poll, which is at most a quarter of the lag time.
@@ -27,13 +27,13 @@ type follower struct {
 	// under the current partition epoch added it, so the controller may have too.
 	inSync, proposed bool
 
-	// known says that it has fetched, under this broker epoch and with these offsets.
+	// known says that the follower has fetched, with the broker epoch and offsets below.
 	known      bool
 	epoch      cluster.BrokerEpoch
 	start, end cluster.Offset
 
-	// owes was the leader's end offset at owedSince. The periodic check renews both
-	// once the follower has got that far, so a fetch needs no clock.
+	// owes was the leader's end offset at targetSetAt. The periodic check renews both once the
+	// follower has got that far, so a fetch needs no clock.
 	owes      cluster.Offset
 	owedSince time.Time
 
@@ -49,7 +49,7 @@ type follower struct {
 // counts reports whether the high watermark waits for the follower (P8).
 func (f *follower) counts() bool { return f.inSync || f.proposed }
 
-// syncState holds the leader's rules for the ISR. It does no I/O and reads no clock.
+// isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
 // The ISR itself comes only from the image. Even a refused proposal may have a
 // duplicate on its way to the controller, so only a new partition epoch ends the
@@ -61,12 +61,12 @@ type syncState struct {
 	// waiting says that a proposal is unanswered, or accepted and not in the image yet.
 	waiting   bool
 	failedAt  time.Time
-	checkedAt time.Time // of the last call of silent
-	// resting is the outcome of the last call of rest.
+	checkedAt time.Time // when addSilentFollowers last ran
+	// resting says that the last ISR check found nothing that time alone could change.
 	resting bool
 }
 
-// leaderLog holds the leader's offsets.
+// leaderOffsets holds the leader's offsets.
 type leaderLog struct{ start, epochStart, mark, end cluster.Offset }
 
 // eligibility reports whether a broker may join an ISR under a broker epoch.
@@ -92,8 +92,8 @@ func (s *syncState) renew(epoch cluster.LeaderEpoch) {
 	}
 }
 
-// adopt takes the state from the image. It reports how the ISR changed within one
-// leader epoch.
+// adopt takes the replicas and the ISR from the metadata image. It reports how the ISR
+// changed within one leader epoch.
 func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 	if l.LeaderEpoch != s.leaderEpoch {
 		*s = syncState{leaderEpoch: l.LeaderEpoch}
@@ -108,8 +108,8 @@ func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 		switch old := s.find(id); {
 		case old == nil:
 		case old.inSync && !member:
-			shrank = true // only a new fetch brings it back
-		case old.proposed && settled && !member: // refused, perhaps because its replica has failed
+			shrank = true // only a new fetch brings the follower back into the ISR
+		case old.proposed && settled && !member: // the controller refused the follower, whose replica may have failed
 		default:
 			f, grew = *old, grew || member && !old.inSync
 		}
@@ -120,7 +120,7 @@ func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 	return shrank, grew
 }
 
-// replicated returns the offset, at most own, that every counting follower has
+// replicated returns the offset, at most own, that every in-sync or proposed follower has
 // reached. It is NoOffset while one of them has not fetched.
 func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
 	for i := range s.followers {
@@ -135,11 +135,11 @@ func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
 	return own
 }
 
-// lagging updates the followers' clocks and returns the members that must leave.
+// lagging updates each follower's lag and returns those that must leave the ISR.
 func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if s.resting { // it owed nothing in the time without checks
+		if s.resting { // no follower lagged while the checks were suspended
 			f.owedSince = now
 		}
 		if f.end != f.checkedEnd {
@@ -158,8 +158,8 @@ func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) 
 	return late
 }
 
-// rest ends a check. It reports whether time alone changes nothing: no member lacks a record,
-// no other follower could join, and no proposal or copy is under way.
+// rest reports whether ISR checks can be suspended: no member lacks a record, no other
+// follower could join, and no proposal or copy is under way.
 func (s *syncState) rest(log leaderLog) bool {
 	s.resting = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
 		if f.proposed || f.end < f.copyUntil {
@@ -225,7 +225,7 @@ func (s *syncState) failed(leader cluster.LeaderEpoch, partition cluster.Partiti
 	}
 }
 
-// keepsBelow returns a follower that has not confirmed the log start offset and
+// followerBehindLogStart returns a follower that has not confirmed the log start offset and
 // either could be elected or is alive and fetching.
 func (s *syncState) keepsBelow(start cluster.Offset, elr []cluster.BrokerID, eligible eligibility) (cluster.BrokerID, bool) {
 	for i := range s.followers {

@@ -61,10 +61,10 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	return elected
 }
 
-// renew continues a tenure under a later leader epoch; writeMu is held. No other replica
+// renew continues a leadership under a later leader epoch; writeMu is held. No other replica
 // can have led in between, so pending acks, verifications and the ISR's progress stay valid.
 func (p *Partition) renew(old *role, l Leadership) {
-	p.log.AssignEpoch(l.LeaderEpoch) // P3
+	p.log.AssignEpoch(l.LeaderEpoch) // record the epoch before serving under it (P3)
 	p.mu.Lock()
 	p.mu.sync.renew(l.LeaderEpoch)
 	p.mu.Unlock()
@@ -89,7 +89,7 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 	}
 	l := elected.Leadership
 	l.Leader = p.cfg.Self
-	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected halfway through a copy
+	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected while still copying a compacted log
 		if err := p.storage(p.log.log.Load().SetCompactedTombstonesBelow(end)); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 	}
 	p.reportHole()
 	p.verifications = producerstate.Verifications{} // another leader may have written markers
-	// P3: the epoch is in the list before anything is served.
+	// Record the leader epoch before serving under it (P3).
 	p.log.AssignEpoch(l.LeaderEpoch)
 	if err := p.restoreMarkers(state, l.LeaderEpoch); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 		p.FlushSoon()
 	}
 	if len(l.Replicas) > 1 {
-		p.offered.Store(0) // the last leader may have left uploads
+		p.offered.Store(0) // the previous leader may have left segments to upload
 		p.handOverSealed()
 	}
 	p.offerImport()
@@ -156,7 +156,7 @@ func (p *Partition) Resign() {
 	p.setRole(&role{Leadership: l}, true)
 }
 
-// reachLogStart restarts the log at start if it ends before that. The records in
+// restartIfBelowLogStart restarts the log at start if it ends before that. The records in
 // between were durably deleted.
 func (p *Partition) reachLogStart(start cluster.Offset) error {
 	if start > p.log.EndOffset() {

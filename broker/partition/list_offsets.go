@@ -12,8 +12,8 @@ import (
 
 var noOffset = ListOffsetResult{Offset: cluster.NoOffset, Timestamp: -1, LeaderEpoch: cluster.NoLeaderEpoch}
 
-// ListOffset looks an offset up, by time over both tiers; only a lookup by time
-// of a partition with a remote part may block.
+// ListOffset answers ListOffsets over both tiers. Only a lookup by timestamp in a
+// partition with remote segments may block.
 func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (ListOffsetResult, error) {
 	r, err := p.reader(req.CurrentLeaderEpoch, req.AnyReplica)
 	if err != nil {
@@ -85,7 +85,7 @@ func (p *Partition) notAvailable(b bounds, r *role) error {
 	return fmt.Errorf("%s: %w: high watermark %d, leader since %d", p.name, ErrOffsetNotAvailable, b.mark, r.epochStart)
 }
 
-// at answers an offset with its leader epoch, that of the end being the latest.
+// at pairs an offset with its leader epoch. The log end offset gets the latest epoch.
 func (p *Partition) at(o cluster.Offset) ListOffsetResult {
 	result := ListOffsetResult{Offset: o, Timestamp: -1, LeaderEpoch: cluster.NoLeaderEpoch}
 	if epoch, ok := p.log.EpochAt(o); ok {
@@ -138,10 +138,9 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 	return found, true, nil
 }
 
-// atTime finds the first record at or above ts below bound: in the remote part
-// first, then in the local one, which begin and end so that nothing lies between
-// them (I4). A trim in between moves records from the second to the first, so
-// the lookup starts over where the local start or the floor moved.
+// findByTimestamp finds the first record below bound with a timestamp of at least ts. It searches
+// the tier and then the local log, which leave no gap (I4). It starts over if local
+// segments were trimmed or the floor moved between the two searches.
 func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
 	for range attempts {
 		start, local := p.log.StartOffset(), p.localFrom()

@@ -162,7 +162,7 @@ func (p *Partition) tiered() bool {
 	return known
 }
 
-// showLogStart raises the log's start and wakes waiters.
+// publishLogStart raises the log's start and wakes waiters.
 func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -171,7 +171,7 @@ func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
 
 func (p *Partition) showLogStartLocked(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
-		// The bounds above move first, so that no reader sees them below it.
+		// Raise the watermarks first, so that no reader sees them below the log start offset.
 		p.nextStart.Store(int64(to))
 		p.raise(to)
 		p.log.SetStartOffset(to)
@@ -181,7 +181,7 @@ func (p *Partition) showLogStartLocked(to cluster.Offset) cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// stableInDoubt reports whether a deletion has pushed the last stable offset into an
+// lastStableUnconfirmed reports whether a deletion has pushed the last stable offset into an
 // open transaction, and a replica that could lead has not stored that deletion yet. That
 // replica would show a lower last stable offset, so clients are not given this one.
 func (p *Partition) stableInDoubt(b bounds) bool {
@@ -206,8 +206,8 @@ func (p *Partition) refreshLogStart() cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// RemoteAdvanced tells the partition that the catalog's entry of it changed. It
-// may wait for an append under way.
+// RemoteAdvanced tells the partition that its catalog entry has changed. It may wait for
+// an append in progress.
 func (p *Partition) RemoteAdvanced() { p.refreshLogStart() }
 
 // BatchBase returns the base offset of the local batch that holds offset, or
@@ -314,7 +314,7 @@ func (p *Partition) Flushing() bool {
 	return p.mu.flushing
 }
 
-// RemoveNow removes the files of removed segments without waiting for their
+// PurgeDeletedFiles removes the files of removed segments without waiting for their
 // delay, for a disk that is full.
 func (p *Partition) RemoveNow() error {
 	if p.online() != nil {
@@ -324,7 +324,7 @@ func (p *Partition) RemoveNow() error {
 	return p.storage(err)
 }
 
-// CheckTimes verifies the segments' greatest timestamps, which retention goes by.
+// VerifyMaxTimestamps verifies the segments' greatest timestamps, which retention goes by.
 func (p *Partition) CheckTimes() error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()

@@ -6,11 +6,10 @@ import (
 	"strandline/internal/cluster"
 )
 
-// OffsetsBefore answers ListOffsets as it was before there was a time index: the
-// first offsets of the segments that were last written at or before the
-// timestamp, and the end where that is not in the future, highest first, at most
-// max of them. LatestTimestamp and EarliestTimestamp start at the end and at the
-// log's start. The remote part counts as one segment that is older than all.
+// OffsetsBefore answers ListOffsets v0. It returns the base offsets of the segments last
+// written at or before the timestamp, and the log end offset if that is not later: highest
+// first, and at most max. LatestTimestamp and EarliestTimestamp start at the log's end and
+// start. The remote part counts as one segment, older than all others.
 func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
 	r, err := p.leader(cluster.NoLeaderEpoch)
 	if err != nil {

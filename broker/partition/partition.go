@@ -27,7 +27,7 @@ type Config struct {
 	// Log is the replica's log, open, with RemoteBelow where Remote is set.
 	// The partition owns it from New on and is its only writer.
 	Log *locallog.Log
-	// HighWatermark is the one last checkpointed, NoOffset if unknown.
+	// HighWatermark is the last checkpointed high watermark, or NoOffset if unknown.
 	HighWatermark cluster.Offset
 
 	Remote     RemoteLog          // nil: no tier
@@ -41,11 +41,11 @@ type Config struct {
 	// down. It must not block. Nil: every follower is eligible.
 	Broker   func(cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool)
 	Counters *Counters // may be nil
-	// FlushSlots bounds the syncs of the log directory that run at once: a
-	// value is sent before one and received after it. Nil: no bound.
+	// FlushSlots returns the semaphore that bounds concurrent syncs in the log directory: send
+	// before a sync, receive after it. Nil: no bound.
 	FlushSlots func() chan struct{}
-	// EarlySyncSlots bounds the early syncs among those, so that they leave slots for
-	// the syncs that acks wait for. Nil: no early syncs.
+	// EarlySyncSlots bounds the syncs that no ack waits for, so that they leave FlushSlots for
+	// the syncs that acks do wait for. Nil: no early syncs.
 	EarlySyncSlots func() chan struct{}
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
@@ -98,7 +98,7 @@ type Partition struct {
 	leaderStart atomic.Int64
 	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
 	compactedUntil atomic.Int64
-	// ceiling caps the checkpoints while the log is being cut.
+	// ceiling caps the checkpointed offsets while the log is being truncated.
 	ceiling atomic.Pointer[Checkpoints]
 
 	// startMu keeps truncations out while a log start offset goes into the checkpoint.
@@ -106,16 +106,16 @@ type Partition struct {
 	// structure serialises the removal and replacement of segments. It is taken
 	// before writeMu.
 	structure disk.Mutex
-	trimming  atomic.Bool // TrimInside runs
-	// writeMu is the single-writer rule of the log; see the package comment.
+	trimming  atomic.Bool // set while TrimWithinSegment runs
+	// writeMu serialises appends, rolls, truncations and role changes.
 	writeMu disk.Mutex
-	hasLed  bool // since the log was opened; under writeMu
+	hasLed  bool // this replica has been leader since the log was opened; under writeMu
 	// copied is the last step of a copy of a compacted log; under writeMu.
 	copied copyStep
-	// verifications are those of this tenure; under writeMu.
+	// verifications holds the transaction verifications of the current leadership; under writeMu.
 	verifications producerstate.Verifications
-	// newcomers applies from the first write.path=bucket on (everBucket), because batches
-	// may still be on their way after a switch back; under writeMu.
+	// newcomers keeps a new producer's first batch in order (P18). It applies once the topic has ever
+	// had write.path=bucket, because batches may still be in flight after a switch back; under writeMu.
 	newcomers  producerstate.Newcomers
 	everBucket atomic.Bool
 
@@ -126,11 +126,11 @@ type Partition struct {
 	mu struct {
 		sync.Mutex
 		waiters, followerWaiters map[*Waiter]struct{}
-		roleWaiters              map[*Waiter]struct{} // nil until there is one
-		sync                     syncState            // as leader
+		roleWaiters              map[*Waiter]struct{} // nil until the first role waiter is added
+		sync                     syncState            // the followers' progress; used only by a leader
 		leaderMark               cluster.Offset       // as follower: the leader's high watermark, within this log
-		references               references           // as leader
-		// end is the log's end offset as far as txns takes it into account.
+		references               references           // where recent batches lie in bundles; used only by a leader
+		// end is the log end offset up to which txns is current.
 		end  cluster.Offset
 		txns producerstate.Unstable
 		// cutting holds the last stable offset still while a truncation outdates txns.
@@ -151,8 +151,8 @@ type role struct {
 	Leadership
 	leading    bool
 	elected    bool                // about to lead
-	epochStart cluster.Offset      // of this leader, where leading
-	firstEpoch cluster.LeaderEpoch // of this tenure, where leading
+	epochStart cluster.Offset      // the offset at which this leader began; set only if leading
+	firstEpoch cluster.LeaderEpoch // the first epoch of this unbroken leadership; set only if leading
 }
 
 // minISR returns the effective min.insync.replicas.
@@ -200,7 +200,7 @@ func New(cfg Config) *Partition {
 	return p
 }
 
-// TopicPartition returns the partition's name by topic id.
+// TopicPartition returns the topic id and the partition index.
 func (p *Partition) TopicPartition() cluster.TopicPartition { return p.cfg.TopicPartition }
 
 // Topic returns the topic's name.
@@ -244,7 +244,7 @@ func (p *Partition) SetConfig(settings config.Topic) {
 	p.offerImport()
 }
 
-// LogSettings are the settings of the log below that follow from a topic's.
+// LogSettings derives the local log's settings from a topic's configuration.
 func LogSettings(t config.Topic) locallog.Settings {
 	s := locallog.Settings{
 		SegmentBytes: t.SegmentBytes, SegmentAge: t.SegmentAge, SegmentJitter: t.SegmentJitter,
@@ -253,7 +253,7 @@ func LogSettings(t config.Topic) locallog.Settings {
 	}
 	switch { // the active segment is never compacted
 	case t.TierCompacted && t.MaxCompactionLag < config.Forever:
-		// The rest of the lag is for the upload and the rewrites.
+		// Leave three quarters of max.compaction.lag.ms for the upload and the rewrites.
 		s.SegmentAge = min(s.SegmentAge, t.MaxCompactionLag/4)
 		s.SegmentJitter = min(s.SegmentJitter, s.SegmentAge/2)
 	case t.CleanupPolicy.Compact():
@@ -300,8 +300,8 @@ func (p *Partition) fail(cause error) error {
 	return err
 }
 
-// storage turns an error of the log into one of ours; it takes the replica
-// offline unless the log is usable after it.
+// storage maps an error of the log to this package's errors. It takes the replica offline
+// unless the log is still usable.
 func (p *Partition) storage(err error) error {
 	switch {
 	case err == nil:

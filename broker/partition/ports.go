@@ -51,7 +51,7 @@ type RemoteLog interface {
 // RemoteRead is one read of the remote tier.
 type RemoteRead struct {
 	Offset      cluster.Offset
-	Bound       cluster.Offset // exclusive: no batch that reaches it or past it, 0 bytes is then the answer
+	Bound       cluster.Offset // exclusive: only batches wholly below it are returned, possibly none
 	MaxBytes    int
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
 	Committed   bool // return the aborted transactions too

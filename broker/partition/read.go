@@ -63,7 +63,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	return result, err
 }
 
-// reader is leader, except that with anyReplica it also accepts a follower.
+// reader returns the role if this replica leads under the epoch or, with anyReplica, follows.
 func (p *Partition) reader(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
 	r := p.role.Load()
 	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.online() != nil {
@@ -78,9 +78,8 @@ func (p *Partition) followerMayServe(req ReadRequest) bool {
 	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
 }
 
-// attempts bounds how often a read starts over because a trim overtook it. A
-// trim moves data to a place that the next attempt finds, so twice is enough;
-// more only helps where trims follow each other without a break.
+// attempts bounds how often a read restarts because its segment was trimmed meanwhile. Two
+// attempts suffice unless trims follow each other without a break.
 const attempts = 4
 
 func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
@@ -139,7 +138,7 @@ func (p *Partition) slice(req *ReadRequest, bound cluster.Offset) (locallog.Slic
 	return p.log.log.Load().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 }
 
-// result fills in the offsets.
+// result adds the partition's watermarks and log start offset to a read's result.
 func (p *Partition) result(req ReadRequest, b bounds, r ReadResult) ReadResult {
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = b.mark, b.stable, b.start
 	if req.ReadCommitted && req.Replica < 0 && p.stableInDoubt(b) {
@@ -247,7 +246,7 @@ func (p *Partition) EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.Leader
 }
 
 // ConsumerEpochEnd is EpochEnd for a consumer that checks its position. Nothing is truncated
-// within a tenure, so all epochs of the present one end with the log. The exact end would
+// within a leadership, so all epochs of the present one end with the log. The exact end would
 // mislead librdkafka: it compares the answer with a position that a fetch in flight may
 // have moved into a later epoch, and then reports a truncation.
 func (p *Partition) ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
@@ -258,8 +257,8 @@ func (p *Partition) ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluste
 	return found, end, err
 }
 
-// epochEnd asks the log's list, which reaches down to LogStartOffset; where a
-// lost list was rebuilt from local batches alone, the catalog knows the rest.
+// epochEnd looks an epoch's end up in the log's leader epoch list. If that list was lost
+// and rebuilt from local batches, older epochs come from the catalog.
 func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
 	found, end, ok := p.log.EpochEnd(epoch)
 	if p.cfg.Remote == nil {

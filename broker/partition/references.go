@@ -9,7 +9,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// referencesMax bounds a partition's table while its high watermark stands still.
+// referencesMax bounds a partition's bundle references while its high watermark stands still.
 const referencesMax = 4096
 
 // Reference stands for one batch. The follower reads the batch from a bundle, and
@@ -29,7 +29,7 @@ type bundled struct {
 	at         bundle.Location
 }
 
-// add notes an append of records. It ignores one of several batches, which old formats yield.
+// add records where an appended batch lies in a bundle. It ignores appends of several batches (old formats).
 func (t *references) add(records []byte, at bundle.Location) {
 	b, rest, err := recordbatch.First(records)
 	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= referencesMax {

@@ -20,7 +20,7 @@ type movable struct {
 	moving disk.RWMutex
 }
 
-// current forwards the calls that need no lock.
+// current forwards to the log in use the calls that need no lock.
 type current struct {
 	log atomic.Pointer[locallog.Log]
 	// changes counts truncations and resets, which invalidate a copy in progress.
@@ -63,7 +63,7 @@ func (c *current) EpochEnd(e cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.
 
 func (c *current) LatestEpoch() (leaderepoch.Entry, bool) { return c.log.Load().LatestEpoch() }
 
-// Producers and the methods up to Close are for the writer.
+// Producers and the methods up to Close require Partition.writeMu.
 func (c *current) Producers() *producerstate.Manager { return c.log.Load().Producers() }
 
 func (c *current) Append(batches []byte) (locallog.AppendInfo, error) {
@@ -80,7 +80,7 @@ func (c *current) DeleteSealedBelow(o cluster.Offset) (int, int64, error) {
 
 func (c *current) Close(clean bool) error { return c.log.Load().Close(clean) }
 
-// Read and the methods below touch files beside the writer.
+// Read and the methods below use files concurrently with appends, so they block moves of the log.
 func (m *movable) Read(from, bound cluster.Offset, maxBytes int, minOne bool) (locallog.Slice, error) {
 	m.moving.RLock()
 	defer m.moving.RUnlock()
@@ -129,8 +129,8 @@ func (m *movable) Sealed(base cluster.Offset) (*locallog.SealedView, error) {
 	return m.log.Load().Sealed(base)
 }
 
-// Copying runs one step of a copy of the log, during which no file is renamed. It
-// returns the count of truncations and resets, for Exchange.
+// Copying runs one step of a copy of the log, during which no file is renamed. It returns
+// the count of truncations and resets, for SwapLog.
 func (p *Partition) Copying(step func(log *locallog.Log) error) (changes int64, err error) {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
@@ -141,11 +141,10 @@ func (p *Partition) Copying(step func(log *locallog.Log) error) (changes int64, 
 	return changes, step(p.log.log.Load())
 }
 
-// Exchange lets replace finish a copy of the log and put it in the log's place,
-// and goes on with what it returns. Appends and reads wait meanwhile; none is
-// lost, and none fails. changes is that of the first step of the copy: where the
-// log has since been cut or begun anew, Exchange fails with locallog.ErrSourceChanged.
-// The former log is closed.
+// Exchange switches to the copy of the log that replace finishes and returns, and closes
+// the old log. Appends and reads wait meanwhile; none is lost or fails. changes comes from
+// the copy's first RunCopyStep. If the log has since been truncated or reset, SwapLog
+// fails with locallog.ErrSourceChanged.
 func (p *Partition) Exchange(changes int64, replace func(old *locallog.Log) (*locallog.Log, error)) error {
 	if err := p.exchange(changes, replace); err != nil {
 		return err

@@ -46,7 +46,7 @@ type AppendRequest struct {
 
 // AppendResult is the outcome of an append.
 type AppendResult struct {
-	BaseOffset     cluster.Offset // of the first record, the original's for a duplicate
+	BaseOffset     cluster.Offset // the first record's offset; for a duplicate, that of the original
 	LastOffset     cluster.Offset
 	LogAppendTime  int64 // ms; -1 unless the topic stamps records itself
 	LogStartOffset cluster.Offset
@@ -60,7 +60,7 @@ type AppendResult struct {
 // Tier says where bytes were read from.
 type Tier int8
 
-// Tiers.
+// The tiers that a read can be served from.
 const (
 	Local Tier = iota
 	Remote
@@ -87,7 +87,7 @@ type ReadRequest struct {
 	ReplicaLogStart cluster.Offset
 	// AnyReplica lets a follower serve a consumer, up to its own high watermark.
 	AnyReplica bool
-	// PastEnd makes that follower answer an offset past its log with ErrPastEnd and its
+	// PastEnd makes a follower answer a consumer's offset past its log with ErrPastEnd and its
 	// offsets, and not with ErrNotLeader. The caller must then ask the leader.
 	PastEnd bool
 	// TakesReferences says that a follower can read bundles.
@@ -108,9 +108,8 @@ type ReadResult struct {
 	LastStableOffset cluster.Offset
 	LogStartOffset   cluster.Offset
 	Aborted          []producerstate.AbortedTxn // for ReadCommitted
-	Tier             Tier                       // of the bytes, for metrics
-	// Remote says that the offset lies in the remote tier only: nothing was
-	// read, ReadRemote will.
+	Tier             Tier                       // where the bytes were read from, for metrics
+	// Remote says that only the remote tier has the offset. Nothing was read; call ReadRemote.
 	Remote bool
 	// Diverging is set where LastFetchedEpoch does not fit this log: nothing
 	// was read, the follower truncates.
@@ -164,7 +163,7 @@ type ListOffsetRequest struct {
 	AnyReplica         bool                // a follower may answer too
 }
 
-// ListOffsetResult answers it: offset -1 and timestamp -1 where there is none.
+// ListOffsetResult is the result of ListOffset. Offset and Timestamp are -1 if no record matches.
 type ListOffsetResult struct {
 	Offset      cluster.Offset
 	Timestamp   int64 // ms; -1 for special timestamps other than MaxTimestamp
@@ -220,7 +219,7 @@ type Status struct {
 	LeaderEpoch         cluster.LeaderEpoch
 	Leading             bool
 	Tiered              bool // remote.storage.enable
-	Remote              bool // the catalog knows the partition, or will: Tiered, or it was
+	Remote              bool // the topic is or was tiered, so the catalog has or will have the partition
 	LogStartOffset      cluster.Offset
 	LocalLogStartOffset cluster.Offset
 	RemoteEndOffset     cluster.Offset // LogStartOffset where nothing is remote
@@ -232,9 +231,9 @@ type Status struct {
 	RemoteBytes         int64 // of the live remote segments
 	Segments            []locallog.SegmentInfo
 	PendingSegments     int       // sealed, not yet remote (tiered only)
-	PendingBytes        int64     // of those
-	OldestPending       time.Time // last write of the first of those; zero: none
-	Offline             error     // why the replica is offline; nil: it is not
+	PendingBytes        int64     // size of the sealed segments that await upload
+	OldestPending       time.Time // last write to the oldest segment that awaits upload; zero: none
+	Offline             error     // why the replica is offline, or nil
 	// OpenTxns counts the transactions without a marker. OldestTxn is the earliest of
 	// them, which holds back the last stable offset.
 	OpenTxns  int

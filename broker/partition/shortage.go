@@ -4,7 +4,7 @@ package partition
 // ErrDiskFull, and its value is a label of metrics.
 type Shortage string
 
-// The shortages.
+// The reasons why a log directory counts as full.
 const (
 	BelowReserve Shortage = "disk_reserve"
 	NoBytes      Shortage = "disk_full"
@@ -25,7 +25,7 @@ func (s Shortage) Error() string {
 	}
 }
 
-// diskFull is the error of an append to a full log directory.
+// diskFullError is the error of an append to a full log directory.
 func (p *Partition) diskFull() error {
 	if p.cfg.Shortage == nil {
 		return p.wrap(ErrDiskFull, nil)

@@ -63,10 +63,9 @@ func (p *Partition) Status() Status {
 	return s
 }
 
-// Archivable returns the sealed segments that reach past from and may leave for
-// the tier, in order, and the leader epoch to publish them under: wholly below
-// the last stable offset and the flushed one (P5). It returns none where this
-// replica does not lead.
+// Archivable returns, in order, the sealed segments that end after from and may be
+// uploaded, and the leader epoch to publish them under. They lie wholly below the last
+// stable offset and the flushed offset (P5). Only a leader returns any.
 func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
 	r := p.role.Load()
 	if !r.leading && !planted.On(planted.PublishUnderOldEpoch) || p.online() != nil {
@@ -94,9 +93,9 @@ func (p *Partition) OpenSealed(base cluster.Offset) (*locallog.SealedView, error
 	return view, nil
 }
 
-// AbortedTxns returns the aborted transactions that overlap [from, to) of the
-// local log, wherever their markers are, for the archive: compared with the batches
-// where they come from a file of an earlier process.
+// AbortedTxns returns the aborted transactions that overlap [from, to) of the local log,
+// wherever their markers are. Entries from an index that an earlier process wrote are
+// checked against the batches.
 func (p *Partition) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
 	if err := p.online(); err != nil {
 		return nil, err

@@ -58,7 +58,8 @@ func (p *Partition) trimBound() cluster.Offset {
 	return max(start, bound)
 }
 
-// reachableEnd also makes the tier look for new objects, ahead of the next trim.
+// reachableEnd returns how far this broker can read the tier. It also starts a check of
+// new objects, for the next trim.
 func (p *Partition) reachableEnd() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0

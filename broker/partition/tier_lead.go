@@ -49,7 +49,7 @@ func (p *Partition) lacksMarkersAt(remoteEnd cluster.Offset) bool {
 	return open
 }
 
-// catalogStart returns LogStartOffset, that of the catalog where it has one.
+// catalogStart returns the catalog's log start offset if it has one, else the log's own.
 func (p *Partition) catalogStart() cluster.Offset {
 	start := p.log.StartOffset()
 	if p.cfg.Remote != nil {
@@ -60,13 +60,13 @@ func (p *Partition) catalogStart() cluster.Offset {
 	return start
 }
 
-// reachRemoteEnd makes the log reach RemoteEndOffset and LogStartOffset (P7);
+// alignWithTier makes the log reach RemoteEndOffset and LogStartOffset (P7);
 // writeMu is held.
 func (p *Partition) reachRemoteEnd(state RemoteState) error {
 	return p.continueTier(state, slog.LevelWarn)
 }
 
-// continueTier is reachRemoteEnd with the level at which a short log is reported.
+// alignWithTierAndLog is alignWithTier, and logs at the given level if the log ends before the tier.
 func (p *Partition) continueTier(state RemoteState, level slog.Level) error {
 	var err error
 	switch at := max(state.End, p.catalogStart()); {

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// verificationKept is how long a verification waits for its batch or a retry of it.
+// verificationTTL is how long a verification waits for its batch or a retry of it.
 const verificationKept = 15 * time.Minute
 
 // Marker ends a producer's transaction in one partition.
@@ -58,7 +58,7 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.G
 		return producerstate.Guard{}, err
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
-	p.cfg.OnChange() // Sweep expires it
+	p.cfg.OnChange() // so that Sweep expires the verification
 	return guard, p.producerError(err)
 }
 
@@ -69,7 +69,8 @@ func soleCopyOfTxn(r *role, records []byte) bool {
 	return len(r.ISR) == 1 && recordbatch.Batch(records).IsTransactional()
 }
 
-// checkTxn applies the rules that need more than the batch; writeMu is held.
+// checkTxn checks a transactional batch or marker against the request and the producer's
+// state; writeMu is held.
 func (p *Partition) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
 	switch {
 	case b.IsControl() && req.TxnVersion >= 2:
@@ -80,7 +81,7 @@ func (p *Partition) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *
 	return nil
 }
 
-// endVerifications follows an append; writeMu is held.
+// endVerifications drops the transaction verifications that an append has ended; writeMu is held.
 func (p *Partition) endVerifications(req *AppendRequest) {
 	for rest := req.Records; len(rest) > 0 && p.verifications.Len() > 0; {
 		var b recordbatch.Batch
@@ -134,7 +135,8 @@ func leadingMarkers(batches []byte) []byte {
 // shorter ones the leader holds its compaction back (BeingCopied).
 const copyPauseMin = 10 * time.Second
 
-// copyStep is a leader's answer with batches below its TombstonesBelow.
+// copyStep records when, and under which epoch, a follower last fetched from the compacted
+// part of the leader's log.
 type copyStep struct {
 	epoch cluster.LeaderEpoch
 	at    time.Time

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// TrimInside removes the local records below an offset even if their segment is active, or
+// TrimWithinSegment removes the local records below an offset even if their segment is active, or
 // reaches past the offset. It copies the rest of that segment, but at most copyMax bytes, and
 // otherwise leaves it alone. It goes no further than TrimLocal (P4), and returns the freed bytes.
 func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMax int64) (freed int64, err error) {
@@ -53,7 +53,7 @@ func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMa
 	return freed, nil
 }
 
-// overtakenOr takes an offset that has left the log for a concurrent trim or truncation.
+// mapTrimError treats an offset that has left the log as a sign of a concurrent trim or truncation.
 func (p *Partition) overtakenOr(err error) error {
 	if err = p.storage(err); errors.Is(err, ErrOffsetOutOfRange) {
 		return locallog.ErrOvertaken
@@ -61,7 +61,7 @@ func (p *Partition) overtakenOr(err error) error {
 	return err
 }
 
-// keepFrom replaces the first segment with its batches from an offset on.
+// rewriteFirstSegmentFrom replaces the first segment with its batches from an offset on.
 func (p *Partition) keepFrom(from cluster.Offset) error {
 	var suffix *locallog.Rewrite
 	_, err := p.Copying(func(log *locallog.Log) (err error) {
@@ -71,7 +71,7 @@ func (p *Partition) keepFrom(from cluster.Offset) error {
 	if err != nil {
 		return p.rewriteError(err)
 	}
-	defer func() { _ = suffix.Abort() }() // the next Open removes what is left
+	defer func() { _ = suffix.Abort() }() // the next locallog.Open removes leftover files
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	if p.trimBound() < from {

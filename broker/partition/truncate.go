@@ -12,7 +12,7 @@ import (
 // Checkpoints holds the offsets that a log directory keeps for a replica.
 type Checkpoints struct{ LogStart, RecoveryPoint, HighWatermark cluster.Offset }
 
-// unbounded is a ceiling that lowers nothing.
+// unbounded is a checkpoint cap that lowers nothing.
 const unbounded = cluster.Offset(math.MaxInt64)
 
 // Checkpoints returns the offsets that are safe to persist, during a truncation too.
@@ -77,7 +77,7 @@ func (p *Partition) restructure(epoch cluster.LeaderEpoch, fn func() error) erro
 	if err := p.asFollower(epoch, fn); err != nil || p.log.StartOffset() == before {
 		return err
 	}
-	// The checkpoint may wait for a move, which waits for structure.
+	// Checkpoint without the structure lock: the write may wait for a move, which needs that lock.
 	return p.checkpointLogStart(p.ctx, p.log.StartOffset())
 }
 
@@ -102,7 +102,7 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	switch {
 	case to >= b.mark:
 	case p.settings.Load().CleanupPolicy.Compact():
-		// This is ordinary (see divergesInGap). The controller warns of an unclean election.
+		// Such a truncation is normal (see divergesInGap). The controller warns of an unclean election.
 		message = "follower removes records that the leader's compacted log does not have"
 	default:
 		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
@@ -148,7 +148,7 @@ func (p *Partition) restartAt(end cluster.Offset, state RemoteState) error {
 	})
 }
 
-// emptyAt empties the log and moves its start, up or down. It runs in restructure.
+// emptyAt empties the log and moves its start, up or down. It runs inside restructureAsFollower.
 func (p *Partition) emptyAt(start cluster.Offset) error {
 	return p.cut(Checkpoints{start, 0, start}, func(log *locallog.Log) error {
 		err := log.Reset(start, nil, nil)

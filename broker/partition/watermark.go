@@ -11,8 +11,8 @@ func (p *Partition) advance() {
 	p.advanceLocked(p.role.Load())
 }
 
-// takeEnd takes the log's end and its transactions into account; writeMu is
-// held, so that no other append comes between the two.
+// refreshLogEnd copies the log end offset and the open transactions into the watermarks' state;
+// writeMu is held, so that no append comes between the two.
 func (p *Partition) takeEnd() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,7 +41,7 @@ func (p *Partition) advanceLocked(r *role) {
 	case starved:
 		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)
 	case flushed(settings):
-		next = p.mu.sync.replicated(min(p.mu.end, flushedOffset)) // P2
+		next = p.mu.sync.replicated(min(p.mu.end, flushedOffset)) // only synced records count (P2)
 	default:
 		next = p.mu.sync.replicated(p.mu.end)
 	}

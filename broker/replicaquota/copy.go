@@ -8,7 +8,7 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// Copy is the state of one replica under its throttle. One goroutine at a time may use
+// Copy throttles the copy of one replica. One goroutine at a time may use
 // it. The zero value has no limit.
 type Copy struct {
 	set  *Set

@@ -14,7 +14,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// ratesMax bounds the limiters of reassignments that a side remembers.
+// moveLimitersMax bounds the limiters of reassignments that each direction keeps.
 const ratesMax = 256
 
 // Config configures a Set. Every field must be set.
@@ -35,16 +35,16 @@ type Set struct {
 	changed chan struct{} // closed and replaced when a copy may have another limit
 }
 
-// side is one direction of copying.
+// side holds the limiters for one kind of copying: as leader, as follower, or between log directories.
 type side struct {
 	name           string
 	list           string // the topic key that lists the throttled replicas; "": all are
 	bytes, seconds prometheus.Counter
 	limiter        ratelimit.Limiter
 
-	// The set's lock guards these.
-	rate  int64                        // of limiter
-	moves map[int64]*ratelimit.Limiter // of reassignments, by rate
+	// Set.mu guards rate and moves.
+	rate  int64                        // the rate of limiter, in bytes per second
+	moves map[int64]*ratelimit.Limiter // the limiters of reassignments, by rate
 }
 
 // New returns a set without the broker's rates. Observe reads them.
@@ -96,7 +96,7 @@ func (s *Set) apply(img *image.Image) {
 	s.changed = make(chan struct{})
 }
 
-// Sending returns the copy of a partition that this broker leads to a follower.
+// Sending returns the throttle for copying a partition that this broker leads to a follower.
 func (s *Set) Sending(tp cluster.TopicPartition, follower cluster.BrokerID) Copy {
 	if s == nil {
 		return Copy{}
@@ -104,7 +104,7 @@ func (s *Set) Sending(tp cluster.TopicPartition, follower cluster.BrokerID) Copy
 	return Copy{set: s, side: s.leader, tp: tp, to: follower}
 }
 
-// Receiving returns the copy of a partition to this broker.
+// Receiving returns the throttle for copying a partition to this broker.
 func (s *Set) Receiving(tp cluster.TopicPartition) Copy {
 	if s == nil {
 		return Copy{}
@@ -112,7 +112,7 @@ func (s *Set) Receiving(tp cluster.TopicPartition) Copy {
 	return Copy{set: s, side: s.follower, tp: tp, to: s.cfg.Self}
 }
 
-// BetweenDirs returns the copy of a replica to another log directory.
+// BetweenDirs returns the throttle for copying a replica to another log directory.
 func (s *Set) BetweenDirs() Copy {
 	if s == nil {
 		return Copy{}

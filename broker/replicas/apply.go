@@ -29,8 +29,8 @@ import (
 // retryEvery is how long the applier waits before it retries a failed replica.
 const retryEvery = time.Second
 
-// occupiedMax is how long the folder of a deleted topic may be in the way of one
-// that was made again under its name before that is worth a warning.
+// folderConflictWarnAfter is how long a deleted topic's folder may block a new topic of the same name
+// before a warning is logged.
 const occupiedMax = 10 * time.Second
 
 func (m *Manager) runApplier() {
@@ -105,7 +105,7 @@ func (m *Manager) latest(img *image.Image) *image.Image {
 	return img
 }
 
-// mayLead is M1.
+// mayLead reports whether the image shows this incarnation of the broker registered and unfenced (M1).
 func (m *Manager) mayLead(img *image.Image) bool {
 	b, ok := img.Broker(m.self)
 	return ok && m.epoch.Load() >= 0 && int64(b.Epoch) == m.epoch.Load() && !b.Fenced
@@ -117,13 +117,13 @@ type todo struct {
 	host   []wanted
 }
 
-// wanted is a replica that the image places here.
+// wanted is a replica that the metadata image assigns to this broker.
 type wanted struct {
 	tp       cluster.TopicPartition
 	topic    *image.Topic
 	settings *config.Topic
 	p        *image.Partition
-	dir      *dir // where to make it, if it is not hosted yet
+	dir      *dir // where to create the replica, if it is not hosted yet
 }
 
 func (m *Manager) todo(img *image.Image, w work) todo {
@@ -194,7 +194,7 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 		if noSpace(err.(error)) { // the full directory is reported once
 			level = slog.LevelDebug
 		}
-		if errors.Is(err.(error), logdir.ErrOccupied) { // its folder leaves with the next steps
+		if errors.Is(err.(error), logdir.ErrOccupied) { // a deleted topic's folder has the name, and will soon be removed
 			occupied[w.tp] = m.cfg.Now()
 			if since, found := m.occupied[w.tp]; found {
 				occupied[w.tp] = since
@@ -249,7 +249,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		if err == nil {
 			err = logdir.MakeFolder(m.fs, f.Folder)
 		}
-		if isDamaged(err) { // since the start
+		if isDamaged(err) { // the folder was damaged after the broker started
 			m.hostOffline(damagedFolder{f, err})
 			return nil
 		}
@@ -274,13 +274,13 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 
 // opening says where a replica's log comes from.
 type opening struct {
-	made bool // the folder is new and no checkpoint is about it
+	made bool // the folder is new and has no checkpoint entries
 	// again marks a replica that failed in this process. Its last known offsets
 	// are as reliable as checkpoints. NoOffset means unknown.
 	again                bool
 	flushed, start, mark cluster.Offset
-	// changed marks such a replica whose files were changed. Its log reached end, and is
-	// known to lack the records from hole on.
+	// changed marks a replica that failed because its files were changed from outside. Its log
+	// reached end, and is known to lack the records from hole on.
 	changed   bool
 	hole, end cluster.Offset
 }
@@ -324,7 +324,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 			OnOffline:      func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
 		})
 	}
-	if !o.made && !o.again { // else it is counted
+	if !o.made && !o.again { // new and reopened replicas are already counted in their directory
 		f.dir.replicas.Add(1)
 	}
 	m.hosted.put(r)
@@ -458,9 +458,9 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 	return cfg, mark
 }
 
-// replicaFailed takes the directory offline unless only the replica is corrupt,
-// or had no room or no file descriptor: then it comes back once there is one. A replica
-// whose files were changed is opened again too, if the directory itself is still there.
+// replicaFailed takes the replica's directory offline, unless only the replica is corrupt,
+// or it lacked disk space or a file descriptor. After such a shortage it is reopened. A
+// replica whose files were changed is reopened too, if the directory itself is still there.
 func (m *Manager) replicaFailed(f failure) {
 	r := m.hosted.lookup(f.tp)
 	switch {
@@ -478,7 +478,7 @@ func (m *Manager) replicaFailed(f failure) {
 	m.reportDirsNow()
 }
 
-// dirTrouble takes a directory offline with all its replicas, unless the error
+// handleDirError takes a directory offline with all its replicas, unless the error
 // is about one replica's content.
 func (m *Manager) dirTrouble(d *dir, err error) {
 	var corrupt *segment.CorruptError
@@ -507,9 +507,9 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 	}
 }
 
-// revive opens the replicas again that went offline for want of room, once there
-// is some, or of a file descriptor, after a pause. It does the same for those whose files
-// were changed, and for no others. It returns those that have a log again.
+// revive reopens the replicas that went offline for lack of disk space (once there is
+// some), for lack of a file descriptor or because their files were changed (after a
+// pause). It returns those that have a log again.
 func (m *Manager) revive() []cluster.TopicPartition {
 	var back []cluster.TopicPartition
 	now := m.cfg.Now()
@@ -530,7 +530,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		if opened == nil {
 			continue
 		}
-		delete(m.starved, tp) // a new failure enters it again
+		delete(m.starved, tp) // a new failure adds the entry again
 		if opened.p != nil {
 			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
 			back = append(back, tp)

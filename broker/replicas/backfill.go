@@ -47,7 +47,7 @@ func (m *Manager) runBackfill() {
 	}
 }
 
-// backfill begins no copy that would put the directory under disk pressure.
+// backfill copies a replica's records back from the tier, unless that would cause disk pressure.
 func (m *Manager) backfill(r *replica) error {
 	s := r.p.Status()
 	if s.Offline != nil {

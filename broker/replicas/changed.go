@@ -63,7 +63,7 @@ func (m *Manager) recordLoss(r *replica) (cluster.Offset, error) {
 	return lost.From, r.dir.Recovery.WriteChanges()
 }
 
-// earlier returns the lower offset, of which NoOffset is none.
+// earlier returns the lower of two offsets, ignoring NoOffset.
 func earlier(a, b cluster.Offset) cluster.Offset {
 	if a == cluster.NoOffset || b == cluster.NoOffset {
 		return max(a, b)

@@ -9,7 +9,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// checkLeaderMax bounds one call of Config.CheckLeader.
+// checkLeaderTimeout bounds one call of Config.CheckLeader.
 const checkLeaderMax = 3 * time.Second
 
 // MissingFrom returns the first offset that a replica has lost and waits to copy, or NoOffset.

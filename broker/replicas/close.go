@@ -12,7 +12,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// closeLeastEach is the time that a stop keeps for each replica, to close its log without a
+// closeTimePerReplica is the time that a stop keeps for each replica, to close its log without a
 // sync and to write its checkpoints.
 const closeLeastEach = 40 * time.Microsecond
 
@@ -58,7 +58,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	for _, r := range m.hosted.all() {
 		all = append(all, r)
 	}
-	for _, f := range m.unknown { // never opened: as clean as they were
+	for _, f := range m.unknown { // these logs were never opened, so they keep their earlier clean state
 		clean[f.dir] = clean[f.dir] && f.dir.Clean
 	}
 	abandoned := errors.Is(ctx.Err(), context.Canceled)

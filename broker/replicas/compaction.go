@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	// forgetEvery is how often the key index is looked through for partitions that
-	// are not here any more, at most.
+	// indexCleanupEvery is the least time between two scans of the key index for partitions that are
+	// no longer hosted.
 	forgetEvery = time.Minute
-	// compactAgain is when a pass that was cut short, or had no room, is tried again.
+	// compactRetryDelay is when a pass that was cut short, or had no room, is tried again.
 	compactAgain = time.Second
 	// compactPauseMin and compactPauseMax bound how long the cleaner sleeps at a time
 	// where nothing is due: log.cleaner.backoff.ms may change meanwhile.
@@ -44,7 +44,7 @@ type CompactionStats struct {
 	// Uncleanable is the number of partitions that are not compacted any more
 	// because a pass failed.
 	Uncleanable int
-	// MaxDirtyRatio is the highest of all partitions when they were last looked at.
+	// MaxDirtyRatio is the highest dirty ratio of any partition, as last measured.
 	MaxDirtyRatio float64
 }
 
@@ -64,16 +64,16 @@ type Compaction struct {
 	mu   struct {
 		sync.Mutex
 		busy map[cluster.TopicPartition]struct{}
-		// stuck are the partitions on which a pass failed, with the configuration that
-		// they had: another one is worth a try.
+		// stuck holds the partitions whose compaction failed, with their configuration at the
+		// time. A change of it allows another try.
 		stuck map[cluster.TopicPartition]stuck
-		later map[cluster.TopicPartition]time.Time // not before
+		later map[cluster.TopicPartition]time.Time // the earliest time of each partition's next pass
 		// seen holds each partition's last measured dirtiness.
 		seen map[cluster.TopicPartition]cleaner.Dirt
 	}
 	passes, failures, records, read, written, reclaimed atomic.Int64
 
-	// These belong to run. ripe holds the measurements that ask for a pass.
+	// Only run uses queue and candidates, the measurements of logs that need compaction.
 	queue *due.Queue
 	ripe  map[cluster.TopicPartition]cleaner.Dirt
 	// stale says that the key index may hold a partition that does not need it.
@@ -102,9 +102,9 @@ type stuck struct {
 	err      error
 }
 
-// CompactionOutlook is the compaction status of a replica.
+// CompactionStatus is the compaction status of a replica.
 type CompactionOutlook struct {
-	// Threads is how many partitions may be compacted at once; 0: none is.
+	// Threads is how many partitions may be compacted at once; 0: compaction is off.
 	Threads int32
 	Running bool
 	// Failed is why a pass failed for good, nil where none has.
@@ -183,7 +183,7 @@ func (c *Compaction) run(ctx context.Context) {
 			workers.End(urgent)
 		case <-timer.C:
 			cleaner := c.Config()
-			c.pace.SetRate(cleaner.BytesPerSecond) // for the passes that wait
+			c.pace.SetRate(cleaner.BytesPerSecond) // a new rate also applies to passes that are being throttled
 			if rest := cleaner.Backoff - c.now().Sub(looked); !looked.IsZero() && rest > 0 {
 				timer.Reset(min(rest, compactPauseMax))
 				continue
@@ -313,7 +313,7 @@ var errNotCompacted = errors.New("topic is not compacted any more")
 // errOverdue cancels an overdue low-priority pass, because a thread's priority cannot be raised.
 var errOverdue = errors.New("max.compaction.lag.ms is exceeded")
 
-// errUnconfirmed ends a pass that cannot reach the controller.
+// errUntieredUnconfirmed ends a pass that cannot reach the controller.
 var errUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
 
 // confirmUntiered precedes the removal of tombstones and markers. An import that the
@@ -342,11 +342,11 @@ func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
 	}
 }
 
-// quietBytes is from how much on it is worth a line that an internal topic became
-// smaller: each group that commits has its offsets compacted again and again.
+// reclaimedBytesToLog is the least saving for which the compaction of an internal topic is logged.
+// Committed offsets are compacted too often to log every pass.
 const quietBytes = 1 << 20
 
-// stepBytesMin is how much is read at a time at least.
+// stepBytesMin is the smallest read size of a compaction pass.
 const stepBytesMin = 16 << 10
 
 // budget holds the resource limits of one pass.
@@ -354,7 +354,7 @@ type budget struct {
 	memoryBytes int64
 	stepBytes   int
 	backoff     time.Duration
-	// until is when a pass with a low priority ends, to begin again with the usual one; zero: never.
+	// until is when a low-priority pass is cancelled, to restart at normal priority; zero: never.
 	until time.Time
 }
 
@@ -389,11 +389,11 @@ func (c *Compaction) Pace(ctx context.Context, bytes int64) error {
 	if err := c.pace.Take(bytes).Wait(ctx); err != nil {
 		return err
 	}
-	return c.pace.Take(0).Wait(ctx) // begins once these bytes are paid for too
+	return c.pace.Take(0).Wait(ctx) // waits until the limiter has covered these bytes too
 }
 
-// IndexRoom says whether metadata.log.dir has room for the key index to grow: metadata
-// that finds none there ends the process.
+// HasIndexSpace reports whether metadata.log.dir has room for the key index to grow. If the
+// index filled that disk, the next metadata write would end the process.
 func (c *Compaction) IndexRoom() bool {
 	usage, err := c.fs.Usage(c.settings.broker.MetadataLogDir)
 	return err != nil || usage.FreeBytes >= c.settings.broker.DiskReservedBytes/2
@@ -499,9 +499,9 @@ func (c *Compaction) usesIndex(r *replica) bool {
 	return err != nil || index.OfObjects()
 }
 
-// source is a replica as compaction needs it.
+// source adapts a replica to the interface that the compactor reads.
 type source struct {
-	ctx context.Context // of the pass
+	ctx context.Context // ends with the compaction pass
 	c   *Compaction
 	p   *partition.Partition
 }

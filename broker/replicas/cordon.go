@@ -14,7 +14,7 @@ func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 	return ids
 }
 
-// suitsBetter compares two directories for a new replica.
+// isBetterDir compares two directories for a new replica.
 func (m *Manager) suitsBetter(d, than *dir) bool {
 	if cordoned := m.settings.cordons(d); cordoned != m.settings.cordons(than) {
 		return !cordoned

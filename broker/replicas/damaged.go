@@ -21,7 +21,7 @@ type damagedFolder struct {
 	err error
 }
 
-// damagedAs returns the damaged folder of that name, if there is one.
+// findDamagedFolder returns the damaged folder of that name, if there is one.
 func (m *Manager) damagedAs(k logdir.Key) (damagedFolder, bool) {
 	i := slices.IndexFunc(m.damaged, func(f damagedFolder) bool { return f.Key == k })
 	if i < 0 {
@@ -30,9 +30,8 @@ func (m *Manager) damagedAs(k logdir.Key) (damagedFolder, bool) {
 	return m.damaged[i], true
 }
 
-// hostDamaged hosts the partitions that the image places here under the names of
-// damaged folders, as offline. One whose whole folder lies in another directory
-// does not need the damaged one.
+// hostDamaged hosts as offline the assigned partitions whose folders are damaged. It skips
+// a partition that has an intact folder in another directory.
 func (m *Manager) hostDamaged(img *image.Image) {
 	for _, f := range m.damaged {
 		topic, ok := m.placedHere(img, f.Key)
@@ -47,17 +46,17 @@ func (m *Manager) hostDamaged(img *image.Image) {
 	}
 }
 
-// placedHere returns the topic of which the image places a partition of that name
-// here.
+// assignedTopic returns the topic for a folder's name, if the image assigns that partition to
+// this broker.
 func (m *Manager) placedHere(img *image.Image, k logdir.Key) (*image.Topic, bool) {
 	topic, ok := img.Topic(k.Topic)
 	ok = ok && int(k.Partition) < len(topic.Partitions) && slices.Contains(topic.Partitions[k.Partition].Replicas, m.self)
 	return topic, ok
 }
 
-// misnamed is the error about a folder with records whose topic id the cluster
-// does not know, that does not say under which image it was made, as all that
-// logdir.MakeFolder made do, and has the name of a partition that belongs here.
+// misnamed returns an error for a folder that has records and the name of a partition
+// assigned here, but an unknown topic id and no metadata index. Every folder from
+// logdir.MakeFolder has that index.
 func (m *Manager) misnamed(img *image.Image, f folder) error {
 	if f.Meta.Index != logdir.IndexUnknown {
 		return nil
@@ -73,7 +72,7 @@ func (m *Manager) misnamed(img *image.Image, f folder) error {
 	return f.BadPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s", logdir.ErrBadPartitionMeta, f.Meta.Topic, topic.Name, topic.ID, name))
 }
 
-// hostOffline hosts a damaged folder's partition, which is counted.
+// hostOffline registers a damaged folder's partition as an offline replica.
 func (m *Manager) hostOffline(f damagedFolder) {
 	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
@@ -84,8 +83,8 @@ func (m *Manager) hostOffline(f damagedFolder) {
 	m.misplaced.Store(true)
 }
 
-// setAsideUnclaimed sets aside the damaged folders whose names no partition has that
-// the image places here: else one that is created later would find its name taken.
+// setAsideUnclaimed renames the damaged folders that match no partition assigned here.
+// Otherwise a partition that is created later would find its name taken.
 func (m *Manager) setAsideUnclaimed() {
 	for _, f := range m.damaged {
 		hosted := false

@@ -16,9 +16,9 @@ type dir struct {
 	room    headroom
 	ballast *disk.Ballast // file system for the directory's own files
 	writers *locallog.Writers
-	// As last measured.
+	// The file system's free and total space, as last measured.
 	freeBytes, totalBytes atomic.Int64
-	// slots bounds the syncs that run at once, earlySlots the early ones among them.
+	// slots bounds concurrent syncs, and earlySlots those of them that no ack waits for.
 	slots, earlySlots chan struct{}
 	replicas          atomic.Int64
 }
@@ -51,8 +51,8 @@ func (d *dir) folder(k logdir.Key, meta logdir.PartitionMeta) folder {
 	return folder{d.NewFolder(k, meta), d}
 }
 
-// renewCopies rewrites the copies once in a run, as soon as the image has this
-// run's registration. A write that fails is repeated with the next checkpoint.
+// rewriteCheckpointCopies rewrites the checkpoints' backup copies once per process, when the image has
+// this broker's registration. A failed write is repeated with the next checkpoint.
 func (m *Manager) renewCopies() {
 	if epoch := m.epoch.Load(); m.copiesRenewed || epoch < 0 || m.cfg.Watch.Image().Index() < uint64(epoch) {
 		return
@@ -71,7 +71,7 @@ func (m *Manager) renewCopies() {
 	}
 }
 
-// startsByCheckpoint reports whether only the checkpoint records a log's start. The
+// logStartOnlyInCheckpoint reports whether only the checkpoint records a log's start. The
 // catalog has those of tiered logs, and internal topics refuse DeleteRecords.
 func (m *Manager) startsByCheckpoint(tp cluster.TopicPartition) bool {
 	topic, _, exists := m.cfg.Watch.Image().Partition(tp)
@@ -81,7 +81,7 @@ func (m *Manager) startsByCheckpoint(tp cluster.TopicPartition) bool {
 	return !m.startsByCatalog(tp)
 }
 
-// startsByCatalog reports whether the catalog has a log's start.
+// logStartInCatalog reports whether the catalog has a log's start.
 func (m *Manager) startsByCatalog(tp cluster.TopicPartition) bool {
 	if m.cfg.Remote == nil {
 		return false

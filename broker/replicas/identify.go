@@ -30,7 +30,7 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	if readErr != nil {
 		return f, false, readErr
 	}
-	// An intact file that names no live topic is that of a deleted one.
+	// An intact partition.metadata that names no live topic belongs to a deleted topic.
 	_, swapped := img.TopicByID(f.Meta.Topic)
 	_, had := d.HadRecords(k)
 	unusable := err != nil || swapped || empty && had

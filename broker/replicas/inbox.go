@@ -15,7 +15,7 @@ type inbox struct {
 
 	mu      sync.Mutex
 	img     *image.Image
-	all     bool // look at everything
+	all     bool // reconcile every replica, not only the changed ones
 	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
 	offline []failure
@@ -45,7 +45,7 @@ func (w work) concerned(hosted *registry) (some []*replica) {
 
 // work is one batch of changes for the applier.
 type work struct {
-	img     *image.Image // nil: no new one
+	img     *image.Image // nil if the image has not changed
 	all     bool
 	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
@@ -59,7 +59,7 @@ func (b *inbox) change(fn func()) {
 	chans.Signal(b.kick)
 }
 
-// image is the subscriber of images.
+// image queues the changes of a new metadata image.
 func (b *inbox) image(img *image.Image, d *image.Delta) {
 	b.change(func() {
 		b.img = img
@@ -85,7 +85,7 @@ func (b *inbox) image(img *image.Image, d *image.Delta) {
 	})
 }
 
-// catalog is the subscriber of the catalog.
+// catalog queues a partition whose entry in the catalog of remote segments has changed.
 func (b *inbox) catalog(tp cluster.TopicPartition) {
 	b.change(func() {
 		if b.remote == nil {

@@ -31,9 +31,9 @@ type Config struct {
 	// Broker holds the node's id, static topic defaults, intervals and limits.
 	Broker config.Broker
 	Watch  Watch
-	// ImageComplete says that the image at Start has all that was ever decided: so
-	// it is where this node is the only voter. A directory that knows of something
-	// later shows that metadata was lost (M6).
+	// ImageComplete says that the image at Start has all committed metadata, as it does if
+	// this node is the only voter. A directory with a later metadata index then shows that
+	// metadata was lost (M6).
 	ImageComplete bool
 	Remote        partition.RemoteLog      // nil: no tier
 	Keeper        partition.LogStartKeeper // nil: no tier
@@ -44,10 +44,10 @@ type Config struct {
 	// OnOffer, if set, is called when a partition has a flushed, sealed segment
 	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)
-	// Withheld is partition.Config.Withheld. It also suspends retention.
+	// Withheld returns why a partition must take no writes or deletions now, or nil. It also suspends retention.
 	Withheld func(tp cluster.TopicPartition) error
-	// Ballast says that every log directory keeps some room for its own files, so
-	// that log starts rise when its disk is full. Disks in memory need none.
+	// Ballast makes every log directory reserve space for its checkpoints, so that log start
+	// offsets can advance on a full disk. Disks in memory need none.
 	Ballast bool
 	// Assign, if set, reports the replicas' directories to the controller.
 	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error
@@ -85,12 +85,11 @@ type Config struct {
 // one after the other, those about several may overlap. None may block or call
 // the manager.
 type HostingListener interface {
-	// Hosted: the replica's log is open. It takes the place of a former one of
-	// the same partition, which has failed.
+	// Hosted is called when a replica's log is open. The replica replaces any failed one of
+	// the same partition.
 	Hosted(p *partition.Partition)
-	// Unhosted: the replica is closed for good; its topic was deleted, or the
-	// broker is none of its replicas any more. A stop of the manager tells
-	// nothing.
+	// Unhosted is called when a replica is closed for good, because its topic was deleted or
+	// it was reassigned. It is not called when the manager stops.
 	Unhosted(topic string, tp cluster.TopicPartition)
 }
 
@@ -103,7 +102,7 @@ type Watch interface {
 
 // Step names passed to Config.Hook, in addition to locallog's.
 const (
-	// StepTopicDeletion: a replica's folder is renamed, its files lie there.
+	// StepTopicDeletion: a replica's folder has been renamed, and its files are not deleted yet.
 	StepTopicDeletion = "topic-deletion"
 	// StepStartupRecovery: some logs are recovered, others not yet.
 	StepStartupRecovery = "startup-recovery"
@@ -124,7 +123,7 @@ const (
 
 // Manager hosts the replicas of this broker. See the package comment.
 type Manager struct {
-	// The parts that New makes. They work from Start to Close.
+	// The manager's background components. New creates them, and they run from Start to Close.
 	Retention  *Retention
 	Compaction *Compaction
 	Space      *Space
@@ -132,7 +131,7 @@ type Manager struct {
 
 	cfg     Config
 	dirs    []*dir
-	absent  []*dir // known, not listed in log.dirs
+	absent  []*dir // directories used before, but no longer in log.dirs
 	fs      disk.FS
 	self    cluster.BrokerID
 	handles *disk.HandleCache
@@ -153,13 +152,13 @@ type Manager struct {
 	// applying guards these fields, which only the applier, Start and Close use.
 	applying disk.Mutex
 	unknown  []folder        // found at start, of topics that the image did not have
-	damaged  []damagedFolder // found at start, until unknown is settled
-	settled  bool            // unknown has been dealt with
+	damaged  []damagedFolder // found at start; kept until resolveUnknownFolders has run
+	settled  bool            // resolveUnknownFolders has run
 	retry    map[cluster.TopicPartition]struct{}
 	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
-	starved  map[cluster.TopicPartition]time.Time // offline for want of room or a descriptor, or with changed files; not tried again before
+	starved  map[cluster.TopicPartition]time.Time // when to retry replicas that lacked space or a descriptor, or whose files changed
 	removals []removal
-	leading  bool         // as of the last image applied: M1
+	leading  bool         // the last applied image lets this broker lead (M1)
 	last     *image.Image // the last image applied
 
 	closeOnce sync.Once
@@ -178,14 +177,14 @@ type Manager struct {
 	replicatedOnce sync.Once
 	counters       partition.Counters
 	telling        sync.Mutex    // held over calls of Config.Replication
-	promotions     chan struct{} // slots, see promotionsMax
+	promotions     chan struct{} // a semaphore of size promotionsMax
 	// roleChange is closed and replaced when LeadershipApplied may have changed.
 	roleChange atomic.Pointer[chan struct{}]
 
 	missing, incomplete []cluster.TopicPartition // fixed once the logs are open
 }
 
-// New makes a manager; Start begins.
+// New returns a manager, which does nothing before Start.
 func New(cfg Config) *Manager {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -266,8 +265,8 @@ func (m *Manager) Start(ctx context.Context) error {
 	return nil
 }
 
-// Activate says under which broker epoch this incarnation is registered: its
-// replicas lead from the image on that shows the registration unfenced.
+// Activate sets this incarnation's broker epoch. Its replicas may lead once the image
+// shows that registration unfenced.
 func (m *Manager) Activate(epoch cluster.BrokerEpoch) {
 	m.epoch.Store(int64(epoch))
 	m.inbox.everything()
@@ -297,8 +296,8 @@ func (m *Manager) All() iter.Seq[*partition.Partition] {
 // AppliedIndex is the index of the image whose changes are all applied here.
 func (m *Manager) AppliedIndex() uint64 { return m.applied.Load() }
 
-// LeadershipApplied says whether the image's wish that a partition is led from here is
-// fulfilled; also where it has no such wish, or the replica is offline.
+// LeadershipApplied is false only while the image names this broker as a partition's
+// leader and the replica has yet to take that role. It is true for an offline replica.
 func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 	_, want, ok := m.cfg.Watch.Image().Partition(tp)
 	if !ok || want.Leader != m.self {
@@ -315,8 +314,8 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 	return leads && epoch >= want.LeaderEpoch
 }
 
-// Ready says whether every replica that the image wants led from here, and whose
-// log directory works, is led, and if not, why, in a few sentences.
+// Ready reports whether this broker leads every partition that the image says it should,
+// apart from those in failed log directories. If not, it gives the reasons.
 func (m *Manager) Ready() (bool, []finding.Finding) {
 	reasons, waiting, starved := m.notReady()
 	if waiting != "" {
@@ -329,9 +328,9 @@ func (m *Manager) Ready() (bool, []finding.Finding) {
 	return ready, reasons
 }
 
-// Servable is Ready but for the replicas that could not be opened, which it names,
-// at most reasonsMax of them: the others do not wait for them. starved counts those that
-// only lack a descriptor. They leave the broker ready, so that an operator can reach it.
+// Servable is like Ready, but ignores the replicas that could not be opened, and names up
+// to reasonsMax of them. starved counts those that only lack a file descriptor. They leave
+// the broker ready, so that an operator can reach it.
 func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
 	found, waiting, starved := m.notReady()
 	return waiting == "", finding.Texts(found), starved
@@ -346,10 +345,10 @@ func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starve
 	for tp, r := range m.hosted.all() {
 		t, want, ok := img.Partition(tp)
 		if !ok || t.Hold == cluster.HoldOffline || want.Leader != m.self && !(want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()) {
-			continue // of another broker; without a leader, one with a single replica waits for this one
+			continue // not this broker's to lead; a lone broker also waits for its leaderless partitions
 		}
 		if r.dir.offlineErr() != nil {
-			continue // the other directories do not wait for it
+			continue // a failed directory does not keep the broker from being ready
 		}
 		if r.p == nil {
 			if disk.NoDescriptor(r.err) {
@@ -404,7 +403,7 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 	}
 	r.keep.RLock()
 	defer r.keep.RUnlock()
-	if r = m.hosted.lookup(tp); r == nil { // it may have moved
+	if r = m.hosted.lookup(tp); r == nil { // the replica may have moved to another directory
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
 	change, ok := r.dir.Starts.Raise(r.Key, func() (cluster.Offset, bool) { return offset, m.hosted.lookup(tp) == r })

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// noteMissing lists the replicas that the image places here and that were not found,
+// findMissingReplicas lists the replicas that the image places here and that were not found,
 // or not whole.
 func (m *Manager) noteMissing(img *image.Image) {
 	if !img.Clustered() {
@@ -92,7 +92,7 @@ func (m *Manager) acceptLoss(r *replica) error {
 	return m.lower(r.home.Load(), r.Key, r.p.Checkpoints())
 }
 
-// mendHole makes a follower fetch its lost segment again; r.role is locked. A replica
+// refetchLostSegment makes a follower fetch its lost segment again; r.role is locked. A replica
 // that the controller still counts on keeps its records.
 func (m *Manager) mendHole(r *replica, want *image.Partition) error {
 	if r.role.hole != cluster.NoOffset && !slices.Contains(want.ISR, m.self) && !slices.Contains(want.ELR, m.self) {

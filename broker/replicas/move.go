@@ -24,9 +24,9 @@ import (
 
 // Step names of a move, passed to Config.Hook.
 const (
-	// StepMoveCopied: the copy is whole and closed under its future name.
+	// StepMoveCopied: the copy is complete and closed, still in its future folder.
 	StepMoveCopied = "move-copied"
-	// StepMoveRenamed: the copy has its name, the former folder has it too.
+	// StepMoveRenamed: the copy has been renamed, so both directories have a folder for the replica.
 	StepMoveRenamed = "move-renamed"
 )
 
@@ -54,8 +54,8 @@ type Moves struct {
 	now       func() time.Time
 	logger    *slog.Logger
 
-	cutOff  []resumed     // by the last stop; applying guards it
-	slots   chan struct{} // see movesMax
+	cutOff  []resumed     // moves that the last shutdown interrupted; guarded by applying
+	slots   chan struct{} // a semaphore of size movesMax
 	workers sync.WaitGroup
 	mu      sync.Mutex
 	by      map[cluster.TopicPartition]*move
@@ -69,11 +69,11 @@ type moveHost interface {
 	hook(step string)
 }
 
-// move is a replica on its way.
+// move is one replica's move to another log directory.
 type move struct {
 	to     *dir
 	cancel context.CancelFunc
-	copy   atomic.Pointer[locallog.Log] // nil until there is one
+	copy   atomic.Pointer[locallog.Log] // the destination log; nil until it is created
 }
 
 // ErrNoSuchDir: log.dirs does not list the directory.
@@ -82,9 +82,9 @@ var ErrNoSuchDir = errors.New("no such log directory")
 // ErrCordoned refuses a move to a directory in cordoned.log.dirs.
 var ErrCordoned = errors.New("the log directory is cordoned")
 
-// Move begins to move a replica to another directory, or ends the move under way
-// where it is in that one. The copy goes on in the background, while the replica
-// is written and read, and takes its place at once when it has caught up.
+// Move starts to move a replica to another log directory. If the replica is already there,
+// it cancels any move in progress. The copy runs in the background while the replica
+// serves, and replaces it on catching up.
 func (m *Moves) Move(tp cluster.TopicPartition, to string) error {
 	d := m.dirAt(to)
 	switch {
@@ -164,10 +164,10 @@ func (m *Moves) underWay() map[cluster.TopicPartition]*move {
 	return maps.Clone(m.by)
 }
 
-// wait returns once all moves have ended, as they do after ctx.
+// wait returns once all moves have ended. Cancelling m.ctx ends them.
 func (m *Moves) wait() { m.workers.Wait() }
 
-// stop ends the move of a replica that leaves.
+// stop cancels the move of a replica that is being removed.
 func (m *Moves) stop(tp cluster.TopicPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -202,7 +202,7 @@ func (m *Moves) run(ctx context.Context, r *replica, mv *move) {
 	}
 }
 
-// blame takes the directory offline that a failed move tells of.
+// blame takes offline the log directory that caused a move to fail.
 func (m *Moves) blame(r *replica, mv *move, err error) {
 	var source *locallog.SourceError
 	switch {
@@ -216,8 +216,8 @@ func (m *Moves) blame(r *replica, mv *move, err error) {
 	}
 }
 
-// try makes one copy, and where it fails removes it, except at a stop: the
-// next start goes on with the move then.
+// try copies the replica once. It removes a failed copy, except at shutdown, so that the
+// next start resumes the move.
 func (m *Moves) try(ctx context.Context, r *replica, mv *move) (err error) {
 	f := mv.to.folder(r.Key, r.Meta)
 	f.Meta.Moves++
@@ -287,7 +287,7 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 			}
 			synced = true
 		}
-		for mv.to.room.full.Load() { // others need the rest
+		for mv.to.room.full.Load() { // leave the destination's remaining space to its replicas
 			if !chans.Sleep(ctx, movePause) {
 				return 0, ctx.Err()
 			}
@@ -337,7 +337,7 @@ func (m *Moves) exchange(ctx context.Context, r *replica, mv *move, f folder, fu
 	return nil
 }
 
-// takePlace gives the copy its name and opens it. Where that fails the former
+// renameAndOpenCopy gives the copy its name and opens it. Where that fails the former
 // folder is unchanged.
 func (m *Moves) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()

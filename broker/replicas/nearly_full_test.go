@@ -23,7 +23,7 @@ func (s *shrinking) Usage(string) (disk.Usage, error) {
 }
 
 // TestAWriteLooksAtTheFreeSpace itself, between two looks of the housekeeping, where
-// there is little; not more often than every nearEvery, and never where there is much.
+// there is little; not more often than every nearReserveCheckEvery, and never where there is much.
 func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	const reserve = 10 << 20
 	fs := &shrinking{usage: disk.Usage{FreeBytes: reserve + nearBytes, TotalBytes: 1 << 40}}

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// openAll reads the directories and opens the logs of every partition that the
-// image places here. The rest waits for resolveUnknown.
+// openAll reads the directories and opens the logs of every partition that the image
+// assigns here. Other folders wait for resolveUnknownFolders.
 func (m *Manager) openAll(ctx context.Context) error {
 	loader := logdir.Loader{
 		FS: m.fs, Logger: m.cfg.Logger, LastRun: cluster.NoBrokerEpoch, StartsByCheckpoint: m.startsByCheckpoint,
@@ -84,7 +84,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	return nil
 }
 
-// lastIndex is the index that nothing in a directory can be past (M6).
+// maxMetadataIndex is the highest metadata index that a log directory may refer to (M6).
 func (m *Manager) lastIndex() uint64 {
 	if !m.cfg.ImageComplete {
 		return logdir.IndexUnknown
@@ -125,7 +125,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		}
 		switch {
 		case errors.Is(err, logdir.ErrTornMeta) && f.NeverSynced(m.fs):
-			// A power loss left it: nothing in it counted as flushed (M8).
+			// A power loss left this folder incomplete. Nothing in it counted as flushed (M8).
 			if aside, ok := m.setStray(f); ok {
 				m.cfg.Logger.Error("folder of a new partition was not written to its end and cannot be told whose it is: kept under another name, the partition begins anew", "partition", k.String(), "folder", aside, "err", err,
 					"remedy", "it has records that no disk had confirmed: to have them back stop the broker, write its "+logdir.PartitionName+" again with the id of its topic, and let it take the place of the new folder")
@@ -168,9 +168,8 @@ func unique(found []folder) (kept, former []folder, err error) {
 
 const folderGone = "the folder of a partition is gone, with its local records; it is made anew"
 
-// reportLostFolders names the replicas that had records in d, by its recovery
-// points, and have no folder any more. They begin anew, those of a tier where it
-// ends.
+// reportLostFolders logs the replicas that have a recovery point in d but no folder. They
+// restart empty, a tiered one at its remote end offset.
 func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	here := map[logdir.Key]struct{}{}
 	for _, f := range found {
@@ -214,7 +213,7 @@ func (m *Manager) reportNewerThanDirs(img *image.Image) {
 	}
 }
 
-// dropEntries removes checkpoint entries without a folder, durably, so that none
+// dropOrphanCheckpoints removes checkpoint entries without a folder, durably, so that none
 // is ever taken for one of a partition made later under the same name.
 func (m *Manager) dropEntries(d *dir, found []folder) {
 	here := map[logdir.Key]struct{}{}

@@ -18,14 +18,14 @@ const (
 	// housekeepingEvery is how often free space is measured, and the replicas that are due
 	// are swept.
 	housekeepingEvery = 100 * time.Millisecond
-	// restMax replaces it while no replica is due and no directory is short of space.
+	// idleHousekeepingEvery replaces housekeepingEvery while no replica is due and no directory is short of space.
 	restMax = 500 * time.Millisecond
 	// The next sweep waits so long for each replica that the last one has looked at, up to
 	// sweepPauseMax. Thousands may be busy, or be held up by an outage of the store.
 	sweepPausePerReplica = 250 * time.Microsecond
 	sweepPauseMax        = 900 * time.Millisecond
-	// sweepFlushesMax bounds the replicas that a sweep has made flush and that have
-	// not ended: after kill -9 all of them ask for it. The others' turn comes.
+	// sweepFlushesMax bounds the concurrent flushes that sweeps start. After kill -9, every
+	// replica needs one.
 	sweepFlushesMax = 32
 )
 
@@ -67,7 +67,7 @@ func (m *Manager) runHousekeeping() {
 	}
 }
 
-// schedule is a period; zero or config.Forever: never.
+// schedule times a periodic task. With an interval of zero or config.Forever, it is never due.
 type schedule struct {
 	every time.Duration
 	next  time.Time
@@ -91,7 +91,8 @@ type flushes struct {
 	running []*partition.Partition
 }
 
-// start fills the free places. The end of a sync makes its replica due again.
+// start begins waiting flushes, up to sweepFlushesMax at once. A finished flush queues its
+// replica for the next sweep.
 func (f *flushes) start() {
 	f.running = slices.DeleteFunc(f.running, func(p *partition.Partition) bool { return !p.Flushing() })
 	for p := range f.waiting {
@@ -142,7 +143,8 @@ func (m *Manager) sweepOne(r *replica) time.Time {
 	return m.cfg.Now()
 }
 
-// trimBelowFloor does not wait for a retention pass, because erasure has a deadline.
+// trimBelowFloor removes local segments that compaction in the tier has outdated. Erasure
+// cannot wait for a retention pass.
 func (m *Manager) trimBelowFloor(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor()
 	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonFloor)
@@ -153,11 +155,11 @@ func (m *Manager) trimBelowFloor(r *replica) error {
 type Outlook struct {
 	Status   partition.Status
 	Settings config.Topic
-	Plan     cleaner.Plan // of a pass now
+	Plan     cleaner.Plan // what a retention pass would do now
 	// SealsBy is when segment.ms seals the active segment at the latest; zero
 	// where it is empty. Jitter may make it earlier.
 	SealsBy time.Time
-	// SealBytes is how many more bytes seal it.
+	// SealBytes is how many more bytes fill the active segment.
 	SealBytes int64
 	// Compaction is nil where the topic is not compacted.
 	Compaction *CompactionOutlook
@@ -197,7 +199,7 @@ var (
 	highWatermarks = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
 )
 
-// raise enters a replica's offset into a file while the replica is hosted.
+// raise raises a replica's offset in a checkpoint, unless the replica is no longer hosted.
 func (m *Manager) raise(c checkpointed, r *replica) {
 	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) {
 		return c.offset(r.p.Checkpoints()), m.hosted.lookup(r.TopicPartition()) == r

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// assignEvery is how often changed replica directories are reported to the
+	// reportDirsEvery is how often changed replica directories are reported to the
 	// controller.
 	assignEvery = time.Second
-	// assignMax bounds the replicas in one report.
+	// replicasPerReportMax bounds the replicas in one report.
 	assignMax = 1000
 )
 
-// runAssigner keeps the controller's knowledge of directories true.
+// runAssigner reports each replica's log directory to the controller when it changes.
 func (m *Manager) runAssigner() {
 	tick := time.NewTicker(assignEvery)
 	defer tick.Stop()
@@ -44,7 +44,7 @@ func (m *Manager) runAssigner() {
 		if err != nil && m.ctx.Err() == nil {
 			m.cfg.Logger.Warn("the controller was not told where replicas are; trying again", "replicas", len(wrong), "err", err)
 		}
-		m.misplaced.Store(true) // until none is left
+		m.misplaced.Store(true) // check again until every directory is reported
 	}
 }
 
@@ -72,10 +72,10 @@ func (m *Manager) wrongDirs() (wrong map[cluster.TopicPartition]cluster.Director
 	return wrong, incomplete
 }
 
-// chooseDir takes the directory for a replica that has no folder, and counts it
-// there: the one that the controller placed it in, else the uncordoned one with fewest
-// replicas. One that is known but not listed any more may hold the replica, which
-// is then not made anew. Nil where all have failed.
+// chooseDir picks the directory for a new replica, and counts the replica there: the
+// controller's choice, else the uncordoned directory with the fewest replicas. If the
+// choice is no longer in log.dirs, it may still hold the replica, which is then not
+// created again. It returns nil if all directories have failed.
 func (m *Manager) chooseDir(p *image.Partition) *dir {
 	placed := p.Dir(m.self)
 	for _, known := range m.absent {
@@ -103,19 +103,19 @@ func (m *Manager) chooseDir(p *image.Partition) *dir {
 	return best
 }
 
-// ReplicaSize is one replica, or the copy of one on its way, in a directory.
+// ReplicaSize is the size of a replica, or of a future replica, in one log directory.
 type ReplicaSize struct {
 	Topic     string
 	Partition int32
 	Bytes     int64 // on the local disk
 	Lag       int64 // offsets that a copy is behind; 0 for a replica
-	Future    bool  // a copy
+	Future    bool  // the destination copy of a move between directories
 }
 
 // DirSizes is one log directory with the sizes of its replicas.
 type DirSizes struct {
 	Path                    string // absolute
-	Offline                 error  // why it holds nothing
+	Offline                 error  // why the directory is offline, or nil
 	Cordoned                bool
 	TotalBytes, UsableBytes int64 // of the file system
 	Replicas                []ReplicaSize

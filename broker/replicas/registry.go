@@ -18,17 +18,17 @@ import (
 type replica struct {
 	folder
 	p    *partition.Partition // nil: could not be opened
-	err  error                // why not
-	from opening              // how to try again
-	home *atomic.Pointer[dir] // folder.dir, for p, which outlives a move
-	keep *disk.RWMutex        // held over writing a log start; a move holds it alone
+	err  error                // why the log could not be opened
+	from opening              // how to reopen the log
+	home *atomic.Pointer[dir] // the current directory; shared with p, which outlives a move
+	keep *disk.RWMutex        // read-locked to checkpoint a log start offset; a move locks it exclusively
 	role *roleState           // set with p
 }
 
 // registry holds the hosted replicas. Reading it takes no lock.
 type registry struct {
-	shelves sync.Map   // the result of placeOf -> *shelf
-	writing sync.Mutex // orders the changes of shelves
+	shelves sync.Map   // a block's first partition -> *replicaBlock
+	writing sync.Mutex // serialises changes to blocks
 	// changes gets every change of a replica, of its topic and of its entry in the catalog.
 	changes due.Board
 }
@@ -39,7 +39,7 @@ type shelf [shelfSlots]atomic.Pointer[replica]
 
 const shelfSlots = 32
 
-// placeOf returns the first partition of tp's shelf, and its slot there.
+// blockAndSlot returns the first partition of tp's block, and tp's index in that block.
 func placeOf(tp cluster.TopicPartition) (first cluster.TopicPartition, slot int32) {
 	slot = tp.Partition & (shelfSlots - 1)
 	return cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - slot}, slot
@@ -119,7 +119,7 @@ func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 	return r, nil
 }
 
-// noteSync lets a replica's flusher take up the outcome of a sync that its log ran by itself.
+// onLogSynced lets a replica's flusher take up the outcome of a sync that its log ran by itself.
 func (g *registry) noteSync(tp cluster.TopicPartition) {
 	if r := g.lookup(tp); r != nil && r.p != nil {
 		r.p.FlushSoon()
@@ -140,7 +140,7 @@ func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	}
 }
 
-// openIn returns the replicas with an open log in a log directory.
+// openReplicasIn returns the replicas with an open log in a log directory.
 func (g *registry) openIn(d *dir) (here []*replica) {
 	for _, r := range g.all() {
 		if r.dir == d && r.p != nil {

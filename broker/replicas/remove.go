@@ -57,7 +57,7 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 	}
 }
 
-// movedOut disposes of the folder that a replica had before a move; applying is held.
+// discardMovedFolder disposes of the folder that a replica had before a move; applying is held.
 func (m *Manager) movedOut(former *replica) {
 	m.discard(former.folder, former.p.Settings().FileDeleteDelay)
 	m.forget(former.dir)
@@ -134,7 +134,7 @@ func (m *Manager) removeDue(now time.Time) {
 	}
 }
 
-// resolveUnknown decides about the folders of topics that the image did not have
+// resolveUnknownFolders decides about the folders of topics that the image did not have
 // at start, once it has caught up with this incarnation's registration: hosted
 // after all, deleted while the broker was down, or a stray that is kept (M2).
 // It reports whether this call decided.
@@ -177,7 +177,7 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 	return true
 }
 
-// setStray keeps a folder under a name that nothing looks at, and returns it.
+// setStray renames a folder to a -stray name, which is kept but never opened, and returns that name.
 func (m *Manager) setStray(f folder) (aside string, ok bool) {
 	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.StraySuffix)
 	if err != nil {
@@ -201,7 +201,7 @@ func (m *Manager) leftover(d *dir, name string) bool {
 	return true
 }
 
-// hasten lets the folders of deleted replicas go at once.
+// hasten removes the folders of deleted replicas without waiting for their delay.
 func (m *Manager) hasten(d *dir) {
 	m.applying.Lock()
 	for i := range m.removals {

@@ -47,7 +47,7 @@ func (m *Manager) ReplicationStats() ReplicationStats {
 const (
 	isrCheckMin = 25 * time.Millisecond
 	isrCheckMax = 250 * time.Millisecond
-	// isrCheckEach lengthens the pause after a check of thousands of replicas. After a
+	// isrPausePerReplica lengthens the pause after a check of thousands of replicas. After a
 	// failover, the checks would otherwise take the CPU from the followers that they wait for.
 	isrCheckEach = 100 * time.Microsecond
 	isrPauseMax  = time.Second
@@ -112,7 +112,7 @@ func (m *Manager) registration(tp cluster.TopicPartition) func(cluster.BrokerID)
 	}
 }
 
-// lower is partition.Config.Lower. The partition's locks keep the replica in d.
+// lower durably lowers a replica's checkpoints. The partition's locks keep the replica in d.
 func (m *Manager) lower(d *dir, k logdir.Key, to partition.Checkpoints) error {
 	for _, c := range []checkpointed{recoveryPoints, highWatermarks, logStarts} {
 		c.file(d).Lower(k, c.offset(to))

@@ -15,7 +15,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// stepMax bounds one step of a retention pass that waits for the controller.
+// retentionStepTimeout bounds one step of a retention pass that waits for the controller.
 const stepMax = 10 * time.Second
 
 // trimCopyMax is how much a pass copies to remove the deleted records from a segment that
@@ -35,7 +35,7 @@ type Retention struct {
 	segments, bytes, failures, future atomic.Int64
 }
 
-// Stats counts the work of the passes.
+// Stats counts the work of retention.
 type Stats struct {
 	SegmentsRemoved   int64
 	BytesRemoved      int64
@@ -84,7 +84,8 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 		return now, 0
 	}
 	plan, err := t.retain(ctx, r, true)
-	// A removal may have to wait for the store, and each pass counts the future anew.
+	// Stay due: a removal may have to wait for the store, and each pass recounts the segments
+	// with future timestamps.
 	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}

@@ -26,10 +26,10 @@ const (
 type roleState struct {
 	disk.Mutex
 	taken     *image.Partition // the last state that was applied in full
-	mayLead   bool             // M1, at that time
+	mayLead   bool             // whether this broker was allowed to lead then (M1)
 	told      partition.Leadership
 	promoting bool           // a goroutine runs promote
-	hole      cluster.Offset // see firstHole
+	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
 	// incomplete says that the hole was found after the registration. It needs no lock.
 	incomplete atomic.Bool
 	// checked is the partition as of the last success of checkLeader. It needs no lock.
@@ -85,7 +85,7 @@ func (m *Manager) AwaitLeadership(ctx context.Context, tp cluster.TopicPartition
 	}
 }
 
-// announceRoles wakes the callers of AwaitLeadership.
+// wakeLeadershipWaiters wakes the callers of AwaitLeadership.
 func (m *Manager) announceRoles() { close(*m.roleChange.Swap(new(make(chan struct{})))) }
 
 // beginRole does the local part of a role change; r.role is locked.
@@ -137,7 +137,7 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	return finish, nil
 }
 
-// awaitsCheck reports whether mendHole would remove records before checkLeader; r.role is locked.
+// needsLeaderCheck reports whether refetchLostSegment would remove records before checkLeader; r.role is locked.
 func (m *Manager) awaitsCheck(r *replica, want *image.Partition) bool {
 	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
@@ -178,7 +178,7 @@ func (m *Manager) promote(r *replica) {
 	}
 }
 
-// tellRole notifies Config.Replication of a new leader or epoch; r.role is locked.
+// notifyRoleChanged notifies Config.Replication of a new leader or epoch; r.role is locked.
 func (m *Manager) tellRole(r *replica) {
 	now, told := r.p.Role(), r.role.told
 	if m.cfg.Replication == nil || now.Leader == told.Leader && now.LeaderEpoch == told.LeaderEpoch {
@@ -192,7 +192,7 @@ func (m *Manager) tellRole(r *replica) {
 	}
 }
 
-// tellRemoved notifies Config.Replication of a replica that is no longer hosted.
+// notifyRemoved notifies Config.Replication of a replica that is no longer hosted.
 func (m *Manager) tellRemoved(tp cluster.TopicPartition) {
 	if m.cfg.Replication != nil {
 		m.telling.Lock()

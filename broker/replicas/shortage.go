@@ -14,20 +14,20 @@ import (
 const (
 	// probeEvery is how often a directory that refused a write is tested.
 	probeEvery = time.Second
-	// probeFiles and probeBytes are what it must take before clients write again.
+	// A test write of probeFiles files and probeBytes bytes must succeed before clients write again.
 	probeFiles = 16
 	probeBytes = 2 << 20
 	// inodesReserved are kept for checkpoints, which deletions need.
 	inodesReserved = 8
-	// recountEvery is how often a file system that reports fewer, but takes new
-	// files all the same, is tested again.
+	// inodeRecheckEvery is how often a file system is tested again if it reports too few free
+	// inodes but still creates files.
 	recountEvery = 10 * time.Second
-	// relapseWithin is how soon after a successful probe another refused write
+	// sameIncidentWithin is how soon after a successful probe another refused write
 	// counts as the same incident.
 	relapseWithin = 2 * time.Second
 )
 
-// hadNoSpace notes that the file system refused a write in the directory.
+// recordNoSpace notes that the file system refused a write in the directory.
 func (d *dir) hadNoSpace(err error) {
 	d.room.quota.Store(errors.Is(err, syscall.EDQUOT))
 	d.room.refused.Store(true)
@@ -73,7 +73,7 @@ func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 		return false
 	}
 	if h.refused.Load() && h.said.IsZero() {
-		return false // the log names the cause first
+		return false // do not probe before the shortage has been logged
 	}
 	h.probed = now
 	err := s.testWrite(d, u)
@@ -95,10 +95,10 @@ func (s *Space) testWrite(d *dir, u disk.Usage) error {
 type DirStatus struct {
 	Path      string
 	ID        cluster.DirectoryID
-	Offline   error // nil: it works
-	FreeBytes int64 // as last looked at
+	Offline   error // why the directory is offline, or nil
+	FreeBytes int64 // as last measured
 	Replicas  int
-	// Full is why produce requests are refused; "" where they are not.
+	// Full is why produce requests are refused, or "" if they are accepted.
 	Full partition.Shortage
 }
 

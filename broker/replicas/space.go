@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	// spaceSaidEvery is how often a full directory is named in the log.
+	// logDiskFullEvery is how often a full directory is named in the log.
 	spaceSaidEvery = time.Minute
-	// relieveEvery is how often a full directory is searched for removable files.
+	// freeSpaceEvery is how often a full directory is searched for removable files.
 	relieveEvery = time.Second
-	// Within nearBytes of the reserve, a write checks free space itself if the
-	// last check is older than nearEvery. A fast disk could use up the reserve
+	// Within nearReserveBytes of the reserve, a write checks free space itself if the
+	// last check is older than nearReserveCheckEvery. A fast disk could use up the reserve
 	// between two housekeeping checks.
 	nearBytes = 1 << 30
 	nearEvery = 5 * time.Millisecond
-	// refusedFloorMax bounds the free space that has to be there before clients
+	// resumeFreeBytesMax bounds the free space that has to be there before clients
 	// write again after the disk itself had no room.
 	refusedFloorMax = 128 << 20
-	// ballastMaxBytes bounds the room that a log directory keeps for its own
-	// files: two of its largest, as one is written while the other is there.
+	// ballastMaxBytes bounds the space that a log directory reserves for its checkpoints:
+	// twice the largest file, because the old version exists while the new one is written.
 	ballastMaxBytes = 4 << 20
 	ballastName     = "ballast"
 )
@@ -62,17 +62,17 @@ func noSpace(err error) bool {
 // segments are removed.
 type headroom struct {
 	full    atomic.Bool  // clients are refused
-	refused atomic.Bool  // the disk itself had no room since it was last not full
-	looked  atomic.Int64 // when a write looked last, in Unix nanoseconds
+	refused atomic.Bool  // the file system has refused a write during this shortage
+	looked  atomic.Int64 // when a write last measured free space, in Unix nanoseconds
 	// quota: the last refusal was EDQUOT. fewInodes: fewer than inodesReserved are free.
 	quota, fewInodes atomic.Bool
-	// Of the housekeeping goroutine alone.
+	// Only the housekeeping goroutine uses the fields below.
 	pressed                 bool
 	said                    time.Time // when the incident was last logged; zero outside one
 	relieve, probed, tended time.Time
 }
 
-// resumeAt is the free space from which on clients write again.
+// resumeThreshold is the free space at which produce requests are accepted again.
 func (h *headroom) resumeAt(u disk.Usage, reserve int64) int64 {
 	at := reserve + reserve/8
 	if h.refused.Load() {
@@ -81,13 +81,13 @@ func (h *headroom) resumeAt(u disk.Usage, reserve int64) int64 {
 	return at
 }
 
-// comfortable is the free space from which on nothing leaves early.
+// comfortable is the free space below which uploaded segments are removed early.
 func (h *headroom) comfortable(u disk.Usage, reserve int64) int64 {
 	return max(reserve+reserve/2, h.resumeAt(u, reserve)+reserve/8)
 }
 
-// look takes in a measurement; probed says that a test write has just succeeded.
-// It reports whether an incident began.
+// look applies a measurement of free space; probed says that a test write has just
+// succeeded. It reports whether a shortage has begun.
 func (h *headroom) look(u disk.Usage, reserve int64, probed bool) (began bool) {
 	if probed {
 		h.refused.Store(false)
@@ -102,7 +102,7 @@ func (h *headroom) look(u disk.Usage, reserve int64, probed bool) (began bool) {
 	return h.full.Load() && h.said.IsZero()
 }
 
-// diskFull says whether clients are refused.
+// diskFull reports whether a directory refuses produce requests for lack of space.
 func (s *Space) diskFull(d *dir) bool {
 	if d.room.full.Load() {
 		return true
@@ -116,9 +116,9 @@ func (s *Space) diskFull(d *dir) bool {
 	}
 	usage, err := s.fs.Usage(d.Path)
 	if err != nil || usage.FreeBytes >= s.reserve {
-		return false // the housekeeping meets the error too
+		return false // housekeeping will get the same error and handle it
 	}
-	d.room.full.Store(true) // the housekeeping says so, and makes room
+	d.room.full.Store(true) // housekeeping logs the shortage and frees space
 	return true
 }
 
@@ -131,7 +131,7 @@ func (s *Space) newBallast(d *dir) *disk.Ballast {
 	})
 }
 
-// tend makes the directory's ballast, and again after it was used.
+// tend creates the file that reserves space for checkpoints, and recreates it after use.
 func (s *Space) tend(d *dir, now time.Time) {
 	if !s.keepsBallast || d.room.pressed || now.Sub(d.room.tended) < probeEvery {
 		return
@@ -182,7 +182,7 @@ func (s *Space) measure(d *dir) (disk.Usage, error) {
 	return usage, nil
 }
 
-// sayFull logs a full directory with the remedy.
+// logDiskFull logs a full directory with the remedy.
 func (s *Space) sayFull(d *dir, u disk.Usage) {
 	name, bytes := s.largestTopic(d)
 	attrs := []any{
@@ -277,7 +277,7 @@ func (s *Space) MakeRoom(other string, bytes int64) {
 	}
 }
 
-// comfortable reports whether nothing more has to leave the directory early.
+// comfortable reports whether the directory needs no more segments evicted.
 func (s *Space) comfortable(d *dir) bool {
 	usage, err := s.measure(d)
 	if err != nil {
@@ -289,13 +289,13 @@ func (s *Space) comfortable(d *dir) bool {
 	return !d.room.refused.Load() || s.testWrite(d, usage) == nil
 }
 
-// spare returns how many bytes a directory can take before segments leave it early.
+// spare returns how many bytes a directory can take before uploaded segments are evicted.
 func (s *Space) spare(d *dir) (int64, error) {
 	usage, err := s.fs.Usage(d.Path)
 	return usage.FreeBytes - d.room.comfortable(usage, s.reserve), err
 }
 
-// leaver is a local segment that the tier has.
+// leaver is a local segment that may be removed because it has been uploaded.
 type leaver struct {
 	r       *replica
 	removal cleaner.Removal

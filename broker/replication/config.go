@@ -75,10 +75,10 @@ type Config struct {
 	positionsMax int // tests lower defaultPositionsMax
 }
 
-// waitMax is the duration of a long poll. Several fit into the lag time.
+// longPollTimeout is the duration of a long poll. Several fit into the lag time.
 func (c *Config) waitMax() time.Duration { return max(min(c.Wait, c.LagMax/4), 2*linger) }
 
-// silenceMax is how long a connection may be silent. A follower gives up a dead one
+// idleTimeout is how long a connection may be silent. A follower gives up a dead one
 // early enough to stay in the ISR.
 func (c *Config) silenceMax() time.Duration {
 	const least = 100 * time.Millisecond

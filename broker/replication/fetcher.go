@@ -18,8 +18,8 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// asideWait is how long a request without news waits for work that has just been set
-// aside. A sync often ends within it, which saves a round trip.
+// backgroundJobWait is how long a fetch without new positions waits for jobs that have just moved
+// to the background. A sync often ends within it, which saves a round trip.
 const asideWait = time.Millisecond
 
 // fetcher copies the partitions that one broker leads, over one connection.
@@ -28,16 +28,16 @@ type fetcher struct {
 	source Source
 	ctx    context.Context
 	cancel context.CancelFunc
-	// assigned counts its followers, under the manager's lock.
+	// assigned counts the fetcher's followers; guarded by the manager's lock.
 	assigned int
 	relief   relief
 	signal   chan struct{} // inbox has grown
 
-	// The loop's goroutine owns these.
+	// Only the fetch loop's goroutine uses the fields from here to mu.
 	parts     map[cluster.TopicPartition]*follower
-	due       []*follower // their positions go into the next request
+	due       []*follower // followers whose positions go into the next request
 	jobs      []job       // from the last response
-	done      int         // of jobs
+	done      int         // how many of jobs have been handled
 	setAside  bool        // the last response left work in the background
 	formatter *kmsg.RequestFormatter
 	req       kmsg.FetchRequest
@@ -130,7 +130,7 @@ func (f *fetcher) setLink(l *link) {
 	f.link = l
 }
 
-// disconnect ends the session. The next one starts with every position.
+// disconnect ends the fetch session. The next session sends every follower's position again.
 func (f *fetcher) disconnect(cause error) error {
 	if f.link != nil {
 		cause = f.link.close(cause)
@@ -181,7 +181,7 @@ func (f *fetcher) round() error {
 		t := &f.resp.Topics[i]
 		for j := range t.Partitions {
 			a := &t.Partitions[j]
-			// A follower that is set aside will ask again.
+			// Skip a follower that is busy in the background. It will send its position again.
 			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil && p.state == asked {
 				p.state = aside
 				f.jobs = append(f.jobs, job{p, answerOf(a, p.position)})
@@ -225,7 +225,7 @@ func (f *fetcher) send() error {
 	sent := min(len(f.due), cmp.Or(f.m.cfg.positionsMax, defaultPositionsMax))
 	f.req.MaxWaitMillis = int32(f.m.cfg.waitMax().Milliseconds())
 	if sent < len(f.due) {
-		f.req.MaxWaitMillis = 0 // the rest must not wait for a long poll
+		f.req.MaxWaitMillis = 0 // the positions that did not fit must not wait for a long poll
 	}
 	for _, p := range f.due[:sent] {
 		if f.parts[p.tp] == p {

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// tierPreferredMax bounds an empty replica's attempt to start from the tier. The
+	// optionalTierStartTimeout bounds an empty replica's attempt to start from the tier. The
 	// leader may have the records too.
 	tierPreferredMax = 5 * time.Second
-	// tierNeededMax bounds an attempt when only the tier has them.
+	// requiredTierStartTimeout bounds an attempt to start from the tier when the leader lacks the records locally.
 	tierNeededMax = time.Minute
 )
 
@@ -28,9 +28,9 @@ var errNotFollowing = errors.New("the replica is offline or has another role")
 type followerState int8
 
 const (
-	aside followerState = iota // a job or a background goroutine has it
-	due                        // its position goes into the next request
-	asked                      // the leader has its position
+	aside followerState = iota // a job or a background goroutine is working on the follower
+	due                        // the follower's position goes into the next request
+	asked                      // the follower's position has been sent to the leader
 )
 
 // follower is one replica under one leader epoch.
@@ -45,9 +45,9 @@ type follower struct {
 	// the same epoch shares it, since the partition cannot tell their answers apart.
 	turn chan struct{}
 
-	state followerState // belongs to the loop
+	state followerState // used only by the fetch loop
 
-	// These belong to the goroutine that has the follower (R1).
+	// Only the goroutine that is working on the follower uses the fields below (R1).
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppend
 	retry    retry
@@ -55,11 +55,11 @@ type follower struct {
 	wantsBytes bool
 
 	copy       replicaquota.Copy
-	maxBytes   int            // to ask for at position
+	maxBytes   int            // the size limit of the next fetch
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
-// start finds the first position.
+// start finds the follower's first fetch position.
 func (p *follower) start() {
 	p.turn <- struct{}{}
 	if p.ctx.Err() == nil && p.replica.PrefersTier() {

@@ -11,36 +11,36 @@ import (
 // The fetch loop appends straight from the receive buffer, which is cheapest. The rules
 // in this file move work to the background when it would delay other partitions.
 const (
-	// slowAppend is the duration above which a partition's next append is set aside.
+	// slowAppend is the duration above which a partition's next append runs in the background.
 	slowAppend = 5 * time.Millisecond
-	// stuckAppend is the duration after which the loop goes on without an append.
+	// stuckAppend is how long an append may block before a new goroutine takes over the fetch loop.
 	stuckAppend = 50 * time.Millisecond
-	// waryFor is how long every append is set aside after one was stuck. Other
+	// backgroundAfterStall is how long all appends run in the background after one was stuck. Other
 	// partitions probably share its disk.
 	waryFor = time.Second
-	// asideBytesMax bounds a fetcher's records in the background. At the bound, the
+	// backgroundBytesMax bounds a fetcher's records in the background. At the bound, the
 	// loop waits for its appends.
 	asideBytesMax = 128 << 20
 )
 
-// job is an answer that has yet to be applied.
+// job is a partition's fetch response that has yet to be applied.
 type job struct {
 	follower *follower
 	answer   answer
 }
 
-// relief is the state by which a stuck loop is replaced.
+// relief lets a new goroutine take over a fetch loop that is stuck in an append.
 type relief struct {
 	// turn rises before and after each append of the loop, so it is odd during one.
 	// The goroutine that makes it even again owns the loop.
 	turn  atomic.Uint64
-	busy  chan struct{} // the loop has had jobs
-	bytes atomic.Int64  // in the background
-	// waryUntil belongs to the loop.
+	busy  chan struct{} // signals that the fetch loop has jobs to watch
+	bytes atomic.Int64  // size of the records in background jobs
+	// backgroundUntil is when appends may run inline again. Only the fetch loop uses it.
 	waryUntil time.Time
 }
 
-// runJobs applies the last response. It returns false if the caller has lost the loop.
+// runJobs applies the last response. It returns false if another goroutine has taken over the fetch loop.
 func (f *fetcher) runJobs() bool {
 	wary := time.Now().Before(f.relief.waryUntil)
 	for f.done < len(f.jobs) {
@@ -83,7 +83,7 @@ func (f *fetcher) release(b *wire.Buffer) {
 	b.Free()
 }
 
-// runInline returns false if the caller has lost the loop.
+// runInline applies a job in the fetch loop. It returns false if another goroutine has taken the loop over.
 func (f *fetcher) runInline(j job) bool {
 	p, frameBytes, start := j.follower, int64(cap(f.link.buf.B)), j.follower.position.LogStartOffset
 	turn := f.relief.turn.Add(1)

@@ -20,7 +20,7 @@ var (
 
 const (
 	sizeBytes = 4
-	// trustBytes is the most memory that a frame's length can claim before its bytes
+	// preallocBytesMax is the most memory that a frame's length can claim before its bytes
 	// have arrived.
 	trustBytes = 2 << 20
 	// silenceChecks is how often a link is checked within its timeout. With several
@@ -39,7 +39,7 @@ type link struct {
 	woken    atomic.Bool
 
 	buf  *wire.Buffer // B holds what has been received
-	used int          // bytes of buf that next has returned
+	used int          // bytes of buf that nextFrame has returned
 }
 
 // newLink takes over conn. It is closed when ctx ends or the peer is silent.

@@ -120,7 +120,7 @@ func encodeResponse(out *wire.Out, correlation int32, parts []*served) {
 	out.End()
 }
 
-// sameTopic counts the leading parts that share a topic.
+// countSameTopic counts the leading parts that share a topic.
 func sameTopic(parts []*served) int {
 	n := 1
 	for n < len(parts) && parts[n].tp.Topic == parts[0].tp.Topic {

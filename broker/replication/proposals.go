@@ -17,7 +17,7 @@ const (
 	proposalTimeout     = 5 * time.Second
 )
 
-// proposals wait for the request in flight. A partition makes one at a time.
+// proposals holds the ISR proposals that wait for the request in flight. A partition makes one at a time.
 type proposals struct {
 	mu      sync.Mutex
 	waiting []partition.ISRProposal

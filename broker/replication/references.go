@@ -53,11 +53,11 @@ func (p *follower) takesReferences() bool {
 	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
 }
 
-// resolve turns an answer's references into records, as far as the store has them in
-// time. The next fetch asks for the rest as bytes. It runs off the loop (B9).
+// resolve reads the records that a response refers to from their bundles, outside the fetch
+// loop (B9). What the store does not deliver in time is fetched from the leader next.
 func (p *follower) resolve(a *answer) {
 	m := p.fetcher.m
-	ctx, cancel := context.WithTimeout(p.ctx, m.cfg.LagMax/4) // the follower stays in the ISR
+	ctx, cancel := context.WithTimeout(p.ctx, m.cfg.LagMax/4) // short enough for the follower to stay in the ISR
 	defer cancel()
 	size := 0
 	for i := range a.references {

@@ -6,12 +6,12 @@ import (
 
 const (
 	firstPause = 2 * time.Millisecond
-	// quietFor is how long failures stay out of the log. Those of a failover end sooner.
+	// logFailuresAfter is how long failures must last before they are logged. Those of a failover end sooner.
 	quietFor    = 3 * time.Second
 	remindEvery = 5 * time.Minute
 )
 
-// retry is a series of failures. The zero value has none.
+// retry tracks consecutive failures. The zero value means none.
 type retry struct{ since time.Time }
 
 // next returns the pause after a failure: half of the time since the first one.

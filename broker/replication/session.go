@@ -32,11 +32,11 @@ type session struct {
 	epoch    cluster.BrokerEpoch // the follower's; written under the manager's lock
 	link     *link
 	sender   *wire.Sender
-	alarm    *time.Timer // wakes the link
+	alarm    *time.Timer // interrupts the connection's read
 	// sweepDue asks for a read of every partition.
 	sweepDue atomic.Bool
 
-	// The session's goroutine owns these.
+	// Only the session's goroutine uses the fields from here to mu.
 	req         kmsg.FetchRequest
 	correlation int32
 	open        bool // req is unanswered
@@ -58,17 +58,17 @@ type session struct {
 type served struct {
 	tp     cluster.TopicPartition
 	read   partition.ReadRequest
-	asked  bool // the follower is at read and expects an answer (R2)
-	queued bool // in changed; guarded by the session's lock
-	listed bool // in answers
-	again  bool // in the session's list of that name
+	asked  bool // the follower has sent a position and awaits its response (R2)
+	queued bool // in session.changed; guarded by the session's lock
+	listed bool // in session.answers
+	again  bool // in session.again
 
 	replica             Partition // nil: not hosted
 	appends, watermarks *partition.Waiter
 
 	copy    replicaquota.Copy
-	wait    replicaquota.Wait  // what a goroutine watches for
-	unwatch context.CancelFunc // ends that goroutine
+	wait    replicaquota.Wait  // the throttle wait after which the partition is read again
+	unwatch context.CancelFunc // ends the goroutine that waits for the throttle
 
 	result partition.ReadResult
 	code   int16
@@ -236,7 +236,7 @@ func (s *session) wakeLocked() {
 	}
 }
 
-// alarmLocked wakes the link no later than at. It leaves an earlier alarm alone: under
+// wakeByLocked wakes the link no later than at. It leaves an earlier alarm alone: under
 // load, a rare needless wake-up is cheaper than a timer reset in every round.
 func (s *session) alarmLocked(at time.Time) {
 	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
@@ -245,7 +245,7 @@ func (s *session) alarmLocked(at time.Time) {
 	}
 }
 
-// step reads what has changed. It then responds, or arranges to be woken.
+// step reads the changed partitions. It then responds, or arranges to be woken.
 func (s *session) step() error {
 	for {
 		urgent := s.readChanged()

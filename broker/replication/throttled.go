@@ -24,7 +24,7 @@ func (s *session) admitted(p *served, most int) int {
 	return bytes
 }
 
-// watch has a partition read again after a wait, in place of its previous wait.
+// watch reads a partition again once a throttle wait ends. It cancels the partition's previous wait.
 func (s *session) watch(p *served, wait replicaquota.Wait) {
 	if wait == p.wait {
 		return
@@ -65,8 +65,8 @@ func (p *follower) positionToSend() partition.FetchPosition {
 	return at
 }
 
-// charge accounts for an answer that has been applied. An empty answer to a follower that
-// is behind comes from the leader's own throttle, and the admission still stands.
+// charge charges an applied response to the throttle. An empty response to a lagging follower
+// comes from the leader's own throttle, so the follower keeps its permission to fetch.
 func (p *follower) charge(a *answer) {
 	if a.refusal == nil {
 		p.leaderMark = a.HighWatermark

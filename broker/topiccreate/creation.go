@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// recheckEvery repeats a creation that lacks brokers although no broker has changed.
+	// recheckEvery is how often a creation that lacks brokers is retried if no broker changes.
 	// The controller stops waiting for a silent broker without changing the image.
 	recheckEvery = time.Second
-	// answerMin is the least time that is left for the last attempt and its answer.
+	// lastAttemptReserve is the least time that is left for the last attempt and its answer.
 	answerMin = 200 * time.Millisecond
 )
 
@@ -68,7 +68,7 @@ func (s *Submitter) Submit(ctx context.Context, req request.Request) (request.Re
 			return nil, fmt.Errorf("%w: the disk of metadata.log.dir is full", partition.ErrDiskFull)
 		}
 	}
-	if s.cfg.Hung != nil && s.cfg.Hung() { // its image might never show the outcome
+	if s.cfg.Hung != nil && s.cfg.Hung() { // this broker's image might never show the outcome
 		return nil, request.Refuse(request.ErrNotController, "a disk of broker %d hangs; ask another broker", s.cfg.Self)
 	}
 	if _, bounded := ctx.Deadline(); !bounded && s.cfg.Timeout > 0 {

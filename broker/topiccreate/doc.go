@@ -6,7 +6,7 @@
 //
 // May not touch: files, the placement of replicas.
 //
-// Goroutines: one for each other broker while a creation settles.
+// Goroutines: one for each other broker while a creation waits for its leaders.
 //
 // Errors: the controller's, and partition.ErrDiskFull.
 package topiccreate

@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// settleMax bounds how long the answer to a creation waits for the brokers. After
+// awaitLeadersTimeout bounds how long the answer to a creation waits for the brokers. After
 // that, clients get a retriable error until the replicas are open.
 const settleMax = time.Second
 
@@ -59,7 +59,7 @@ func (s *Submitter) settle(ctx context.Context, topics []string) {
 	asking.Wait()
 }
 
-// answerSettle answers the call that settle makes on another broker.
+// handleAwaitLeaders answers the call that awaitAllLeaders makes on another broker.
 func (s *Submitter) answerSettle(ctx context.Context, _ peer.Identity, req settleRequest) (struct{}, error) {
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()
@@ -75,7 +75,7 @@ func (s *Submitter) awaitLeadership(ctx context.Context, topics []string) {
 	for _, name := range topics {
 		topic, ok := s.cfg.Metadata.Image().Topic(name)
 		if !ok {
-			continue // deleted meanwhile
+			continue // the topic was deleted meanwhile
 		}
 		for p := range topic.Partitions {
 			if !s.cfg.AwaitLeadership(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {

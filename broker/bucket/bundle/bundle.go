@@ -11,7 +11,7 @@ import (
 
 // ID names a bundle. No ID is used twice (B3).
 type ID struct {
-	Minute      int64 // of its PUT, since 1970
+	Minute      int64 // when the bundle was uploaded, in minutes since 1970
 	Broker      cluster.BrokerID
 	Incarnation uint64 // random for each run of the broker
 	Number      uint64

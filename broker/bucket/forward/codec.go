@@ -13,15 +13,15 @@ import (
 
 // The kinds of calls.
 const (
-	kindAppend   byte = iota + 1 // a parcel; the reply has its results
+	kindAppend   byte = iota + 1 // a forwarded produce; the reply has its results
 	kindPrefetch                 // a span that the broker will soon read; no reply
-	kindRecords                  // a leader asks for the records of a parcel, by its number
+	kindRecords                  // a leader asks for the records of a forwarded produce, by its number
 )
 
-// parcel is the part of a write that goes to one leader. Its batches are in one bundle at
-// most. Those that are travel without their records.
+// forwardedProduce is the part of a write that goes to one leader. Its batches are in at most one
+// bundle. Bundled batches are sent without their records.
 type parcel struct {
-	number uint64 // names it at the receiver
+	number uint64 // identifies the request on the forwarding broker
 	lane   uint64
 	Write
 }
@@ -56,7 +56,7 @@ func (p *parcel) appendTo(b []byte, sized func(*Batch, int)) []byte {
 	return b
 }
 
-// The least that a span, a batch and a result take.
+// The smallest encoded sizes of a span, a batch and a result.
 const (
 	spanBytesMin   = 7
 	batchBytesMin  = 21

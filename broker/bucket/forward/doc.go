@@ -4,18 +4,18 @@
 // called direct. docs/decisions/0027-bucket-topics.md gives the reasons.
 //
 // Owns: the open bundle, the memory of unanswered writes, the order in which they reach
-// a leader, and the streams between receivers and leaders.
+// a leader, and the peer streams between receivers and leaders.
 //
 // May not touch: client connections, the meaning of Kafka's codes, log files.
 //
 // # Format
 //
-// Calls travel on the streams of internal/peer/ordered, and codec.go has their fields.
-// A change of them needs another name for the stream.
+// Calls travel on the peer streams of internal/peer/ordered, and codec.go has their fields.
+// A change of them needs another name for the peer stream.
 //
 // # Goroutines
 //
-// One for each PUT, one for each write that a leader serves, and those of the streams.
+// One for each PUT, one for each write that a leader serves, and those of the peer streams.
 // Close ends them all.
 //
 // # Invariants
@@ -35,7 +35,7 @@
 //   - B7 A follower reports an offset only after it has appended the records below it.
 //   - B8 The leader that is named to a client depends only on the image and the client's
 //     zone. Its epoch is the true one, and rises when a bucket topic's ISR or write.path changes.
-//   - B9 No lock, stream or fetch loop waits for the store. A full buffer pauses only the
+//   - B9 No lock, peer stream or fetch loop waits for the store. A full buffer pauses only the
 //     connections that write to bucket topics.
 //   - B10 A bundle is deleted by its age alone.
 //   - B11 Only a member of the ISR forwards, and a leader takes writes only from one.

@@ -52,20 +52,20 @@ type Forwarder struct {
 	cfg      Config
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
-	hurried  context.Context // ends with Hurry or Close
+	hurried  context.Context // ends with Drain or Close
 	hurry    context.CancelFunc
 	workers  sync.WaitGroup
 	streams  *ordered.Streams
 	memory   *semaphore.Weighted
 	metrics  metrics
 	sessions func() Session
-	own      *inbox // takes the parcels for partitions that this broker leads
+	own      *inbox // takes the writes to partitions that this broker leads
 	numbers  atomic.Uint64
 
 	mu sync.Mutex
-	// filling is the open bundle, or nil. It is the last of queue.
+	// filling collects the batches of the next bundle, or is nil. It is the last entry of queue.
 	filling *load
-	queue   []*load // not released yet, oldest first
+	queue   []*load // groups not yet sent to their leaders, oldest first
 	sent    map[uint64][]*item
 }
 
@@ -84,7 +84,7 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// memoryMax is the share of the buffer for unanswered writes. Downloads have the rest.
+// memoryMax is the half of bucket.write.buffer.bytes for unanswered writes. Downloads get the other half.
 func (f *Forwarder) memoryMax() int64 { return int64(f.cfg.Settings.BufferBytes / 2) }
 
 // Serve begins to take writes from receivers. sessions returns a new Session.
@@ -93,7 +93,7 @@ func (f *Forwarder) Serve(sessions func() Session) {
 	f.streams.Listen()
 }
 
-// BrokersChanged drops the streams to processes that are gone, so their writes fail at once.
+// BrokersChanged drops the peer streams to processes that are gone, so their writes fail at once.
 func (f *Forwarder) BrokersChanged(d *image.Delta) {
 	for _, b := range d.Brokers {
 		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {

@@ -10,19 +10,19 @@ import (
 	"strandline/internal/varint"
 )
 
-// inbox is a leader's end of one receiver's stream. Downloads run at once, and the parcels
-// of a partition then go on in order. From there on, each waits only for those of its own lane.
+// inbox serves the produces that one broker forwards to this leader. Downloads run concurrently, and a
+// partition's produces then go on in order. After that, each waits only for those of its own client Stream.
 type inbox struct {
 	f        *Forwarder
-	ctx      context.Context // ends with the stream
+	ctx      context.Context // ends with the connection from the forwarding broker
 	receiver cluster.BrokerID
 
 	mu    sync.Mutex
-	last  map[cluster.TopicPartition]*turn // of each partition with an unanswered parcel
-	lanes map[uint64]*turn                 // the last turn of each lane with an unanswered parcel
+	last  map[cluster.TopicPartition]*turn // the latest unanswered produce of each partition
+	lanes map[uint64]*turn                 // the latest unanswered produce of each client Stream
 }
 
-// turn is one parcel's place in the order. Each channel is closed after that step.
+// turn lets later forwarded produces wait for this one. Each channel is closed after its step.
 type turn struct {
 	session                    Session
 	partitions                 []cluster.TopicPartition
@@ -51,7 +51,7 @@ func (x *inbox) serve(in *varint.Reader, reply func(ordered.Body)) {
 	}
 }
 
-// start serves a parcel without blocking. answer gets nil if nothing was appended.
+// start serves a forwarded produce without blocking. answer gets nil if nothing was appended.
 func (x *inbox) start(p *parcel, answer func([]Result)) {
 	t := &turn{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
 	x.mu.Lock()
@@ -107,7 +107,7 @@ func (x *inbox) end(lane uint64, t *turn) {
 	}
 }
 
-// download reads the records that the parcel came without.
+// download reads the records that the forwarded produce came without.
 func (x *inbox) download(p *parcel) bool {
 	for i := range p.Batches {
 		b := &p.Batches[i]
@@ -126,7 +126,7 @@ func (x *inbox) download(p *parcel) bool {
 	return true
 }
 
-// askReceiver gets the parcel's records from the receiver, in place of the store.
+// askReceiver gets the forwarded produce's records from the receiver, in place of the store.
 func (x *inbox) askReceiver(p *parcel) bool {
 	got := make(chan [][]byte, 1)
 	if x.f.streams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Caller{

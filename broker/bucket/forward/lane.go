@@ -11,7 +11,7 @@ import (
 // patience is how long a write waits for its leader's answer, beyond all timeouts on its way.
 const patience = 2 * time.Second
 
-// Lane holds the unanswered writes of one client connection.
+// Stream holds the unanswered writes of one client connection.
 type Lane struct {
 	f      *Forwarder
 	number uint64
@@ -21,7 +21,8 @@ type Lane struct {
 	open map[cluster.TopicPartition][]*item // oldest first
 	lost bool
 	pace pace
-	// newest is the last write, and load is the last load that got one. Each is nil once it is done.
+	// newest is the latest write, and lastGroup the latest group with a write of this stream.
+	// Each is nil once done.
 	newest *Pending
 	load   *load
 }
@@ -41,18 +42,18 @@ type Pending struct {
 	heldBackBytes int
 }
 
-// item is a batch at the receiver. Forwarder.mu guards it.
+// item is a batch that awaits its result on the forwarding broker. Forwarder.mu guards it.
 type item struct {
 	Batch
 	of       *Pending
-	readers  []cluster.BrokerID // nil: a bundle would save nothing
+	readers  []cluster.BrokerID // the brokers that will download the batch; nil if a bundle would save nothing
 	leader   cluster.BrokerID   // NoBroker until it is sent
 	parcel   uint64
 	result   Result
 	finished bool
 }
 
-// Open returns the lane of a client connection. It needs no closing.
+// Open returns the stream of a client connection. It needs no closing.
 func (f *Forwarder) Open(conn context.Context) *Lane {
 	return &Lane{f: f, number: f.numbers.Add(1), ctx: conn, open: map[cluster.TopicPartition][]*item{}}
 }
@@ -96,8 +97,8 @@ func (l *Lane) Submit(w Write, size Size) (*Pending, error) {
 	return p, nil
 }
 
-// NoteOrdinary notes a request without forwarded batches. Responses keep their order, so
-// the store holds it back too.
+// CountUnforwarded records a Produce request without forwarded batches. Responses keep their
+// order, so the store's latency delays this request too.
 func (l *Lane) NoteOrdinary(size Size) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
@@ -109,8 +110,8 @@ func (l *Lane) NoteOrdinary(size Size) {
 	}
 }
 
-// Await returns once the lane has no unanswered batch for a partition. An append that
-// is not forwarded must wait for that (B4). A nil Lane returns at once.
+// Await returns once the stream has no unanswered batch for a partition. An append that
+// is not forwarded must wait for that (B4). A nil Stream returns at once.
 func (l *Lane) Await(tp cluster.TopicPartition) {
 	for l != nil {
 		l.f.mu.Lock()
@@ -133,7 +134,7 @@ func (l *Lane) Lost() bool {
 	return l.lost
 }
 
-// HeldBackBytes returns the bytes that go direct because the store held their connection back.
+// HeldBackBytes returns the bytes that bypass the store because its latency was slowing their connection.
 func (p *Pending) HeldBackBytes() int { return p.heldBackBytes }
 
 // Done is closed when every batch has its result.
@@ -150,14 +151,14 @@ func (p *Pending) expire() {
 	}
 }
 
-// overtakes reports whether sending the item to a leader could pass an earlier batch that
-// another leader may still refuse.
+// overtakes reports whether sending this batch to a leader could pass an earlier batch
+// that another leader may still refuse.
 func (it *item) overtakes(leader cluster.BrokerID) bool {
 	first := it.of.lane.open[it.TP][0]
 	return first.leader != cluster.NoBroker && first.leader != leader
 }
 
-// finishLocked gives the item its result, unless it has one. A failure also fails the
+// finishLocked gives the batch its result, unless it has one. A failure also fails the
 // unsent batches behind it (B4). They fail at once, so that later ones start afresh.
 func (it *item) finishLocked(r Result) {
 	if it.finished {

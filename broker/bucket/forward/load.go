@@ -12,17 +12,17 @@ import (
 	"strandline/internal/varint"
 )
 
-// load is the writes that share a bundle, or would. Loads are released in order (B4).
+// load holds the batches collected for one bundle. Groups are sent to the leaders in order (B4).
 type load struct {
 	items  []*item // in their order of arrival
-	bytes  int     // of the items that have readers
+	bytes  int     // size of the batches that go into the bundle
 	linger *time.Timer
-	// ready says that the items have their locations, or that direct names why they have none.
+	// ready says that the bundle is stored, or that direct gives the reason for sending without one.
 	ready  bool
 	direct string
 }
 
-// loadLocked adds a write to the open load.
+// addToGroupLocked adds a write to the open batch group.
 func (f *Forwarder) loadLocked(p *Pending, writable bool) {
 	l := f.filling
 	if l == nil {
@@ -51,7 +51,7 @@ func (f *Forwarder) loadLocked(p *Pending, writable bool) {
 	}
 }
 
-// bypassLocked sends a write direct, behind only those of its own connection (B4). It returns
+// sendDirectLocked sends a write direct, behind only those of its own connection (B4). It returns
 // the bytes that a bundle would have carried.
 func (f *Forwarder) bypassLocked(p *Pending) (bytes int) {
 	before := p.lane.load
@@ -71,7 +71,7 @@ func (f *Forwarder) bypassLocked(p *Pending) (bytes int) {
 	return bytes
 }
 
-// sealLocked closes the open load, and starts its PUT if it is worth one.
+// sealGroupLocked closes the open batch group, and starts to upload its bundle if that is worth a PUT.
 func (f *Forwarder) sealLocked() {
 	l := f.filling
 	if l == nil {
@@ -129,7 +129,7 @@ func (f *Forwarder) put(l *load, parts []bundle.Part, items []*item) {
 	f.readyLocked(l)
 }
 
-// readyLocked releases the loads that have no unready one before them.
+// markGroupReadyLocked marks a group as ready, and sends the ready groups at the head of the queue.
 func (f *Forwarder) readyLocked(l *load) {
 	l.ready = true
 	if planted.On(planted.BundlesOutOfOrder) {
@@ -151,7 +151,7 @@ func (f *Forwarder) readyLocked(l *load) {
 	}
 }
 
-// releaseLocked sends each leader its part of a write.
+// sendToLeadersLocked sends each leader its part of a write.
 func (f *Forwarder) releaseLocked(p *Pending) {
 	// After a pause of this process, the client may have sent the batches elsewhere.
 	dropped := f.ctx.Err() != nil || p.lane.ctx.Err() != nil && p.write.Acks != 0 || !time.Now().Before(p.giveUp)
@@ -177,7 +177,7 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*item) {
 		it.parcel, p.Batches = p.number, append(p.Batches, it.Batch)
 	}
 	f.sent[p.number] = items
-	// Without a result for each batch, the parcel has not reached the leader's logs or its answer is lost.
+	// Without a result for each batch, the forwarded produce has not reached the leader's logs or its answer is lost.
 	finishLocked := func(results []Result) {
 		if len(results) != len(items) {
 			results = slices.Repeat([]Result{{Err: ErrNoLeader}}, len(items))
@@ -204,8 +204,8 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*item) {
 	}
 }
 
-// appendRecords encodes the records of a parcel for a leader that cannot read their
-// bundle. It encodes none if the parcel has its answer.
+// appendRecords encodes the records of a forwarded produce for a leader that cannot read their
+// bundle. It encodes none if the forwarded produce has its answer.
 func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.BrokerID) []byte {
 	b = varint.Uint(b, uint64(len(records)))
 	for _, r := range records {
@@ -215,7 +215,7 @@ func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.Brok
 	return b
 }
 
-// batchesOf returns the batches of an unanswered parcel that went to a leader.
+// batchesOf returns the batches of an unanswered forwarded produce that went to a leader.
 func (f *Forwarder) batchesOf(number uint64, leader cluster.BrokerID) (batches []Batch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -3,8 +3,8 @@ package forward
 import "time"
 
 const (
-	// periodMin is the shortest measurement on the way through the store, and directPeriod
-	// that of a connection that is held back.
+	// periodMin is the shortest measurement of a connection that writes through the store, and
+	// directPeriod that of a connection that bypasses it.
 	periodMin, directPeriod = 500 * time.Millisecond, 2 * time.Second
 	// trialEvery bounds how long a backlog can go unnoticed. Java's records expire after twice that.
 	trialEvery = time.Minute
@@ -32,8 +32,8 @@ type route uint8
 
 const (
 	throughStore route = iota
-	onTrial            // direct, to see whether the client then sends faster
-	heldBack           // direct, because it did
+	onTrial            // bypass the store, to see whether the client then sends faster
+	heldBack           // bypass the store, because the client sent faster in the trial
 )
 
 // pace decides whether the store's latency holds a connection back. A client that mostly
@@ -44,7 +44,7 @@ type pace struct {
 	inFlight int
 	changed  time.Time // when inFlight last changed
 	period   period
-	// stored is the last period through the store.
+	// stored is the last sample taken while writing through the store.
 	stored period
 	// quietRate is the records a second at which the last trial found no backlog.
 	quietRate float64
@@ -55,7 +55,7 @@ type pace struct {
 	leastAge, backlog, triedBacklog time.Duration
 }
 
-// period is one measurement. It runs from a request up to a later one.
+// period measures a connection's throughput from one request to a later one.
 type period struct {
 	began             time.Time
 	lasted            time.Duration
@@ -134,7 +134,7 @@ func (p *pace) decide(now time.Time, age time.Duration) route {
 	}
 	switch {
 	case p.backlog <= backlogMax && float64(m.largeBytes/m.requests*p.stored.requests) >= tunedBytesPerSecond*p.stored.lasted.Seconds():
-		// Such requests are fast enough through the store.
+		// Requests this large are fast enough through the store.
 	case p.route == throughStore:
 		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*p.quietRate || p.backlog > max(backlogMin, 2*p.triedBacklog)
 		if m.mostlyBlocked() && (suspect || !now.Before(p.nextTrial)) {

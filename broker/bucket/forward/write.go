@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// The failures of a batch on its way.
+// The errors of a batch that got no response from its leader.
 var (
 	ErrNoLeader = errors.New("this broker cannot reach the partition's leader, or an earlier batch failed")
 	ErrTimedOut = errors.New("the partition's leader did not answer in time")
@@ -46,7 +46,7 @@ func (r Result) failed() bool { return r.Err != nil || r.Code != 0 }
 type Session interface {
 	// Append appends the batches, and does not keep their records. The function that it
 	// returns waits for their results. Both are called in the order of the writes. ctx
-	// ends with the receiver's stream.
+	// ends with the receiver's peer stream.
 	Append(ctx context.Context, receiver cluster.BrokerID, w Write) (await func() []Result)
 }
 

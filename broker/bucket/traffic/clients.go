@@ -30,7 +30,7 @@ type Conn struct{ last *caller }
 type caller struct {
 	Identity
 	rawID string
-	// Bytes that a table lacks, because its lock was taken.
+	// Bytes not yet added to a clientTable, because its lock was busy.
 	pending, pendingHeldBack atomic.Int64
 }
 
@@ -39,7 +39,7 @@ type caller struct {
 type Client struct {
 	meter  *Meter
 	reach  Reach
-	caller *caller // if reach is Unknown
+	caller *caller // set only for a client whose zone is unknown
 }
 
 // Client describes the sender of a request. A zone in which no broker runs counts as no
@@ -96,13 +96,13 @@ func (c Client) Count(cause Cause, topic cluster.TopicID, bytes int) {
 
 type clientRow struct {
 	bytes  int64
-	weight int64 // bytes, halved by each Age
+	weight int64 // bytes, halved by each DecayClientWeights
 }
 
 type clientTable struct {
 	mu      sync.Mutex
 	rows    map[Identity]clientRow
-	weights []int64 // scratch
+	weights []int64 // a reusable buffer for halveLocked
 }
 
 func (t *clientTable) add(id Identity, pending *atomic.Int64, more int) {
@@ -143,7 +143,7 @@ func (m *Meter) Clients() map[Identity]float64 {
 	return m.clients.bytes()
 }
 
-// HeldBack is like Clients, for the bytes of CountHeldBack.
+// HeldBack returns, for the largest clients, the bytes that bypassed the store because of its latency.
 func (m *Meter) HeldBack() map[Identity]float64 {
 	if m == nil {
 		return nil

@@ -12,13 +12,13 @@ import (
 // Cause says why bytes travel.
 type Cause uint8
 
-// The causes. Brokers send each other these numbers, and those of the reaches.
+// The causes of traffic. Brokers exchange these numbers, and those of Locality.
 const (
 	Produce     Cause = iota // from a producer to a broker
 	Consume                  // from a broker to a consumer
 	Replication              // from a leader to a follower
 	Forward                  // from the broker that received a bucket topic's records to the leader
-	Untuned                  // the part of Produce that would go direct after a switch; always Inside, so never billed
+	Untuned                  // produced bytes that would bypass the store under write.path=bucket; always SameZone, so never billed
 	causes
 )
 
@@ -27,10 +27,10 @@ func (c Cause) String() string {
 	return [...]string{"produce", "consume", "replication", "forward", "untuned", ""}[min(c, causes)]
 }
 
-// Reach says where the other end is.
+// Reach says whether the other end of a transfer is in this broker's zone.
 type Reach uint8
 
-// The reaches. Only the bytes of clients are counted as Inside or Unknown.
+// The localities. Only the bytes of clients are counted as SameZone or UnknownZone.
 const (
 	Across  Reach = iota // in another zone
 	Unknown              // a client without a zone
@@ -52,7 +52,7 @@ type Meter struct {
 	zone   string
 	image  func() *image.Image
 	topics sync.Map // cluster.TopicID to *counters
-	// clients have no zone, and heldBack go direct.
+	// clients counts the clients without a zone, and heldBack those whose writes bypass the store.
 	clients, heldBack clientTable
 
 	reading sync.Mutex
@@ -77,7 +77,7 @@ func (m *Meter) Sent(cause Cause, topic cluster.TopicID, to cluster.BrokerID, by
 	}
 }
 
-// CountUntuned counts produced bytes that a Forecast expects to go direct.
+// CountUntuned counts produced bytes that would bypass the store if their topic had write.path=bucket.
 func (m *Meter) CountUntuned(topic cluster.TopicID, bytes int) {
 	m.add(Flow{topic, Untuned, Inside}, bytes)
 }

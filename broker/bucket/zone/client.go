@@ -14,7 +14,7 @@ const marker = "zone="
 
 // Client is where a client runs. The zero value is a client without a zone.
 type Client struct {
-	// Zone is "" if nothing tells it. The settings may name a zone that has no broker.
+	// Zone is "" if the client's zone is unknown. The settings may name a zone that has no broker.
 	Zone string
 	// Steered says that the client is sent to the replicas in Zone.
 	Steered bool
@@ -40,7 +40,7 @@ func Of(zones config.Zones, brokers []*image.Broker, clientID string, address ne
 	return c
 }
 
-// inID returns the rack, or config.NoZone, after the first "zone=" that is followed by one.
+// zoneFromClientID returns the rack, or config.NoZone, after the first "zone=" that is followed by one.
 // Kafka Streams and MirrorMaker append to the id, so any character but a letter or a digit
 // may follow the name, and the longest name wins.
 func inID(id string, brokers []*image.Broker) string {
@@ -78,7 +78,7 @@ func alphanumeric(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
 }
 
-// inNetworks returns the zone of the smallest network that holds an address, or "".
+// zoneFromAddress returns the zone of the smallest network that holds an address, or "".
 func inNetworks(networks []config.ZoneNetwork, address netip.Addr) string {
 	address = address.Unmap().WithZone("")
 	zone, bits := "", -1
