@@ -38,7 +38,7 @@ const requestTimeout = 10 * time.Second
 // Readiness is the response of /readyz.
 type Readiness struct {
 	Ready   bool     `json:"ready"`
-	Reasons []string `json:"reasons"` // why not; never null
+	Reasons []string `json:"reasons"` // why the node is not ready; never null
 	Tier    string   `json:"tier"`    // ok, degraded, off
 }
 
@@ -51,10 +51,10 @@ type Config struct {
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
-	// Sockets, if set, lowers the number of open connections. It must return at least 1.
+	// Sockets, if set, returns a lower limit on open connections. It must return at least 1.
 	Sockets func() int
 
-	// Keys serves https addresses. With Keys or a Token, only health probes are open.
+	// Keys is the TLS key store for https addresses. With Keys or a Token, only health probes need no credentials.
 	Keys  *keystore.Store
 	Token string
 	// Principals limits the client certificates that are admitted. Empty admits every trusted one.
@@ -67,8 +67,8 @@ type Config struct {
 	Console      http.Handler
 	GuardConsole bool
 
-	// Only, if set, gets every request in place of all the above paths. It admits callers and
-	// bounds its requests itself.
+	// Only, if set, gets every request in place of the admin and console paths. It
+	// authenticates callers and bounds its requests itself.
 	Only http.Handler
 }
 
@@ -87,7 +87,7 @@ type Server struct {
 	wg        sync.WaitGroup
 }
 
-// New returns a server that listens nowhere yet.
+// New returns a server without listeners; see Listen.
 func New(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -106,7 +106,7 @@ func New(cfg Config) *Server {
 		ConnContext:    open.accepted,
 		ConnState:      open.changed,
 		BaseContext:    markLoopback,
-		ReadTimeout:    requestTimeout, // net/http lifts it at the end of the body
+		ReadTimeout:    requestTimeout, // net/http clears this deadline once the body is read
 		IdleTimeout:    2 * time.Minute,
 		MaxHeaderBytes: 64 << 10,
 		ErrorLog:       slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
@@ -211,7 +211,7 @@ func (s *Server) Listen(address string) (string, error) {
 	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
 }
 
-// Serve starts to answer. It returns at once.
+// Serve starts to serve the listeners in the background.
 func (s *Server) Serve() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,8 +230,7 @@ func (s *Server) Serve() {
 	}
 }
 
-// Close lets requests finish until ctx ends, then cuts them. It may be called
-// more than once.
+// Close lets requests finish until ctx ends, then aborts them. It may be called more than once.
 func (s *Server) Close(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {
@@ -239,7 +238,7 @@ func (s *Server) Close(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	for _, l := range s.listeners {
-		_ = l.Close() // those that never served
+		_ = l.Close() // closes the listeners that Serve never started
 	}
 	s.mu.Unlock()
 	s.wg.Wait()

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// serveCmdline is pprof's page of the command line, without the values of settings.
+// serveCmdline serves /debug/pprof/cmdline with the values of settings hidden.
 func serveCmdline(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// withConsole sends the console's paths to it, and all others to next.
+// withConsole routes the console's paths to cfg.Console, and all others to next.
 func withConsole(cfg Config, next http.Handler) http.Handler {
 	console := cfg.Console
 	if console == nil {

@@ -16,7 +16,7 @@ type Hosts []string
 
 // HostsOf returns the machine's name, the hosts of all listeners, and console.hosts.
 func HostsOf(b *config.Broker) Hosts {
-	machine, _ := os.Hostname() // without a name, the others still pass
+	machine, _ := os.Hostname() // if this fails, the other host names are still accepted
 	short, _, _ := strings.Cut(machine, ".")
 	hosts := append(Hosts{machine, short, b.AdvertisedController.Host}, b.Console.Hosts...)
 	for _, l := range slices.Concat(b.Listeners, b.AdvertisedListeners) {
@@ -41,8 +41,8 @@ func (h Hosts) Match(header string) bool {
 	return host != "" && (same("localhost") || slices.ContainsFunc(h, same))
 }
 
-// checkHost refuses foreign host names where only the loopback address keeps callers out.
-// Health probes are exempt. So is a request without a Host, which no browser sends.
+// checkHost refuses foreign host names on a loopback listener without credentials. Health
+// probes are exempt. So is a request without a Host, which no browser sends.
 func checkHost(cfg Config, next http.Handler) http.Handler {
 	if cfg.hasCredentials() {
 		return next

@@ -18,14 +18,14 @@ type sockets struct {
 	limit func() int
 
 	mu     sync.Mutex
-	order  list.List // of *socket, by the accept or the end of the last request, oldest first
+	order  list.List // holds *socket, least recently active first
 	byConn map[net.Conn]*list.Element
 }
 
 type socket struct {
 	conn net.Conn
-	// requests counts those in a handler. A connection in a handshake, or with half a
-	// header, has none and counts as idle.
+	// requests counts the connection's requests in progress. A connection in a handshake, or
+	// with half a header, has none and counts as idle.
 	requests int
 }
 
@@ -40,7 +40,7 @@ func (s *sockets) accepted(ctx context.Context, c net.Conn) context.Context {
 		victim := s.victimLocked().conn
 		s.forgetLocked(victim)
 		if encrypted, ok := victim.(*tls.Conn); ok {
-			victim = encrypted.NetConn() // TLS would wait to send its goodbye
+			victim = encrypted.NetConn() // closing the TLS layer would block on sending close_notify
 		}
 		_ = victim.Close()
 	}
@@ -58,7 +58,7 @@ func (s *sockets) victimLocked() *socket {
 	return s.order.Front().Value.(*socket)
 }
 
-// changed is http.Server.ConnState.
+// changed is the http.Server.ConnState callback.
 func (s *sockets) changed(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		s.mu.Lock()

@@ -32,12 +32,12 @@ type production struct {
 	resp    kmsg.ProduceResponse
 	waiting []waiting
 	failed  bool
-	denied  int16 // the code of every partition, if the transactional id is denied
+	denied  int16 // the error code for every partition, if the transactional id is denied
 	h       *Handler
 	call    call
 	// txn holds the transactional batches of a request with a transactional id.
 	txn map[cluster.TopicPartition]*txnBatch
-	// outbound is empty without a bucket topic. inbound is nil for a client's request.
+	// outbound holds the batches to forward for bucket topics. inbound is set if another broker forwarded this request.
 	outbound outbound
 	inbound  *inbound
 	// Set only for a deferred response.
@@ -47,15 +47,15 @@ type production struct {
 	holdUntil time.Time
 }
 
-// waiting is a partition whose append is not durable enough yet.
+// waiting locates a partition in the produce response, and holds its pending acknowledgement if it has one.
 type waiting struct {
-	topic, partition int // in resp
+	topic, partition int // indexes into the response
 	ack              PendingAck
 }
 
 var productions = sync.Pool{New: func() any { return new(production) }}
 
-// keepTopics bounds the slice capacity that a pooled production keeps.
+// keepTopics bounds the slice capacity that a pooled produceState keeps.
 const keepTopics = 64
 
 func (p *production) free() {
@@ -94,7 +94,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 	}
 	if p.req.Acks == 0 {
 		defer p.free()
-		for i := range held { // the client does not wait, so neither do they
+		for i := range held { // with acks=0, batches do not wait for disk space
 			h.cfg.Refusals.lackedSpace(held[i].cause)
 			h.cfg.Errors.add(wire.KeyProduce, codeNotEnoughReplicas)
 		}
@@ -130,8 +130,8 @@ func (p *production) result(at waiting) *kmsg.ProduceResponseTopicPartition {
 	return &p.resp.Topics[at.topic].Partitions[at.partition]
 }
 
-// appendAll appends what the request holds and fills the response. It returns the
-// batches that must wait for disk space, which includes those of blocked partitions.
+// appendAll appends the request's batches and fills the response. It returns the batches
+// that must wait for disk space, which includes those of blocked partitions.
 func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
 	var client traffic.Client
 	if p.inbound == nil {
@@ -265,10 +265,10 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, a
 	return ack, nil
 }
 
-// checkForm checks what needs no partition, and reports whether records are a message set.
+// checkForm runs the checks that need no partition state, and reports whether records are a v0 or v1 message set.
 func (p *production) checkForm(records []byte) (set bool, _ outcome) {
 	switch {
-	case p.inbound != nil && len(records) >= recordbatch.HeaderBytes: // the receiver has checked them
+	case p.inbound != nil && len(records) >= recordbatch.HeaderBytes: // the forwarding broker has checked the records
 		return false, outcome{}
 	case p.inbound == nil && p.req.Version < 3 && isMessageSet(records):
 		return true, outcome{}

@@ -21,17 +21,17 @@ import (
 // outbound is the part of a client's request that goes to the leaders of bucket topics.
 type outbound struct {
 	batches []forward.Batch
-	places  []waiting // of the batches in the response
+	places  []waiting // each batch's position in the response
 	pending *forward.Pending
 }
 
-// forwards reports whether a batch takes the way of a bucket topic.
+// forwards reports whether a batch goes through the forwarder of bucket topics.
 func (p *production) forwards(img *image.Image, topic *image.Topic, index int32) bool {
 	return p.inbound == nil && p.h.cfg.Forwarder != nil && forward.Receives(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
 }
 
-// prepare checks a batch on this broker's replica and adds it to the outbound part. The
-// client's quota thus pays for the validation, and the leader stores what the bundle holds.
+// prepare validates a batch on this broker's replica and queues it for forwarding. The client's quota
+// thus pays for the validation, and the leader appends the bytes that went to the object store.
 func (p *production) prepare(topic *image.Topic, at waiting, records []byte, held error) {
 	result := p.result(at)
 	replica, code := p.h.replica(topic, result.Partition)
@@ -40,7 +40,7 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 	switch {
 	case !ok:
 		out = outcome{code: cmp.Or(code, codeNotLeaderOrFollower)}
-	case held != nil: // it must not overtake batches from before a switch
+	case held != nil: // the batch must not overtake those held from before the topic became a bucket topic
 		out = refused(codeNotEnoughReplicas, held.Error())
 	case out.code == codeNone && !p.knownAcks():
 		out = outcome{code: codeInvalidRequiredAcks}
@@ -55,8 +55,8 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 	}
 	p.h.cfg.Conversions.add(conversionUp, prepared.Upgraded)
 	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
-	// Under version 2, the producer epoch refuses a late batch, and a timely one may
-	// arrive before the last transaction's marker.
+	// Under transaction version 2, the producer epoch refuses a late batch, and a timely one
+	// may arrive before the last transaction's marker.
 	if p.req.Version >= produceAddsPartitions {
 		prepared.Arrival.End = cluster.NoOffset
 	}
@@ -66,7 +66,7 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 	})
 }
 
-// submit hands the outbound part over. It blocks the connection while the buffer is full.
+// submit passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is full.
 func (p *production) submit(ctx context.Context) (err error) {
 	if len(p.outbound.batches) == 0 {
 		if p.call.lane != nil {
@@ -106,7 +106,7 @@ func (p *production) size() (s forward.Size) {
 
 func (o *outbound) done() bool { return o.pending == nil || isClosed(o.pending.Done()) }
 
-// awaitLeaders fills in the results of the outbound part.
+// awaitLeaders waits for the leaders' results of the forwarded batches, and copies them into the response.
 func (p *production) awaitLeaders(ctx context.Context) error {
 	if p.outbound.pending == nil {
 		return nil
@@ -130,15 +130,15 @@ func (p *production) awaitLeaders(ctx context.Context) error {
 	return nil
 }
 
-// inbound is a write that a receiver has authorized and prepared. Each batch is one topic
-// of its production's request.
+// inbound is a write that another broker has authorized, validated and forwarded. Each
+// batch is one topic entry of the request.
 type inbound struct {
 	receiver cluster.BrokerID
 	batches  []forward.Batch
 }
 
-// topic returns the topic of a batch, unless the receiver has left the ISR (B11). Its
-// write may then be so late that the client has sent it again, and more after it.
+// topic returns the topic of a batch, unless the forwarding broker has left the ISR (B11).
+// Its write may then be so late that the client has sent it again, and more after it.
 func (in *inbound) topic(img *image.Image, batch int) (*image.Topic, int16) {
 	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {
 		return t, codeNone
@@ -146,7 +146,7 @@ func (in *inbound) topic(img *image.Image, batch int) (*image.Topic, int16) {
 	return nil, codeNotLeaderOrFollower
 }
 
-// session is a leader's stand-in for a client connection of another broker.
+// session represents, on the leader, a client connection whose writes another broker forwards.
 type session struct {
 	h    *Handler
 	conn Conn
@@ -181,7 +181,7 @@ func (s *session) Append(ctx context.Context, receiver cluster.BrokerID, w forwa
 		w.Batches[i].Records = nil
 	}
 	p.detach()
-	if p.hold(held); w.Acks == 0 { // the client does not wait, so neither do its batches
+	if p.hold(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
 		s.conn.holds.refuse()
 	}
 	return func() (results []forward.Result) {

@@ -21,19 +21,19 @@ import (
 // does it answer NOT_ENOUGH_REPLICAS, which every client knows as retriable and
 // as "nothing was written".
 const (
-	// holdMax is below the 30 s after which most clients drop a silent connection.
+	// holdMax bounds a batch's wait for disk space. Most clients drop a silent connection after 30 s.
 	holdMax = 25 * time.Second
-	// holdRetryEvery is how often held batches are tried again.
+	// holdRetryEvery is how often batches that wait for disk space are retried.
 	holdRetryEvery = 50 * time.Millisecond
-	// holdPause is how long a connection holds nothing after a refusal. Requests
-	// that arrive that soon were sent before the refusal, and must not overtake
-	// its retry. It is shorter than the clients' pause before a retry.
+	// holdPause is how long a connection refuses batches on a full disk at once, after it has
+	// refused held ones. Requests that arrive that soon were sent before the refusal, and must
+	// not overtake its retry. It is shorter than the clients' pause before a retry.
 	holdPause = 50 * time.Millisecond
-	// holdBytesMax is how much a connection holds before it reads no further.
+	// holdBytesMax is how many bytes may wait for disk space before their connection stops reading.
 	holdBytesMax = 4 << 20
 )
 
-// holdFor leaves a sixth of the request's timeout for the answer to arrive.
+// holdFor is how long a batch may wait for disk space. A sixth of the timeout is left for the response.
 func holdFor(timeout time.Duration) time.Duration { return min(timeout-timeout/6, holdMax) }
 
 // lacksSpace reports whether an append failed because the disk is full.
@@ -42,15 +42,15 @@ func lacksSpace(err error) bool { return errors.Is(err, partition.ErrDiskFull) |
 // heldBatch is the records for one partition that wait for disk space.
 type heldBatch struct {
 	of      *production
-	at      waiting // its place in the response
+	at      waiting // the batch's position in the response
 	topic   *image.Topic
-	records []byte // a copy: the frame is gone
+	records []byte // a copy, because the request's buffer is released
 	cause   error
 }
 
 func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition { return b.of.result(b.at) }
 
-// hold keeps the batches of a deferred response that found no room.
+// hold queues the batches that found the disk full, to retry them later.
 func (p *production) hold(held []heldBatch) {
 	if len(held) > 0 {
 		p.holding, p.holdUntil = true, time.Now().Add(holdFor(time.Until(p.deadline)))
@@ -58,18 +58,18 @@ func (p *production) hold(held []heldBatch) {
 	}
 }
 
-// holds are a connection's held batches in the order of their arrival. While a
-// production has a batch here, mu guards its response and its waiting list.
+// holds has a connection's batches that wait for disk space, in arrival order. While a
+// request has a batch here, mu guards its response and its pendingAcks.
 type holds struct {
 	mu      disk.Mutex
 	h       *Handler
 	batches []heldBatch
-	resume  time.Time     // nothing is held before this time
+	resume  time.Time     // until then, batches that find the disk full are refused at once
 	emptied chan struct{} // closed when no batch is left; nil unless the reader waits
 }
 
-// throttle blocks the connection's reader while too much is held. Further records
-// then wait in the client's memory instead of the broker's.
+// throttle blocks the connection's reader while too many bytes wait for disk space.
+// Further records then wait in the client's memory instead of the broker's.
 func (q *holds) throttle(ctx context.Context) error {
 	q.mu.Lock()
 	bytes := 0
@@ -98,7 +98,7 @@ func (q *holds) clearLocked() {
 	q.batches, q.emptied = nil, nil
 }
 
-// add holds batches, or refuses them during the pause after a refusal.
+// add queues batches to wait for disk space, or refuses them within holdPause of a refusal.
 func (q *holds) add(h *Handler, batches []heldBatch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -111,8 +111,8 @@ func (q *holds) add(h *Handler, batches []heldBatch) {
 	}
 }
 
-// retry appends the batches that have room now. It returns the partitions that
-// still have held batches, with the cause: later batches must queue behind those.
+// retry appends the batches for which there is disk space now. It returns the partitions
+// that still have held batches, with the cause: later batches must queue behind those.
 func (q *holds) retry() map[cluster.TopicPartition]error {
 	q.mu.Lock()
 	defer q.mu.Unlock()

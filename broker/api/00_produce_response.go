@@ -20,7 +20,7 @@ func (p *production) respond(out *wire.Out) {
 		for j := range t.Partitions {
 			switch result := &t.Partitions[j]; {
 			case result.ErrorCode == codeKafkaStorageError && q.Version < 4:
-				result.ErrorCode = codeNotLeaderOrFollower // such a client would not retry
+				result.ErrorCode = codeNotLeaderOrFollower // older clients would not retry the original error
 			case q.Version >= 10 && (result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):
 				p.nameLeader(t, result)
 			}
@@ -53,7 +53,7 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 	}
 }
 
-// detach makes the response independent of the frame.
+// detach makes the response independent of the request's buffer, which is about to be reused.
 func (p *production) detach() {
 	for i := range p.resp.Topics {
 		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
@@ -114,7 +114,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// awaitAcks returns nil when the request has timed out, or each ack is done or forlorn.
+// awaitAcks returns nil once the request has timed out, or each append is acknowledged or may have lost its leader.
 func (p *production) awaitAcks(ctx context.Context) error {
 	if p.Ready() {
 		return nil

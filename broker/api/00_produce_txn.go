@@ -16,7 +16,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// Versions of Produce.
+// The first Produce versions with these transaction features.
 const (
 	produceKnowsAbortable = 11
 	produceAddsPartitions = 12
@@ -118,7 +118,7 @@ func (h *Handler) admitTxn(batches []*txnBatch) outcome {
 	return h.requireTransactions()
 }
 
-// requireTransactions refuses a write unless the cluster's logs may hold transactions.
+// requireTransactions refuses a write unless the cluster's format level allows transactions.
 func (h *Handler) requireTransactions() outcome {
 	switch code, text := h.startTransactions(math.MaxInt16); code {
 	case codeNone:
@@ -151,7 +151,7 @@ func verifyOutcome(err error, version int16) outcome {
 	return outcomeOf(err)
 }
 
-// admission returns the guard of a transactional batch, or why it is refused.
+// admission returns the verification guard of a transactional batch, or why it is refused.
 func (p *production) admission(topic *image.Topic, index int32) (producerstate.Guard, outcome) {
 	if b := p.txn[cluster.TopicPartition{Topic: topic.ID, Partition: index}]; b != nil {
 		return b.guard, b.refusal

@@ -33,17 +33,17 @@ type fetching struct {
 	call     call
 	req      kmsg.FetchRequest
 	img      *image.Image
-	code     int16 // of the whole request
+	code     int16 // top-level error code
 	session  fetchSession
 	meter    traffic.Client
 	parts    []fetchPart
-	bytes    int // of records found
+	bytes    int // record bytes read so far
 	maxBytes int
 	minBytes int
 	failed   bool // a read failed: answer now
-	remote   bool // parts wait for the remote tier
-	doubtful bool // parts wait for confirmRange
-	lacking  bool // parts wait for askRange
+	remote   bool // some partitions wait for the remote tier
+	doubtful bool // some partitions wait for confirmOutOfRange
+	lacking  bool // some partitions wait for checkPositionsWithLeaders
 	follower bool // the request has a replica id
 	denied   bool // the caller may not act as a follower
 	deadline time.Time
@@ -70,23 +70,23 @@ func (f *fetching) free() {
 
 // fetchPart is one partition of a fetch.
 type fetchPart struct {
-	key       fetchsession.Key // as the request names it
+	key       fetchsession.Key // topic name or id, as in the request
 	cached    *fetchsession.Part
 	maxBytes  int
 	partition Partition
 	topic     *image.Topic
-	image     *image.Partition // nil: not known
+	image     *image.Partition // nil if the partition is not in the metadata
 	read      partition.ReadRequest
 	result    partition.ReadResult
 	code      int16
 	redirect  *image.Broker // the replica that the consumer should read instead
-	known     bool          // result has offsets
+	known     bool          // result holds the partition's watermarks
 	doubtful  bool          // this log lacks the consumer's position
 	position  position
 	left      bool // omitted from the response: unchanged in this session
 }
 
-// readsRemote reports whether the part needs a remote read and has a budget for it.
+// readsRemote reports whether the partition needs a remote read and has a byte budget for it.
 func (p *fetchPart) readsRemote() bool {
 	return p.result.Remote && p.code == codeNone && (p.read.MaxBytes > 0 || p.read.MinOneBatch)
 }
@@ -170,7 +170,7 @@ func (f *fetching) topic(byID bool, name string, id [16]byte) (*image.Topic, int
 	return f.h.permittedTopic(f.call, access.Read, f.img, byID, name, id)
 }
 
-// reserve makes room for n parts.
+// reserve empties parts and makes room for n partitions.
 func (f *fetching) reserve(n int) { f.parts = slices.Grow(f.parts[:0], n) }
 
 // requested counts the partitions that a request names.
@@ -221,8 +221,8 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 	f.failed = f.failed || p.code != codeNone
 }
 
-// readLocal reads every partition in order within the budget. It reserves budget
-// for the parts that need a remote read.
+// readLocal reads every partition in order within the response's byte budget. It reserves
+// budget for the partitions that need a remote read.
 func (f *fetching) readLocal() { f.readParts(true) }
 
 func (f *fetching) readParts(reserveRemote bool) {
@@ -376,8 +376,8 @@ func (f *fetching) dropRevoked() {
 // Abandon frees the fetch. A queued fetch holds no regions.
 func (f *fetching) Abandon() { f.free() }
 
-// readRemote reads all remote parts in parallel, within the budget that readLocal
-// reserved. It returns when all are done or timeForRemote has passed.
+// readRemote reads all partitions in the remote tier in parallel, within the budget that
+// readLocal reserved. It returns when all are done or remoteTimeout has passed.
 func (f *fetching) readRemote(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
@@ -462,8 +462,8 @@ func (f *fetching) trim() {
 	}
 }
 
-// rereadLocal rereads the local parts after earlier remote parts returned
-// nothing. Otherwise a slow store could starve an oversized local batch.
+// rereadLocal rereads the local partitions after earlier remote ones returned nothing.
+// Otherwise a slow store could starve an oversized local batch.
 func (f *fetching) rereadLocal() {
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -9,17 +9,17 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// remoteTurn is a connection's turn at Config.RemoteFetchLimit. It lasts from fetch to
-// fetch until remote data is served. Otherwise a consumer with fetches that end early,
-// because its local partitions have data, would never reach the head of the queue.
-// Only Complete uses it, which runs for one request of a connection at a time.
+// remoteTurn is a connection's place in the queue of Config.RemoteFetchLimit. It lasts
+// from fetch to fetch until remote data is served. Otherwise a consumer with fetches that
+// end early, because its local partitions have data, would never reach the head of the
+// queue. Only Complete uses it, which runs for one request of a connection at a time.
 type remoteTurn struct {
 	turn *ratelimit.Turn
-	stop func() bool // of the call that gives the turn up when the connection closes
+	stop func() bool // cancels the callback that drops the reservation when the connection closes
 }
 
-// readRemoteWithinLimit reads the remote parts if it is the connection's turn. If not,
-// they stay empty without an error, and the result is closed when the turn begins.
+// readRemoteWithinLimit reads the remote partitions if the rate limit allows it now. Otherwise they
+// stay empty without an error, and the returned channel is closed once they may be read.
 func (f *fetching) readRemoteWithinLimit(ctx context.Context) (begun <-chan struct{}) {
 	wanted := 0
 	for i := range f.parts {
@@ -47,14 +47,14 @@ func (f *fetching) readRemoteWithinLimit(ctx context.Context) (begun <-chan stru
 	}
 	f.readRemote(ctx)
 	if cut && f.remoteBytes() > 0 {
-		f.minBytes = 0 // waiting would not make the slice larger
+		f.minBytes = 0 // waiting would not get more bytes from the rate limit
 	}
 	return nil
 }
 
-// cutRemote lowers the budgets of the remote parts to a total. It starts at a random
-// part, so none starves in whatever order the client lists them. That part yields at
-// least one batch, because the total may be smaller than a batch.
+// cutRemote lowers the byte budgets of the remote partitions to a total. It starts at a
+// random partition, so none starves in whatever order the client lists them. That
+// partition yields at least one batch, because the total may be smaller than a batch.
 func (f *fetching) cutRemote(total int) {
 	var remote []*partition.ReadRequest
 	for i := range f.parts {
@@ -80,7 +80,8 @@ func (f *fetching) remoteBytes() (bytes int64) {
 	return bytes
 }
 
-// settleRemote ends the connection's turn if the response has remote data.
+// settleRemote charges the response's remote bytes, if any, to the rate limit, which ends the
+// connection's reservation.
 func (f *fetching) settleRemote() {
 	held := &f.call.remoteTurn
 	if held.turn == nil {

@@ -19,23 +19,23 @@ import (
 	"strandline/internal/disk"
 )
 
-// Versions 0 to 3 are answered in message formats v0 (0 and 1) and v1 (2 and 3),
-// for which batches are converted in memory. These bound that memory: of one
-// answer, and of all answers that are being made or still being sent.
+// Fetch 0 and 1 return message format v0, and Fetch 2 and 3 format v1. These limits bound
+// the memory of that down-conversion: for one response, and for all that are being built
+// or sent.
 const (
 	oldAnswerBytesMax  = 8 << 20
 	oldAnswersBytesMax = 64 << 20
 )
 
-// LimitOldAnswers is the bound on answers in the old formats.
+// LimitOldAnswers names the memory limit of down-conversion, for LimitHit.
 const LimitOldAnswers = "converted_bytes"
 
-// downgrades makes answers in the old formats.
+// downgrades holds the shared limits and buffers for converting fetches to message formats v0 and v1.
 type downgrades struct {
 	bytes *semaphore.Weighted
-	slots chan struct{} // conversions at once
-	turn  atomic.Uint32 // which partition comes first
-	tools sync.Pool     // *downgradeTools
+	slots chan struct{} // semaphore for concurrent conversions
+	turn  atomic.Uint32 // rotates the partition that is converted first
+	tools sync.Pool     // holds *downConvertBuffers
 }
 
 type downgradeTools struct {
@@ -53,7 +53,7 @@ func newDowngrades() *downgrades {
 	}
 }
 
-// oldFormat tells whether the answer is in an old format, and which.
+// oldFormat reports whether the response needs message format v0 or v1, and returns that magic byte.
 func (f *fetching) oldFormat() (magic int8, old bool) {
 	switch {
 	case f.req.Version < 2:
@@ -157,7 +157,7 @@ func (f *fetching) downgradePart(ctx context.Context, t *downgradeTools, p *fetc
 	}
 }
 
-// convert converts the batches of some regions, and sets full.
+// convert down-converts the batches in the regions. It sets t.full if they exceed room.
 func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster.Offset, room int, one bool, count *Conversions) (set []byte, err error) {
 	t.reader.Reset(&regionReader{regions: regions})
 	t.full = false
@@ -182,7 +182,7 @@ func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster
 	return set, nil
 }
 
-// next is the next batch of the reader; io.EOF: there is none.
+// next reads the next batch, or returns io.EOF.
 func (t *downgradeTools) next() (recordbatch.Batch, error) {
 	head, err := t.reader.Peek(recordbatch.PrefixBytes)
 	if err != nil {
@@ -214,7 +214,7 @@ func (t *downgradeTools) free(d *downgrades) {
 // regionReader reads regions one after the other.
 type regionReader struct {
 	regions []disk.Region
-	at      int64 // in the first
+	at      int64 // read position in regions[0]
 }
 
 func (r *regionReader) Read(b []byte) (int, error) {

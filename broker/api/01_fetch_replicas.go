@@ -28,8 +28,8 @@ func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
 }
 
 // redirects reports whether the leader sends the consumer to an in-sync replica in the
-// consumer's rack (KIP-392). It then drops the records that were read. A consumer that Metadata
-// steers is not redirected as well.
+// consumer's rack (KIP-392). It then drops the records that were read. A consumer that
+// Metadata already sends to its zone is not redirected as well.
 func (f *fetching) redirects(p *fetchPart) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||
@@ -51,7 +51,7 @@ func (f *fetching) redirects(p *fetchPart) bool {
 	return false
 }
 
-// preferredReplica is the response's field of that name.
+// preferredReplica returns the PreferredReadReplica of the fetch response.
 func (p *fetchPart) preferredReplica() cluster.BrokerID {
 	if p.redirect == nil {
 		return cluster.NoBroker
@@ -59,16 +59,16 @@ func (p *fetchPart) preferredReplica() cluster.BrokerID {
 	return p.redirect.ID
 }
 
-// doubt marks a part whose position is past the end of this log, or diverges from it. A
-// successor may have written it, and the answer would make the consumer give it up.
+// doubt flags a partition whose fetch offset is past the end of this log, or diverges from it. A newer
+// leader may have written that offset, and the error would make the consumer reset its position.
 func (f *fetching) doubt(p *fetchPart) {
 	if f.h.cfg.Leadership != nil && len(p.image.Replicas) > 1 && p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) {
 		p.doubtful, f.doubtful = true, true
 	}
 }
 
-// confirmRange lets those answers stand only if the controller confirms that the
-// partition has had no other leader.
+// confirmRange keeps out-of-range and divergence results only if the controller confirms
+// that the partition has had no other leader.
 func (f *fetching) confirmRange(ctx context.Context) {
 	confirmed, img := f.h.cfg.Leadership.Confirm(ctx), f.h.cfg.Cluster.Image()
 	for i := range f.parts {

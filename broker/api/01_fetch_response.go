@@ -102,7 +102,7 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 	}
 	p.result.Release()
 	if p.code == codeKafkaStorageError && e.version <= 5 {
-		p.code = codeNotLeaderOrFollower // such a client would not retry
+		p.code = codeNotLeaderOrFollower // older clients would not retry the original error
 	}
 	e.f.h.cfg.Errors.add(wire.KeyFetch, p.code)
 	e.int32(index)

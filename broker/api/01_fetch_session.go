@@ -12,7 +12,7 @@ import (
 type fetchSession struct {
 	head        fetchsession.Head
 	turn        fetchsession.Turn
-	incremental bool // this fetch holds the session's turn
+	incremental bool // this fetch continues an existing session
 }
 
 // openSession applies an incremental request's changes to its session. It returns
@@ -100,7 +100,7 @@ func (f *fetching) fillSession(add func(fetchsession.Ask, string, fetchsession.A
 	}
 }
 
-// answer is what the response says of a partition.
+// answer returns the partition's response fields that the fetch session tracks.
 func (p *fetchPart) answer() fetchsession.Answer {
 	r := &p.result
 	return fetchsession.Answer{

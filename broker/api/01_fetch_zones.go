@@ -12,12 +12,12 @@ import (
 )
 
 // steerFetch lets an in-sync follower of a bucket topic serve a consumer, and sends the
-// consumer away once if this broker has ceased to be its named leader. Only the connection's
-// reader calls it.
+// consumer away once if this broker has ceased to be its advertised leader. Only the
+// connection's reader calls it.
 //
 // A consumer that sends a leader epoch needs no help: the epoch rises with each change of
-// the named leader. A consumer that comes back, or was never named this broker, is served.
-// Its Metadata requests may show another zone, so a refusal could repeat for ever.
+// the advertised leader. A consumer that comes back, or was never sent to this broker, is
+// served. Its Metadata requests may show another zone, so a refusal could repeat for ever.
 func steerFetch(f *fetching, p *fetchPart) {
 	if p.topic.Bucket() && f.h.standsIn(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
@@ -27,8 +27,8 @@ func steerFetch(f *fetching, p *fetchPart) {
 	}
 }
 
-// unnamed reports, once, that this broker has ceased to be the named leader of a partition
-// that the connection has fetched.
+// unnamed reports, once, that Metadata has stopped giving this client this broker as the
+// leader of a partition that it has fetched.
 func (h *Handler) unnamed(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
 		return false
@@ -40,7 +40,7 @@ func (h *Handler) unnamed(c *call, img *image.Image, t *image.Topic, index int32
 		delete(memo.named, tp)
 		return true
 	case is && !was:
-		if memo.named == nil || len(memo.named) >= 2*img.PartitionCount() { // most are of deleted topics
+		if memo.named == nil || len(memo.named) >= 2*img.PartitionCount() { // by now most entries belong to deleted topics
 			memo.named = map[cluster.TopicPartition]struct{}{}
 		}
 		memo.named[tp] = struct{}{}
@@ -48,8 +48,8 @@ func (h *Handler) unnamed(c *call, img *image.Image, t *image.Topic, index int32
 	return false
 }
 
-// readPart reads a part from the local log. A follower that stands in for the leader cannot
-// judge a position that its own log lacks. It returns no records, and leaves that to askRange.
+// readPart reads a partition from the local log. A follower that answers for the leader cannot validate an offset that
+// its log lacks. It returns no records, and leaves the check to checkPositionsWithLeaders.
 func readPart(f *fetching, p *fetchPart) (partition.ReadResult, error) {
 	res, err := p.partition.Read(p.read)
 	if p.read.PastEnd && (errors.Is(err, partition.ErrPastEnd) || res.Diverging != nil) {
@@ -65,14 +65,14 @@ func readPart(f *fetching, p *fetchPart) (partition.ReadResult, error) {
 type position uint8
 
 const (
-	held   position = iota // the follower's log has it
-	lacked                 // the leader must be asked
+	held   position = iota // the follower's log has the fetch offset
+	lacked                 // the follower lacks the fetch offset, so the leader must be asked
 	judged                 // the leader has been asked during this fetch
 )
 
-// askRange asks the leaders about the positions that this follower lacks. A part with a
-// valid position goes on waiting for the follower to catch up. The others get the answer
-// that the leader would give, which confirmRange must then check.
+// askRange asks the leaders about the fetch offsets that this follower lacks. A partition
+// with a valid offset goes on waiting for the follower to catch up. The others get the
+// answer that the leader would give, which confirmOutOfRange must then check.
 func askRange(ctx context.Context, f *fetching) {
 	var asks epochErrands
 	ends := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(f.parts))
@@ -80,7 +80,7 @@ func askRange(ctx context.Context, f *fetching) {
 		if p := &f.parts[i]; p.position == lacked {
 			epoch := p.read.LastFetchedEpoch
 			if epoch < 0 {
-				epoch = p.image.LeaderEpoch // which ends with the leader's log
+				epoch = p.image.LeaderEpoch // the current epoch ends at the leader's log end
 			}
 			forwardEpoch(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),

@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// lookupsAtOnce bounds the lookups by time of one request that run at once: each
-// may have to read an index from the remote tier.
+// lookupsAtOnce bounds one request's parallel lookups by timestamp, since each may read an
+// index from the remote tier.
 const lookupsAtOnce = 8
 
 // listOffsets looks up offsets by time or by a special timestamp.
@@ -89,7 +89,8 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 
 type offsetErrands = errands[kmsg.ListOffsetsRequest, kmsg.ListOffsetsResponseTopicPartition]
 
-// askOffsets waits long only for a lookup by time, which may read the remote tier.
+// askOffsets sends the collected lookups to their leaders. Only a lookup by timestamp gets a long
+// timeout, since it may read the remote tier.
 func (h *Handler) askOffsets(ctx context.Context, version int16, leaders offsetErrands) {
 	if len(leaders) == 0 {
 		return
@@ -141,7 +142,7 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 	if err != nil {
 		switch p.ErrorCode = codeOf(err); {
 		case p.ErrorCode == codeOffsetNotAvailable && req.Version < 5:
-			p.ErrorCode = codeLeaderNotAvailable // such a client would not retry
+			p.ErrorCode = codeLeaderNotAvailable // older clients would not retry the original error
 		case p.ErrorCode == codeUnknownServerError:
 			h.cfg.Logger.Error("offset lookup failed", "topic", topic.Name, "partition", asked.Partition, "error", err)
 		}
@@ -154,7 +155,7 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 	p.Offset, p.Timestamp, p.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.LeaderEpoch)
 }
 
-// offsetsBefore answers version 0.
+// offsetsBefore answers one partition of ListOffsets version 0.
 func (h *Handler) offsetsBefore(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition, replica Partition, p *kmsg.ListOffsetsResponseTopicPartition) {
 	found, err := replica.OffsetsBefore(asked.Timestamp, int(max(asked.MaxNumOffsets, 0)), consumerOr(req.ReplicaID))
 	if p.ErrorCode = codeOf(err); p.ErrorCode == codeOffsetNotAvailable {
@@ -165,7 +166,7 @@ func (h *Handler) offsetsBefore(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOf
 	}
 }
 
-// knowsTimestamp tells whether a version has this special timestamp.
+// knowsTimestamp reports whether a version has this special timestamp.
 func knowsTimestamp(version int16, timestamp int64) bool {
 	switch {
 	case timestamp >= partition.EarliestTimestamp:
@@ -182,13 +183,13 @@ func knowsTimestamp(version int16, timestamp int64) bool {
 	return false
 }
 
-// listed is a partition that is asked for.
+// listed identifies a partition in a ListOffsets request.
 type listed struct {
 	topic     string
 	partition int32
 }
 
-// answered marks a repeated partition that has had its answer.
+// answered marks a duplicate partition that is already in the response.
 const answered = 2
 
 // repeated has the partitions that are asked for more than once.

@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// Operations that a client may do where nothing is restricted, as bits of
-// Kafka's AclOperation; notAsked is the answer where the client did not ask.
+// The authorized operations without ACLs, as bit sets of Kafka's AclOperation.
+// operationsNotRequested is sent if the client did not ask for them.
 const (
 	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
@@ -62,7 +62,7 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	return resp
 }
 
-// byID tells whether the request names topics by id.
+// byID reports whether the request names topics by id.
 func byID(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		if req.Topics[i].Topic == nil || req.Topics[i].TopicID != [16]byte{} {
@@ -72,8 +72,7 @@ func byID(req *kmsg.MetadataRequest) bool {
 	return false
 }
 
-// refuseIDs answers versions 10 and 11, which have a field for ids and may not
-// use it.
+// refuseIDs refuses topic ids in Metadata 10 and 11, which have the field but may not use it.
 func refuseIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.AuthorizedOperations = notAsked
@@ -88,8 +87,8 @@ func refuseIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// describeAsked answers each topic asked for once, in order, and has missing
-// ones created where that is allowed. Where there are ids, names do not count.
+// describeAsked describes each requested topic once, in order, and auto-creates missing
+// ones if allowed. If the request has topic ids, names are ignored.
 func (h *Handler) describeAsked(img *image.Image, c call, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	seen := make(map[string]struct{}, len(req.Topics))
 	ids := byID(req)
@@ -135,9 +134,9 @@ func (h *Handler) describeAsked(img *image.Image, c call, req *kmsg.MetadataRequ
 	}
 }
 
-// missing is the code of a topic that does not exist; it starts its creation
-// where that is allowed. The client asks again. Internal topics are made by the
-// coordinators that keep their state in them, never with the defaults of others.
+// missing returns the error code for an unknown topic, and starts to auto-create it if
+// allowed. The client then retries. Internal topics are left to their coordinators, which
+// use other settings.
 func (h *Handler) missing(c call, name string, req *kmsg.MetadataRequest) int16 {
 	create := h.cfg.Broker.AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation)
 	if create && !h.mayEither(c, access.Create, access.Create, name) {
@@ -149,7 +148,7 @@ func (h *Handler) missing(c call, name string, req *kmsg.MetadataRequest) int16 
 	if create && !cluster.InternalTopic(name) {
 		if !h.creating(name) {
 			if !c.Quota.Mutate(h.partitionsCreated(false)(request.NewTopic{Name: name, Partitions: -1}), true) {
-				return h.beingCreated() // the client asks again after its delay
+				return h.beingCreated() // the client retries after its throttle time
 			}
 			h.auditCreation(c, name)
 		}
@@ -206,7 +205,7 @@ func leaderFor(img *image.Image, leader cluster.BrokerID, listener string) (int3
 	return int32(leader), codeNone
 }
 
-// offline lists the replicas on brokers or directories that are not there.
+// offline lists the replicas on brokers or directories that are offline.
 func offline(img *image.Image, p *image.Partition) []int32 {
 	var out []int32
 	for _, id := range p.Replicas {
@@ -219,15 +218,15 @@ func offline(img *image.Image, p *image.Partition) []int32 {
 	return out
 }
 
-// creations are the topics being created because clients asked for them.
+// creations tracks the topics that are being auto-created.
 type creations struct {
 	mu      sync.Mutex
 	names   map[string]chan struct{} // closed when the attempt ends
-	refused ratelimit.Log            // when it was last said that a topic is not created
+	refused ratelimit.Log            // limits the log lines about failed creations
 }
 
-// refusalEvery is how often it is said of a topic that it cannot be created:
-// clients ask again, five times a second and for as long as they run.
+// refusalEvery is how often a topic's failed auto-creation is logged. Clients retry five
+// times a second for as long as they run.
 const refusalEvery = time.Minute
 
 // autoCreate starts to create a topic with the defaults.
@@ -235,7 +234,7 @@ func (h *Handler) autoCreate(name string) {
 	h.createSoon(request.NewTopic{Name: name, Partitions: -1, Replication: -1})
 }
 
-// createSoon starts to create a topic, once at a time.
+// createSoon creates a topic in the background, unless its creation is already running.
 func (h *Handler) createSoon(topic request.NewTopic) {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()

@@ -15,7 +15,7 @@ const CommandClientID = "strandline-cli"
 // fencings records when this node saw each broker become fenced.
 type fencings struct {
 	mu sync.Mutex
-	// at is zero for a broker last seen unfenced. It lacks brokers never seen unfenced.
+	// at is when each broker was fenced, or zero while it is unfenced. It lacks brokers never seen unfenced.
 	at map[cluster.BrokerID]time.Time
 }
 
@@ -37,10 +37,10 @@ func (h *Handler) BrokersChanged() {
 	h.fenced.at = next
 }
 
-// listsBroker reports whether a broker belongs in Metadata's broker list. Once
-// transactions have started, a fenced broker stays for one session, as a dead one does
-// in Kafka. Transactional clients hang or fail if their coordinator leaves the list
-// before they have found the next one.
+// listsBroker reports whether a broker belongs in Metadata's broker list. Once the cluster
+// uses transactions, a fenced broker stays for one session timeout, as a dead one does in
+// Kafka. Transactional clients hang or fail if their coordinator leaves the list before
+// they have found the next one.
 func (h *Handler) listsBroker(img *image.Image, b *image.Broker, clientID []byte) bool {
 	if !b.Fenced {
 		return true

@@ -87,8 +87,7 @@ func commitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartiti
 	return c
 }
 
-// commitCode answers a commit that failed as a whole in the words that its
-// version knows.
+// commitCode maps the error of a whole commit to a code that the request's version knows.
 func (h *Handler) commitCode(req *kmsg.OffsetCommitRequest, err error) int16 {
 	if req.Version < 9 && errors.Is(err, group.ErrGroupIDNotFound) {
 		return codeIllegalGeneration
@@ -107,7 +106,7 @@ func textOf(s *string) string {
 	return *s
 }
 
-// textOrNil is null for "".
+// textOrNil returns nil for the empty string.
 func textOrNil(s string) *string {
 	if s == "" {
 		return nil

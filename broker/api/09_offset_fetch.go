@@ -78,7 +78,7 @@ func (h *Handler) fetchGroup(
 	type item = kmsg.OffsetFetchRequestGroupTopic
 	asked.Topics = merged(asked.Topics, func(t item) string { return t.Topic + string(t.TopicID[:]) },
 		func(t *item, later item) { t.Partitions = append(t.Partitions, later.Partitions...) })
-	unknown := map[int]int16{} // topics of the request, by their place
+	unknown := map[int]int16{} // error codes, by the topic's index in the request
 	for i := range asked.Topics {
 		t := &asked.Topics[i]
 		t.Partitions = distinct(t.Partitions)
@@ -111,7 +111,7 @@ func (h *Handler) fetchGroup(
 	return answer
 }
 
-// askedTopics answers in the order of the request.
+// askedTopics builds the OffsetFetch response's topics in request order.
 func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked))
 	for i := range asked {
@@ -123,7 +123,7 @@ func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int1
 			switch {
 			case bad:
 				t.Partitions = append(t.Partitions, nothingFetched(partition, code))
-			case len(offsets) == 0: // cannot be: the answer has an entry for each
+			case len(offsets) == 0: // unreachable: the coordinator returns an entry for each partition
 				t.Partitions = append(t.Partitions, nothingFetched(partition, codeUnknownServerError))
 			default:
 				t.Partitions = append(t.Partitions, fetchedPartition(offsets[0]))
@@ -135,8 +135,8 @@ func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int1
 	return topics
 }
 
-// allTopics answers with every offset, by topic. Offsets of topics that no id is
-// known of cannot be told in version 10.
+// allTopics groups all of a group's offsets by topic. Version 10 cannot report topics
+// whose id is unknown.
 func allTopics(img *image.Image, version int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for rest := offsets; len(rest) > 0; {

@@ -12,14 +12,14 @@ import (
 	"strandline/metadata/image"
 )
 
-// Kinds of keys of FindCoordinator.
+// The key types of FindCoordinator.
 const (
 	coordinatorGroup       int8 = 0
 	coordinatorTransaction int8 = 1
 	coordinatorShare       int8 = 2
 )
 
-// texts of FindCoordinator, which are Apache Kafka's.
+// FindCoordinator's error messages, as in Apache Kafka.
 const (
 	coordinatorNotAvailableText = "The coordinator is not available."
 	invalidRequestText          = "This most likely occurs because of a request being malformed by the client library or the message was sent to an " +
@@ -30,8 +30,8 @@ const (
 // the leader of the partition that keeps it, as clients of the same listener see
 // it. The first request of each kind creates its topic.
 //
-// Versions: 1 asks for a transactional id too, 4 for many keys, 6 for share
-// groups. Share groups are not there yet.
+// Versions: 1 asks for a transactional id too, 4 for many keys, 6 for share groups. Keys
+// of the share coordinator are refused.
 func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	kind := req.CoordinatorType
@@ -73,7 +73,7 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 	return resp
 }
 
-// checkCoordinator checks the right to one key. Keys of other kinds are refused later.
+// checkCoordinator checks the ACLs for a group id or transactional id. Other key types are refused later.
 func (h *Handler) checkCoordinator(c call, kind int8, key string) int16 {
 	switch kind {
 	case coordinatorGroup:
@@ -94,7 +94,7 @@ func coordinatorText(code int16) *string {
 	return kmsg.StringPtr(coordinatorNotAvailableText)
 }
 
-// nowhere is the endpoint of no coordinator.
+// nowhere is the endpoint returned when there is no coordinator.
 var nowhere = endpoint{id: int32(cluster.NoBroker), port: -1}
 
 // coordinatorOf finds the coordinator of one key.

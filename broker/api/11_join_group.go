@@ -12,8 +12,7 @@ import (
 	"strandline/broker/group"
 )
 
-// joinGroup asks for membership of a classic group, and waits until its members
-// have come.
+// joinGroup joins a classic group, and waits until the join phase ends.
 //
 // Versions: 1 has a rebalance timeout; 4 makes new members join again with the id
 // that they are given (KIP-394); 5 adds static members, 8 a reason; a leader of
@@ -49,7 +48,7 @@ func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequ
 	return resp
 }
 
-// protocolName is null where there is none, once versions can say so.
+// protocolName returns null for an empty name, if the JoinGroup version allows null.
 func protocolName(version int16, name string) *string {
 	if version < 7 {
 		return &name

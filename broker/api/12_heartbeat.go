@@ -9,8 +9,8 @@ import (
 	"strandline/broker/group"
 )
 
-// heartbeat keeps the session of a member of a classic group. While the
-// coordinator is loading nothing is known against the member: it gets no error.
+// heartbeat renews a classic member's session. While the coordinator is loading, the
+// member gets no error.
 func (h *Handler) heartbeat(ctx context.Context, _ call, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	err := h.cfg.Groups.Heartbeat(ctx, req.Group, group.HeartbeatRequest{

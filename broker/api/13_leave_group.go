@@ -9,7 +9,7 @@ import (
 	"strandline/broker/group"
 )
 
-// leaveGroup takes members out of a group.
+// leaveGroup removes members from a group.
 //
 // Versions: before 3 it is one member, whose error is that of the response; 3
 // names several, also static ones by their instance id; 5 adds reasons.

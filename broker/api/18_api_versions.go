@@ -46,7 +46,7 @@ func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
 	}
 	// KIP-1242: a client that meant another cluster or node is told so.
 	if (req.ClusterID == nil) != (req.NodeID == -1) {
-		return codeInvalidRequest // each says nothing without the other
+		return codeInvalidRequest // the cluster id and the node id must be set together
 	}
 	otherCluster := req.ClusterID != nil && *req.ClusterID != h.cfg.Cluster.Image().ClusterID()
 	otherNode := req.NodeID != -1 && req.NodeID != h.cfg.Broker.NodeID
@@ -72,7 +72,7 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 	}
 	features := img.ShownFeatures()
 	for _, name := range sortedKeys(features) {
-		// Level 0 is how a feature is absent.
+		// A feature at level 0 is left out of the response.
 		if level := int16(features[name]); level > 0 {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
 				Name: name, MinVersionLevel: level, MaxVersionLevel: level,
@@ -95,7 +95,7 @@ func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedRange {
 	var all []namedRange
 	for _, name := range sortedKeys(b.Features) {
 		if r := b.Features[name]; r.Max > 0 {
-			r.Max = max(r.Max, img.Features()[name]) // the level rises under a running broker
+			r.Max = max(r.Max, img.Features()[name]) // the finalised level can rise after the broker has registered
 			if name == image.VersionFeature {
 				r.Max = image.SupportedFeatures()[name].Max // a lone broker registers only the level in use
 			}

@@ -14,8 +14,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// createTopics creates topics, each on its own; with validate_only it only says
-// what would happen.
+// createTopics creates topics, each independently; with validate_only it only says what would happen.
 //
 // Versions: 4 takes -1 for the defaults of counts, 5 returns the topic's
 // settings, 7 its id.
@@ -29,7 +28,7 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 	}
 	var (
 		asked []request.NewTopic
-		at    []int // index in the response of each one asked for
+		at    []int // each submitted topic's index in the response
 	)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -144,12 +143,12 @@ func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsRespon
 	}
 }
 
-// layers are the levels of configuration of a topic, or of this broker.
+// layers returns the configuration sources of a topic, or of this broker if t is nil.
 func (h *Handler) layers(img *image.Image, t *image.Topic) config.Layers {
 	return Layers(&h.cfg.Broker, img, t)
 }
 
-// Layers returns a topic's levels of configuration on a broker, or the broker's own for nil.
+// Layers returns the configuration sources of a topic on a broker, or of the broker if t is nil.
 func Layers(b *config.Broker, img *image.Image, t *image.Topic) config.Layers {
 	l := config.Layers{
 		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// deleteTopics deletes topics, each on its own.
+// deleteTopics deletes topics, each independently.
 //
 // Versions: up to 5 topics are named; 6 names each by name or id, and answers
 // with both.
@@ -23,7 +23,7 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 	var (
 		asked []request.TopicRef
 		at    []int
-		seen  = map[request.TopicRef]int{} // to the index in the response
+		seen  = map[request.TopicRef]int{} // each topic's index in the response
 	)
 	for _, t := range namedTopics(req) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
@@ -47,7 +47,7 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 				found, known = img.TopicByID(ref.ID)
 			}
 			if known {
-				// The same topic by its other name.
+				// The request may list the same topic both by name and by id.
 				other := request.TopicRef{Name: found.Name}
 				if ref.Name != "" {
 					other = request.TopicRef{ID: found.ID}
@@ -153,7 +153,7 @@ func setDeleted(out *kmsg.DeleteTopicsResponseTopic, o outcome) {
 	out.ErrorCode, out.ErrorMessage = o.code, o.text
 }
 
-// refuseTwice answers a topic that is named twice, as the client called it.
+// refuseTwice sets the error for a topic that is listed twice, under the name or id that the client used.
 func refuseTwice(out *kmsg.DeleteTopicsResponseTopic, ref request.TopicRef, text string) {
 	setDeleted(out, refused(codeInvalidRequest, text))
 	out.TopicID = ref.ID
@@ -162,7 +162,7 @@ func refuseTwice(out *kmsg.DeleteTopicsResponseTopic, ref request.TopicRef, text
 	}
 }
 
-// without drops the one that answers to index i of the response.
+// without removes from asked and at the topic whose index in the response is i.
 func without(asked []request.TopicRef, at []int, i int) ([]request.TopicRef, []int) {
 	for k := range at {
 		if at[k] == i {

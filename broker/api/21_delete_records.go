@@ -13,8 +13,7 @@ import (
 // deletionsAtOnce bounds the partitions of one request that wait for their followers.
 const deletionsAtOnce = 256
 
-// deleteRecords moves log start offsets forward. An answer means that the new
-// one is durable.
+// deleteRecords moves log start offsets forward. Success means that the new offset is durable.
 func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -36,7 +35,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
 			if code == codeNone && h.forwards(c, topic, a.Partition) {
-				p.ErrorCode = codeRequestTimedOut // without an answer, the records may be deleted
+				p.ErrorCode = codeRequestTimedOut // if the leader does not answer, the records may still be deleted
 				to := leaders.add(topic, a.Partition, p)
 				to.TimeoutMillis = forwardedTimeout(ctx)
 				to.Topics = append(to.Topics, kmsg.DeleteRecordsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})

@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// producerIDWait bounds the wait for a block. The client then asks again, perhaps
-// another broker.
+// producerIDWait bounds the wait for a block of producer ids. The client then asks again,
+// perhaps another broker.
 const producerIDWait = 5 * time.Second
 
-// producerIDs hands out ids of the block that this broker holds.
+// producerIDs hands out producer ids from the block that the controller gave this broker.
 type producerIDs struct {
 	turn chan struct{} // holds a value while one request uses the block
 	next cluster.ProducerID
@@ -53,7 +53,7 @@ func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProd
 	}
 	id, err := h.NewProducerID(ctx)
 	if err != nil {
-		// Java's producer takes most other codes as final here.
+		// Java's producer takes most other codes as fatal here.
 		resp.ErrorCode = codeCoordinatorLoadInProgress
 		return resp
 	}
@@ -61,7 +61,7 @@ func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProd
 	return resp
 }
 
-// checkProducer checks the right to a producer id.
+// checkProducer checks the ACLs for InitProducerId.
 func (h *Handler) checkProducer(c call, transactionalID *string) int16 {
 	if transactionalID != nil {
 		return h.check(c, access.Write, access.TransactionalID, *transactionalID)
@@ -72,8 +72,8 @@ func (h *Handler) checkProducer(c call, transactionalID *string) int16 {
 	return h.check(c, access.IdempotentWrite, access.Cluster, access.ClusterName)
 }
 
-// NewProducerID takes the next id. The turn is held while a block is asked for,
-// so that one request serves all waiting callers.
+// NewProducerID returns the next producer id. It holds the lock while it requests a new
+// block, so that one request serves all waiting callers.
 func (h *Handler) NewProducerID(ctx context.Context) (cluster.ProducerID, error) {
 	ctx, cancel := context.WithTimeout(ctx, producerIDWait)
 	defer cancel()

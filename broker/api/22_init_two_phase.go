@@ -13,15 +13,15 @@ import (
 // twoPhaseVersion is the version of InitProducerId that can ask for two-phase commit.
 const twoPhaseVersion = 6
 
-// initProducerIDOrTwoPhase also serves that version, and refuses its two options with Kafka's codes.
-// kmsg lacks the version, so the fields that it adds to version 5 are coded here.
-// Serve has checked the lengths.
+// initProducerIDOrTwoPhase serves InitProducerId including version 6, whose two-phase
+// commit options it refuses with Kafka's codes. kmsg lacks the version, so the fields that
+// it adds to version 5 are coded here. Serve has checked the lengths.
 func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wire.Out) (Deferred, error) {
 	if c.Version != twoPhaseVersion {
 		return answer((*Handler).initProducerID)(h, ctx, c, out)
 	}
 	const timeoutAndProducerBytes, noTags = 4 + 8 + 2, 0
-	idBytes, at := binary.Uvarint(c.Body) // plus one; 0 is null
+	idBytes, at := binary.Uvarint(c.Body) // the id's length plus one; 0 is null
 	at += max(int(idBytes)-1, 0) + timeoutAndProducerBytes
 	twoPhase, keepPrepared := c.Body[at] != 0, c.Body[at+1] != 0
 
@@ -45,7 +45,7 @@ func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wir
 	return nil, nil
 }
 
-// twoPhaseResponse adds the producer of a kept transaction, which is always none.
+// twoPhaseResponse adds version 6's fields for an ongoing transaction's producer, which are always -1.
 type twoPhaseResponse struct{ *kmsg.InitProducerIDResponse }
 
 // AppendTo inserts an id and an epoch of -1 before the empty list of tags.

@@ -66,7 +66,7 @@ func forwardEpoch(leaders *epochErrands, replicaID int32, t *image.Topic, result
 }
 
 func (h *Handler) askEpochEnds(ctx context.Context, leaders epochErrands) {
-	const version = 4 // has every field of the earlier ones
+	const version = 4 // this version has every field of the earlier ones
 	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
 	defer cancel()
 	askLeaders(ctx, h, version, leaders, func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {

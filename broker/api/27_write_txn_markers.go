@@ -18,7 +18,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
-	acks := map[*int16]PendingAck{} // by their codes in resp
+	acks := map[*int16]PendingAck{} // keyed by a pointer to the partition's error code in resp
 	var leaders errands[kmsg.WriteTxnMarkersRequest, kmsg.WriteTxnMarkersResponseMarkerTopicPartition]
 	img, rights := h.cfg.Cluster.Image(), h.rights(c)
 	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
@@ -36,7 +36,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					continue
 				}
 				if topic, ok := img.Topic(t.Topic); ok && h.forwards(c, topic, index) {
-					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // without an answer, the marker may be written
+					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // if the leader does not answer, the marker may still be written
 					to, one := leaders.add(topic, index, &results[i]), asked
 					one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{index}}}
 					to.Markers = append(to.Markers, one)

@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// txnOffsetCommit stores offsets that count once the producer's transaction commits.
+// txnOffsetCommit stores offsets that take effect once the producer's transaction commits.
 //
 // Versions: 2 adds leader epochs, 3 the group's member, 4 TRANSACTION_ABORTABLE; 5 adds
 // the group to the transaction by itself; 6 names topics by id.
@@ -72,7 +72,7 @@ func (h *Handler) txnCommitCode(req *kmsg.TxnOffsetCommitRequest, err error) int
 	case errors.Is(err, txn.ErrConcurrent) && req.Version < 5: // older clients do not retry it here
 		code = codeCoordinatorLoadInProgress
 	}
-	if code == codeCoordinatorLoadInProgress && req.Version < 2 { // KAFKA-7296
+	if code == codeCoordinatorLoadInProgress && req.Version < 2 { // older clients do not handle this code (KAFKA-7296)
 		return codeCoordinatorNotAvailable
 	}
 	return code

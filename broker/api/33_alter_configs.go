@@ -9,8 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// alterConfigs replaces all overrides of topics and brokers, each resource on
-// its own.
+// alterConfigs replaces all overrides of topics and brokers, each resource independently.
 func (h *Handler) alterConfigs(ctx context.Context, c call, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))

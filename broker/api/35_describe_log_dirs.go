@@ -49,7 +49,7 @@ func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeL
 	return resp
 }
 
-// noLogDirs are those of a broker without any.
+// noLogDirs implements LogDirs for a broker without log directories.
 type noLogDirs struct{}
 
 func (noLogDirs) Known(string) bool                         { return false }

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// saslAuthenticate answers a token that belongs to no login; see saslHandshake.
+// saslAuthenticate answers a SaslAuthenticate outside a login. broker/server handles those within one.
 func (*Handler) saslAuthenticate(context.Context, call, *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code

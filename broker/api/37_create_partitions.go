@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// createPartitions raises partition counts, each topic on its own.
+// createPartitions raises partition counts, each topic independently.
 func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()

@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// groupsAtOnce bounds the groups of one request that are asked for at once: those of
-// one partition are written together then.
+// groupsAtOnce bounds the groups of one request that are handled in parallel. Groups of
+// one partition then share a batch.
 const groupsAtOnce = 64
 
-// eachGroup calls fn for the numbers below n, at most groupsAtOnce at a time.
+// eachGroup calls fn for the numbers below n, at most concurrentGroupsMax at a time.
 func (c *Conn) eachGroup(n int, fn func(i int)) {
 	var workers sync.WaitGroup
 	next := make(chan int)
@@ -34,7 +34,7 @@ func (c *Conn) eachGroup(n int, fn func(i int)) {
 	workers.Wait()
 }
 
-// deleteGroups deletes empty groups with their offsets, each on its own.
+// deleteGroups deletes empty groups with their offsets, each independently.
 func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := map[string]bool{}
@@ -62,7 +62,7 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 // noteWait bounds the wait for the controller, because DeleteGroups has no timeout of its own.
 const noteWait = 15 * time.Second
 
-// deleteGroup also keeps a later recovery from bringing back the group's offsets in other topics.
+// deleteGroup deletes a group, and keeps a later recovery of other topics from restoring its offsets.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
 	if err := h.changeQueues(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().RestWaits() {
 		return err

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// incrementalAlterConfigs changes the overrides of topics and brokers, each
-// resource on its own, all of its keys or none.
+// incrementalAlterConfigs changes the overrides of topics and brokers, each resource
+// independently, all of its keys or none.
 func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
@@ -31,7 +31,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg
 func (h *Handler) configEdit(r *kmsg.IncrementalAlterConfigsRequestResource) configChange {
 	c := h.configResource(r.ResourceType, r.ResourceName)
 	if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
-		c.bad = outcome{} // only this API knows loggers
+		c.bad = outcome{} // only IncrementalAlterConfigs accepts broker loggers
 	}
 	seen := map[string]bool{}
 	for i := range r.Configs {

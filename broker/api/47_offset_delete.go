@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// offsetDelete deletes offsets that a group has committed (KIP-496), those of
-// topics that its members read apart.
+// offsetDelete deletes a group's committed offsets (KIP-496), except in topics that its
+// members subscribe to.
 func (h *Handler) offsetDelete(ctx context.Context, c call, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetDeleteResponse()

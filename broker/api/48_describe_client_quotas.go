@@ -17,8 +17,8 @@ func entityParts(e *access.Entity) [3]*access.Name {
 	return [3]*access.Name{&e.User, &e.ClientID, &e.IP}
 }
 
-// entityName converts a name of the protocol, where null is the default. An address gets
-// its stored form.
+// entityName converts a quota entity's name from the wire, where null means the default.
+// It normalises IP addresses.
 func entityName(entityType string, name *string) access.Name {
 	if name == nil {
 		return access.DefaultName
@@ -29,7 +29,7 @@ func entityName(entityType string, name *string) access.Name {
 	return access.NameOf(*name)
 }
 
-// mixesAddress reports whether an entity has an address beside a user or a client id.
+// mixesAddress reports whether a quota entity combines an IP address with a user or a client id.
 func mixesAddress(e access.Entity) bool {
 	return e.IP.Kind != access.Absent && e != access.Entity{IP: e.IP}
 }
@@ -41,7 +41,7 @@ func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.De
 	if resp.ErrorCode, resp.ErrorMessage = o.code, o.text; o.code != codeNone {
 		return resp
 	}
-	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null goes with an error only
+	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // the list is null only with an error
 	var last access.Entity
 	for q := range h.latestAccess(ctx).Quotas.All() {
 		if !filter.matches(q.Entity) {
@@ -69,11 +69,11 @@ func describeEntity(e access.Entity) (parts []kmsg.DescribeClientQuotasResponseE
 	return parts
 }
 
-// quotaFilter selects entities.
+// quotaFilter selects quota entities for DescribeClientQuotas.
 type quotaFilter struct {
 	want    access.Entity
-	anyName [3]bool // the part must be present, with any name or as the default
-	strict  bool    // the parts that want lacks must be absent
+	anyName [3]bool // for user, client id and IP: the entity must have that component, under any name or the default
+	strict  bool    // the entity must have no components beyond those of want
 }
 
 func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome) {

@@ -81,7 +81,7 @@ func quotaEntity(asked []kmsg.AlterClientQuotasRequestEntryEntity) (e access.Ent
 	return e, outcome{}
 }
 
-// quotaRules holds the type of each quota in Kafka.
+// quotaRules has each quota's entity type and valid values, as in Kafka.
 var quotaRules = map[string]struct {
 	ofAddress, whole bool
 	most             float64
@@ -94,7 +94,7 @@ var quotaRules = map[string]struct {
 }
 
 func checkQuotaOps(e access.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp) outcome {
-	const fractionMax = 1e-6 // what Kafka still takes for a whole number
+	const fractionMax = 1e-6 // Kafka's tolerance for treating a float as an integer
 	seen := map[string]bool{}
 	for _, op := range ops {
 		rule, known := quotaRules[op.Key]

@@ -41,7 +41,7 @@ func (h *Handler) alterCredentials(ctx context.Context, _ call, req *kmsg.AlterU
 	return resp
 }
 
-// credentialChanges checks a request. A user keeps its first error.
+// credentialChanges validates a request and returns one change per user, with that user's first error.
 func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []credentialChange) {
 	position := map[string]int{}
 	add := func(c credentialChange) {

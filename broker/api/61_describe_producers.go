@@ -10,8 +10,8 @@ import (
 )
 
 // describeProducers lists the producers that this broker's replicas remember. Followers
-// answer too, which kafka-transactions find-hanging --broker-id relies on. Only a follower that
-// is the client's named leader asks the leader.
+// answer too, which kafka-transactions find-hanging --broker-id relies on. Only a follower
+// that Metadata advertises to the client as leader forwards the request.
 func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// unregisterBroker forgets a broker that does not run.
+// unregisterBroker removes the registration of a stopped broker.
 func (h *Handler) unregisterBroker(ctx context.Context, _ call, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	ctx, cancel := h.withTimeout(ctx, 0)

@@ -12,14 +12,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// consumerProtocol tells whether groups may use the protocol of KIP-848:
-// group.version is finalised, and group.coordinator.rebalance.protocols has it.
+// consumerProtocol reports whether groups may use the protocol of KIP-848: group.version
+// is finalised, and group.coordinator.rebalance.protocols has it.
 func (h *Handler) consumerProtocol() bool {
 	return h.cfg.Broker.Groups.ConsumerEnabled && h.cfg.Cluster.Image().Features()[image.GroupFeature] > 0
 }
 
-// consumerGroupHeartbeat joins a KIP-848 group, keeps a member in it or takes it
-// out.
+// consumerGroupHeartbeat joins a KIP-848 group, renews a membership or ends it.
 //
 // Versions: members of 0 may join without an id and are given one; 1 makes its
 // own, and adds regular expressions.

@@ -33,7 +33,7 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.C
 		d, err := h.cfg.GroupAdmin.DescribeConsumer(ctx, id)
 		if err != nil {
 			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
-				g.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id)) // Kafka's sentence
+				g.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id)) // Kafka's exact message
 			}
 		} else if !h.mayDescribeAssigned(c, d) {
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
@@ -60,7 +60,7 @@ func (h *Handler) mayDescribeAssigned(c call, d consumer.Description) bool {
 	return all
 }
 
-// The protocols of members.
+// The values of MemberType in ConsumerGroupDescribe.
 const (
 	memberClassic  int8 = 0
 	memberConsumer int8 = 1

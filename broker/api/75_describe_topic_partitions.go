@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// describeTopicPartitions lists topics page by page, ordered by name, with their
-// eligible leader replicas.
+// describeTopicPartitions lists topics with a cursor, ordered by name, with their eligible
+// leader replicas.
 func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
@@ -71,8 +71,8 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 	return resp
 }
 
-// addPage fills the rest of the page; false once it is full and the cursor says
-// where to go on.
+// addPage adds a topic's partitions to the response. At the partition limit, it sets the
+// next cursor and returns false.
 func addPage(img *image.Image, resp *kmsg.DescribeTopicPartitionsResponse, name string, t *image.Topic, start int32, left *int) bool {
 	if *left == 0 {
 		resp.NextCursor = cursorAt(name, 0)

@@ -14,7 +14,7 @@ import (
 // shareMemberIDMax is the length of a UUID in its longest text form.
 const shareMemberIDMax = 36
 
-// shareGroupHeartbeat joins a share group, keeps a member in it or takes it out.
+// shareGroupHeartbeat joins a share group, renews a membership or ends it.
 func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if !h.shareGroupsOn() {

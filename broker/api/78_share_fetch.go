@@ -110,7 +110,7 @@ func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicP
 	}
 }
 
-// attempt repeats the checks that a wait can outdate, before records are acquired.
+// attempt repeats the checks whose results can change during a long poll, and then acquires records.
 func (f *shareFetching) attempt(acquire func()) {
 	img := f.h.cfg.Cluster.Image()
 	revocable := f.h.cfg.Authorizer != nil && img.Access().ACLs != f.img.Access().ACLs
@@ -135,7 +135,7 @@ func (f *shareFetching) attempt(acquire func()) {
 // Complete waits for records, and then for the saves of the acknowledgements.
 func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 	switch {
-	case f.outcome.code == codeShareSessionLimitReached: // a client asks again without a pause
+	case f.outcome.code == codeShareSessionLimitReached: // clients retry this error without a back-off
 		select {
 		case <-time.After(time.Until(f.fetch.Deadline)):
 		case <-f.call.Draining:
@@ -145,7 +145,7 @@ func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 		f.session.Fetch(ctx, &f.fetch)
 	}
 	if f.awaitAcks(ctx); f.outcome.code != codeNone {
-		f.parts = nil // none has records
+		f.parts = nil // no partition has records
 	}
 	bytes := 0
 	for _, p := range f.parts {

@@ -24,12 +24,12 @@ type sharing struct {
 	call    call
 	img     *image.Image
 	group   string
-	outcome outcome // of the whole request
+	outcome outcome // top-level error code and message
 	session *queuecoord.Session
 	// parts has each partition once, in the order in which the request first names it.
 	parts   []*sharePart
 	byName  map[cluster.TopicPartition]*sharePart
-	leaders []endpoint // that the response names
+	leaders []endpoint // endpoints of the leaders named in the response
 }
 
 // sharePart is one partition of a request or its session.
@@ -66,7 +66,7 @@ func (s *sharing) begin(h *Handler, c call, groupID, member *string) bool {
 	return s.outcome.code == codeNone
 }
 
-// part returns the part of a partition. Only the connection's reader may call it.
+// part returns the request's entry for a partition. Only the connection's reader may call it.
 func (s *sharing) part(tp cluster.TopicPartition) *sharePart {
 	p := s.byName[tp]
 	if p != nil {
@@ -100,7 +100,7 @@ func (p *sharePart) addAcks(first, last int64, types []int8, mayRenew bool) {
 }
 
 // acknowledge sends the acknowledgements to their queues. Then it closes the session if
-// the request is the last.
+// the epoch is the final one.
 func (s *sharing) acknowledge(epoch int32) {
 	for _, p := range s.parts {
 		if len(p.acks) > 0 && p.acked.code == codeNone {
@@ -121,7 +121,7 @@ func (s *sharing) awaitAcks(ctx context.Context) {
 	}
 }
 
-// hint returns the leader to name beside a partition's codes, and notes its endpoint.
+// hint returns the current leader to send with a partition's error, and records its endpoint for the response.
 func (s *sharing) hint(p *sharePart) (id, epoch int32) {
 	if p.code != codeNotLeaderOrFollower && p.acked.code != codeNotLeaderOrFollower {
 		return 0, 0
@@ -146,7 +146,7 @@ func (s *sharing) lockMillis() int32 {
 	return int32(s.h.cfg.Queues.Settings(s.group).LockDuration.Milliseconds())
 }
 
-// byTopic groups parts by their topics, in the order of their first parts.
+// byTopic groups partitions by topic, in order of first appearance.
 func byTopic(parts []*sharePart) (topics [][]*sharePart) {
 	at := map[cluster.TopicID]int{}
 	for _, p := range parts {
@@ -178,7 +178,7 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 	var err error
 	if a.session, err = h.cfg.Queues.Continue(a.group, *req.MemberID, req.ShareSessionEpoch); err != nil {
 		a.outcome = outcomeOf(err)
-		return a, nil //nolint:nilerr // the response carries it
+		return a, nil //nolint:nilerr // the response carries the error
 	}
 	for _, t := range req.Topics {
 		for _, asked := range t.Partitions {
@@ -195,7 +195,7 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 	return a, nil
 }
 
-// Complete waits for the saves.
+// Complete waits until the acknowledgements are saved, and writes the response.
 func (a *acknowledging) Complete(ctx context.Context, out *wire.Out) error {
 	a.awaitAcks(ctx)
 	resp := &kmsg.ShareAcknowledgeResponse{

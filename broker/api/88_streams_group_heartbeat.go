@@ -15,13 +15,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// streamsProtocol tells whether Streams groups are switched on.
+// streamsProtocol reports whether Streams groups are switched on.
 func (h *Handler) streamsProtocol() bool {
 	return h.cfg.Broker.Groups.Streams.Enabled && h.groupKindOn(image.StreamsFeature)
 }
 
-// streamsGroupHeartbeat joins a Streams group (KIP-1071), keeps a member in it or takes it
-// out. It also creates the internal topics that the group lacks.
+// streamsGroupHeartbeat joins a Streams group (KIP-1071), renews a membership or ends it.
+// It also creates the internal topics that the group lacks.
 //
 // Versions: 1 has the acceptable recovery lag, and the status for missing client tags.
 func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
@@ -102,8 +102,8 @@ func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 	return all
 }
 
-// createInternalTopics serves a CreateTopics request in the caller's name, so that its rights
-// and quotas hold. It returns the refusals, as an addition to the status.
+// createInternalTopics serves a CreateTopics request in the caller's name, so that its
+// rights and quotas hold. It returns the errors as text for the heartbeat's status.
 func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []streams.InternalTopic) string {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(creationWait.Milliseconds())}
 	for _, t := range topics {

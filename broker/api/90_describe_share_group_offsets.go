@@ -92,7 +92,7 @@ func (h *Handler) shownQueues(c call, img *image.Image, queues []group.StoredQue
 	return topics
 }
 
-// shareOffsetsOf answers for a topic as if it had no queue. An unknown topic is no error.
+// shareOffsetsOf builds a topic's response entry with no offsets filled in yet. An unknown topic is no error.
 func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
 	out := shareOffsetsTopic{Topic: asked.Topic}
 	topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
@@ -109,7 +109,7 @@ func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeSh
 	return topic, out
 }
 
-// setLag leaves out the records that were deleted since the queue's last save.
+// setLag sets a share partition's lag, excluding records deleted since the queue's last save.
 func setLag(p *shareOffsetsPartition, q group.Queue, start, end *kmsg.ListOffsetsResponseTopicPartition) {
 	p.ErrorCode = cmp.Or(end.ErrorCode, start.ErrorCode)
 	if p.ErrorMessage = usualMessage(p.ErrorCode); p.ErrorCode == codeNone {
@@ -126,7 +126,7 @@ func usualMessage(code int16) *string {
 	return new(kerr.TypedErrorForCode(code).Description)
 }
 
-// endOffsetsVersion is the version of ListOffsets that endOffsets sends.
+// endOffsetsVersion is the version of ListOffsets that offsetLookup sends.
 const endOffsetsVersion = 7
 
 // endOffsets finds the high watermarks or the log start offsets of partitions, each once.
@@ -141,7 +141,7 @@ func (h *Handler) newLogOffsets(timestamp int64) *endOffsets {
 	return &endOffsets{h: h, timestamp: timestamp, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 }
 
-// ask returns the result for a partition. It is final once askOffsets has run on e.leaders.
+// ask returns the result for a partition. It is final once forwardListOffsets has run on e.leaders.
 func (e *endOffsets) ask(ctx context.Context, t *image.Topic, n int32) *kmsg.ListOffsetsResponseTopicPartition {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
 	if result := e.of[tp]; result != nil {

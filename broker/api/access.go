@@ -19,8 +19,8 @@ const (
 	accessNameMax = math.MaxInt16
 )
 
-// latestAccess returns the tables with the changes made through other brokers. Without a
-// controller, it returns this broker's.
+// latestAccess returns the ACLs, users and quotas, including the changes made through
+// other brokers. Without a controller, it returns this broker's copy.
 func (h *Handler) latestAccess(ctx context.Context) access.Tables {
 	ctx, cancel := context.WithTimeout(ctx, accessCatchUpMax)
 	defer cancel()
@@ -28,8 +28,8 @@ func (h *Handler) latestAccess(ctx context.Context) access.Tables {
 	return h.cfg.Cluster.Image().Access()
 }
 
-// accessObstacle refuses changes while a node lacks the level. An old controller would
-// answer only that it does not know the request.
+// accessObstacle refuses changes to ACLs, users and quotas while a node lacks their format
+// level. An old controller would only answer that it does not know the request.
 func (h *Handler) accessObstacle() error {
 	if why := h.cfg.Cluster.Image().AccessObstacle(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
@@ -37,7 +37,7 @@ func (h *Handler) accessObstacle() error {
 	return nil
 }
 
-// changeAccess returns once this broker's image shows the change.
+// changeAccess submits a change of ACLs, users or quotas, and waits until this broker's image shows it.
 func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess) (done request.AccessChanged, _ outcome) {
 	if len(change.Rows)+len(change.DeleteACLs) == 0 {
 		return done, outcome{}
@@ -54,7 +54,7 @@ func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess)
 	return done, outcomeOf(err)
 }
 
-// invalidRequest is INVALID_REQUEST with a sentence.
+// invalidRequest returns INVALID_REQUEST with a formatted message.
 func invalidRequest(format string, args ...any) outcome {
 	return refused(codeInvalidRequest, fmt.Sprintf(format, args...))
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Action is an election type of ElectLeaders 2 that elects nothing. The request's OwnTag
-// holds the path of an action that changes the cluster, and the response's its outcome.
+// Action makes an ElectLeaders v2 request run an admin action instead of an election.
+// ExtensionTag holds the action's path in the request, and its outcome in the response.
 const Action int8 = 0x41
 
 func (h *Handler) act(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {

@@ -30,7 +30,7 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 		}
 		h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
 	}
-	// Each of these names the fields that it logs, so that no secret can slip in.
+	// Each audit function lists the fields that it logs, so that no secret can slip in.
 	topicChanges(req, resp, log)
 	clusterChanges(req, resp, log)
 	partitionChanges(req, resp, log)
@@ -50,7 +50,7 @@ func (h *Handler) audits(c call) bool {
 	return h.cfg.Audit != nil && (h.cfg.Authorizer != nil || c.Principal != Anonymous)
 }
 
-// changeLog logs one item with its code.
+// changeLog writes one changed item and its error code to the audit log.
 type changeLog func(code int16, format string, args ...any)
 
 func topicChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {

@@ -16,7 +16,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// Kafka's error codes, those that are answered here.
+// The Kafka error codes that this package returns.
 const (
 	codeUnknownServerError         int16 = -1
 	codeNone                       int16 = 0
@@ -123,7 +123,7 @@ const (
 	codeControllerIDNotRegistered  int16 = 136
 )
 
-// codes maps errors to codes; the first that errors.Is finds counts.
+// codes maps errors to Kafka's codes. The first match by errors.Is wins.
 var codes = []struct {
 	err  error
 	code int16
@@ -147,14 +147,14 @@ var codes = []struct {
 	{partition.ErrInvalidProducerEpoch, codeInvalidProducerEpoch},
 	{partition.ErrInvalidTxnState, codeInvalidTxnState},
 	{partition.ErrCoordinatorFenced, codeCoordinatorFenced},
-	// Retriable: the retry gets the coordinator's present answer.
+	// Retriable: the retry verifies the transaction again.
 	{partition.ErrUnverified, codeNotEnoughReplicas},
 	{partition.ErrSendAgain, codeNotEnoughReplicas},
 	{partition.ErrNotEnoughReplicas, codeNotEnoughReplicas},
 	{partition.ErrNotEnoughReplicasAfterAppend, codeNotEnoughReplicasAppended},
 	{partition.ErrPolicyViolation, codePolicyViolation},
-	// Retriable, and the client looks for another replica: what a full or
-	// failed disk, a failed store and a closed replica have in common.
+	// A full or failed disk, a failed store and a closed replica get retriable codes that make
+	// the client look for another replica.
 	{partition.ErrDiskFull, codeKafkaStorageError},
 	{partition.ErrWithheld, codeKafkaStorageError},
 	{partition.ErrStorage, codeKafkaStorageError},
@@ -248,7 +248,7 @@ var codes = []struct {
 	{context.Canceled, codeRequestTimedOut},
 }
 
-// codeOf is the code that answers an error.
+// codeOf returns the Kafka error code for an error.
 func codeOf(err error) int16 {
 	if err == nil {
 		return codeNone
@@ -261,7 +261,7 @@ func codeOf(err error) int16 {
 	return codeUnknownServerError
 }
 
-// Texts that Apache Kafka sends with a code that has nothing more to say.
+// Apache Kafka's default messages for some error codes.
 const (
 	textUnknownTopic   = "This server does not host this topic-partition."
 	textUnknownTopicID = "This server does not host this topic ID."
@@ -269,7 +269,7 @@ const (
 	textDeletionOff    = "Topic deletion is disabled."
 )
 
-// outcome is a code and the sentence that goes with it; nil: none.
+// outcome is a Kafka error code with an optional message.
 type outcome struct {
 	code int16
 	text *string
@@ -277,7 +277,7 @@ type outcome struct {
 
 func refused(code int16, text string) outcome { return outcome{code, &text} }
 
-// outcomeOf answers an error with its own sentence.
+// outcomeOf returns the Kafka error code and message for an error.
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return outcome{}
@@ -285,7 +285,7 @@ func outcomeOf(err error) outcome {
 	return refused(codeOf(err), messageOf(err))
 }
 
-// messageOf is an error's sentence for a client. It leaves out the cause of a failed disk,
+// messageOf is an error's message for a client. It leaves out the cause of a failed disk,
 // which may be a file of a topic that the client may not describe.
 func messageOf(err error) string {
 	if errors.Is(err, partition.ErrStorage) {
@@ -294,8 +294,8 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-// groupCode answers an error of a request about a group: one that ended before
-// its answer was there may be asked again. key is the request's.
+// groupCode returns the Kafka code for a group request's error. A request that ended
+// before its reply gets a retriable code. key is the API key.
 func (h *Handler) groupCode(key int16, groupID string, err error) int16 {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return codeCoordinatorNotAvailable
@@ -307,5 +307,5 @@ func (h *Handler) groupCode(key int16, groupID string, err error) int16 {
 	return code
 }
 
-// groupShown is how much of a group's id the log repeats, in bytes.
+// groupShown bounds the bytes of a group id in a log line.
 const groupShown = 200

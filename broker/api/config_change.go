@@ -31,7 +31,7 @@ type configResource struct {
 	name string
 }
 
-// groupResource is the kind of resource that a consumer group is.
+// groupResource is the config resource type of groups.
 const groupResource = kmsg.ConfigResourceType(request.GroupResource)
 
 // configResource finds the target of a change: a topic, a consumer group, this
@@ -66,7 +66,7 @@ func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) conf
 	return c
 }
 
-// changeConfigs carries the changes out that are well formed and permitted.
+// changeConfigs applies the changes that are well formed and authorized.
 func (h *Handler) changeConfigs(ctx context.Context, from call, changes []configChange, validateOnly bool) []outcome {
 	count := map[configResource]int{}
 	for i := range changes {

@@ -2,8 +2,8 @@ package api
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Conversions counts the records that were stored or served in another form
-// than they came in. Nil counts nothing.
+// Conversions counts the records that were stored or served in another format or codec
+// than they were produced in. Nil counts nothing.
 type Conversions struct {
 	records [conversionKinds]prometheus.Counter
 }
@@ -11,8 +11,8 @@ type Conversions struct {
 type conversion int
 
 const (
-	conversionUp    conversion = iota // produced in an old format
-	conversionDown                    // fetched in an old format
+	conversionUp    conversion = iota // produced in message format v0 or v1
+	conversionDown                    // fetched in message format v0 or v1
 	conversionCodec                   // stored with the topic's codec
 	conversionKinds
 )

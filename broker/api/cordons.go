@@ -22,7 +22,7 @@ func (h *Handler) checkCordons(c request.AlterConfig) outcome {
 	return outcome{}
 }
 
-// reportCordons delays the answer to a stored change until the controller acts on it.
+// reportCordons delays the response to a change of cordoned log directories until the controller acts on it.
 func (h *Handler) reportCordons(ctx context.Context, c request.AlterConfig) {
 	named := slices.ContainsFunc(c.Ops, func(op request.ConfigOp) bool { return op.Key == config.CordonKey })
 	if h.cfg.ReportCordons != nil && c.Kind == request.BrokerResource && (named || c.Replace) {

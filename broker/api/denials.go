@@ -21,7 +21,7 @@ func nameIn(req kmsg.Request, resource access.ResourceType) (string, bool) {
 	}
 	name := reflect.ValueOf(req).Elem().FieldByName(field)
 	if !name.IsValid() && resource == access.Group {
-		name = reflect.ValueOf(req).Elem().FieldByName("GroupID") // the APIs of share groups
+		name = reflect.ValueOf(req).Elem().FieldByName("GroupID") // the field's name in the share group APIs
 	}
 	return name.String(), name.Kind() == reflect.String
 }
@@ -59,7 +59,7 @@ func each[A, B any](items []A, fn func(A) B) []B {
 	return out
 }
 
-// denyItems returns false for an API that has no denial per item.
+// denyItems sets the error on each item of a response. It returns false if the API has no per-item denial.
 func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:

@@ -10,10 +10,10 @@
 // May not touch: sockets, the controller's rules, or files other than the regions that a
 // partition gives out. broker/storage/recordbatch converts records for old clients.
 //
-// Goroutines: a fetch reads several remote partitions in parallel, and
-// Deferred.Complete waits for them. ListOffsets, DeleteRecords and DeleteGroups also work
-// on several items at once, and a forwarded request calls its leaders at once. Up to AutoCreateMax goroutines create topics automatically, and
-// Handler.Close waits for them.
+// Goroutines: a fetch reads several remote partitions in parallel, and DeferredResponse.Complete waits
+// for them. ListOffsets, DeleteRecords and DeleteGroups also work on several items at once, and a
+// forwarded request calls its leaders at once. Up to AutoCreateMax goroutines create topics
+// automatically, and Handler.Close waits for them.
 //
 // Errors: Serve returns an error only where the connection must be closed: for a request
 // that is not served, cannot be decoded or has rights that cannot be decided, and for one

@@ -71,8 +71,8 @@ func (h *Handler) controllerFor(img *image.Image, listener string) int32 {
 	return found
 }
 
-// ids views broker ids as the numbers that kmsg takes. The result is read only,
-// like the image that it comes from.
+// ids returns broker ids as int32s for kmsg. The result is read-only, like the image that
+// it comes from.
 func ids(brokers []cluster.BrokerID) []int32 {
 	if len(brokers) == 0 {
 		return nil

@@ -78,7 +78,7 @@ func (c *ErrorCounts) addFields(key int16, v reflect.Value, fields []codeField) 
 // hold error codes.
 type codeField struct {
 	index int
-	inner []codeField // nil for a code
+	inner []codeField // nil if the field is itself an error code
 }
 
 // codeFields finds the error codes in a response type, so that a new API is

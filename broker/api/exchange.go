@@ -11,8 +11,8 @@ import (
 	"strandline/broker/wire"
 )
 
-// Conn is the handlers' state for one connection. A Deferred may read the fields that
-// never change. Only the connection's reader goroutine uses Dismissed.
+// Conn is the handlers' state for one connection. A DeferredResponse may read the fields
+// that never change. Only the connection's reader goroutine uses CloseAfterResponse.
 type Conn struct {
 	// Listener is the name of the listener that accepted the connection.
 	Listener string
@@ -23,7 +23,7 @@ type Conn struct {
 	Principal string
 	// Console says that the client is a page of the console, behind an admin listener.
 	Console bool
-	// Quota counts the connection's use and holds its delay. It may be nil.
+	// Quota tracks the connection's quota usage and throttle time. It may be nil.
 	Quota *quota.Client
 	// Draining is closed when the server stops. Waiting fetches then return the
 	// data that they have.
@@ -35,7 +35,7 @@ type Conn struct {
 	// forwarded says that another broker has passed the request on, and has authorized it.
 	forwarded bool
 
-	// holds has its own lock: deferred responses use it too.
+	// holds has the batches that wait for disk space. It has its own lock, because deferred responses use it too.
 	holds holds
 	// lane is nil until the connection writes to a bucket topic.
 	lane *forward.Lane
@@ -57,11 +57,11 @@ const Anonymous = "User:ANONYMOUS"
 type call struct {
 	*Conn
 	wire.Request
-	// from is where the client ran when the request arrived.
+	// from is the client's zone when the request arrived.
 	from zone.Client
 }
 
-// detach drops the views of the frame, which a Deferred outlives.
+// detach clears the slices into the request's buffer, which a deferred response outlives.
 func (c *call) detach() { c.ClientID, c.Body = nil, nil }
 
 // Deferred is a response that could not be given at once.
@@ -75,7 +75,7 @@ type Deferred interface {
 	Abandon()
 }
 
-// Pollable is a Deferred that can share a write with the response before it.
+// Pollable is a DeferredResponse that can share a socket write with the response before it.
 type Pollable interface {
 	// Ready reports whether Complete would return without waiting.
 	Ready() bool

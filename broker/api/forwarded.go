@@ -14,7 +14,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// ForwardMethod names the call between brokers that carries a Forwarded.
+// ForwardMethod names the call between brokers that carries a ForwardedRequest.
 const ForwardMethod = "api.forwarded"
 
 // quickForwardMax bounds a forwarded request that the leader answers from memory. The

@@ -16,39 +16,35 @@ import (
 // has ErrInvalidGroupID, ErrNotCoordinator, ErrCoordinatorLoading,
 // ErrCoordinatorNotAvailable and ctx's error.
 type Groups interface {
-	// Join answers with a member id where it fails, too.
+	// Join returns a member id even with an error.
 	Join(ctx context.Context, groupID string, req group.JoinRequest) (group.JoinResponse, error)
 	Sync(ctx context.Context, groupID string, req group.SyncRequest) (group.SyncResponse, error)
 	Heartbeat(ctx context.Context, groupID string, req group.HeartbeatRequest) error
 	// Leave fails as a whole with ErrUnknownMember where there is no group.
 	Leave(ctx context.Context, groupID string, req group.LeaveRequest) (group.LeaveResponse, error)
 	ConsumerHeartbeat(ctx context.Context, groupID string, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error)
-	// Commit takes offsets of topics that exist. It fails as a whole where the
-	// group does not take them: with ErrGroupIDNotFound where a member commits
-	// to a group that is not there.
+	// Commit stores offsets of existing topics. It fails as a whole if the group refuses the
+	// commit, and with ErrGroupIDNotFound if a member commits to an unknown group.
 	Commit(ctx context.Context, groupID string, req group.CommitRequest) (group.CommitResponse, error)
 	// CommitInTransaction is Commit for offsets that are pending until the transaction
 	// ends. It also fails with the errors of package txn.
 	CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error)
 	// StreamsHeartbeat also fails with streams.ErrInvalidTopology.
 	StreamsHeartbeat(ctx context.Context, groupID string, req streams.Request) (streams.Response, error)
-	// FetchOffsets shows committed offsets only. A group that is not there has
-	// none.
+	// FetchOffsets returns committed offsets only. An unknown group has none.
 	FetchOffsets(ctx context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error)
 }
 
-// GroupAdmin shows and deletes groups, for people and their tools. Errors are
-// those of Groups.
+// GroupAdmin lists, describes and deletes groups. It returns the same errors as Groups.
 type GroupAdmin interface {
 	// List shows the groups of every partition that this broker coordinates, in
 	// no order. It fails with ErrCoordinatorLoading where one is not ready.
 	List(ctx context.Context, filter group.ListFilter) ([]group.Listed, error)
-	// Describe shows a classic group; ErrGroupIDNotFound where there is none.
+	// Describe shows a classic group; ErrGroupIDNotFound if there is none.
 	Describe(ctx context.Context, groupID string) (group.Description, error)
-	// DescribeStreams shows a Streams group; ErrGroupIDNotFound where there is none.
+	// DescribeStreams shows a Streams group; ErrGroupIDNotFound if there is none.
 	DescribeStreams(ctx context.Context, groupID string) (streams.Description, error)
-	// DescribeConsumer shows a KIP-848 group; ErrGroupIDNotFound where there is
-	// none.
+	// DescribeConsumer shows a KIP-848 group; ErrGroupIDNotFound if there is none.
 	DescribeConsumer(ctx context.Context, groupID string) (consumer.Description, error)
 	// Delete deletes an empty group with its offsets. Errors: ErrNonEmptyGroup,
 	// ErrGroupIDNotFound.
@@ -57,7 +53,7 @@ type GroupAdmin interface {
 	DeleteOffsets(ctx context.Context, groupID string, req group.OffsetDeleteRequest) (group.OffsetDeleteResponse, error)
 }
 
-// noGroups stands for a broker without groups.
+// noGroups implements Groups and GroupAdmin for a broker without a group coordinator.
 type noGroups struct{}
 
 func (noGroups) Join(_ context.Context, _ string, req group.JoinRequest) (group.JoinResponse, error) {

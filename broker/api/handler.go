@@ -27,8 +27,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ErrNoAnswer means that a request failed that expects no answer: closing the
-// connection is the only way to tell the client.
+// ErrNoAnswer means that a request without a response, such as a produce with acks=0, has
+// failed. Closing the connection is the only way to tell the client.
 var ErrNoAnswer = errors.New("request failed and expects no answer")
 
 // Limit names passed to LimitHit.
@@ -37,7 +37,7 @@ const (
 	LimitFetchSessions = "fetch.sessions"
 )
 
-// AutoCreateMax bounds the topics being created because a client asked for them.
+// AutoCreateMax bounds the topics that are being auto-created at once.
 const AutoCreateMax = 256
 
 // Config configures a Handler.
@@ -47,17 +47,17 @@ type Config struct {
 	LogDirs  LogDirs
 	// LogLevel is the level of Logger, which the broker loggers change. It may be nil.
 	LogLevel *slog.LevelVar
-	// KeyStores may be nil.
+	// KeyStores applies changes to TLS key and trust stores. It may be nil.
 	KeyStores KeyStores
 	// ReportCordons returns once the controller knows this broker's cordoned directories. It may be nil.
 	ReportCordons func(context.Context)
-	// Verifier is asked about transactional batches.
+	// Verifier checks transactional batches with their transaction coordinator.
 	Verifier Verifier
 	// AskLeader calls AnswerForwarded on another broker. It may be nil.
 	AskLeader func(ctx context.Context, to cluster.BrokerID, f Forwarded) ([]byte, error)
 	// Forwarder takes the writes of bucket topics. Nil: they are appended like all others.
 	Forwarder *forward.Forwarder
-	// Leadership is nil for a lone broker.
+	// Leadership reports whether this broker still leads its partitions. It is nil outside a cluster.
 	Leadership Leadership
 	// Transactions coordinates transactional ids; nil: none.
 	Transactions Transactions
@@ -66,7 +66,7 @@ type Config struct {
 	GroupAdmin GroupAdmin
 	// Queues serves the records of share groups; nil: none are available.
 	Queues *queuecoord.Queues
-	// ShareGroups is nil where share groups are not served.
+	// ShareGroups is nil if share groups are not served.
 	ShareGroups ShareGroups
 	// Broker is this node's configuration as it was started.
 	Broker config.Broker
@@ -81,10 +81,10 @@ type Config struct {
 	Authorizer *authorizer.Authorizer
 	// Audit logs the changes that clients request. It may be nil.
 	Audit *audit.Log
-	// Page, if set, returns the status page at a path, or nil if there is none. It checks
-	// the caller's rights.
+	// Status, if set, returns the status response at a path, or nil if there is none. It
+	// checks the caller's rights.
 	Page func(ctx context.Context, caller authorizer.Rights, path string) []byte
-	// Act, if set, carries out the Action at a path and returns its outcome.
+	// RunAction, if set, runs the admin action at a path and returns its outcome.
 	Act func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
@@ -159,7 +159,7 @@ func New(cfg Config) *Handler {
 
 // Close ends topic creations that are under way. It may be called more than once.
 func (h *Handler) Close() error {
-	h.create.mu.Lock() // none starts from here on
+	h.create.mu.Lock() // no topic creation starts after this
 	h.cancel()
 	h.create.mu.Unlock()
 	h.wg.Wait()
@@ -169,8 +169,8 @@ func (h *Handler) Close() error {
 // FetchSessions tells how many fetch sessions there are.
 func (h *Handler) FetchSessions() fetchsession.Stats { return h.fetches.Stats() }
 
-// decode reads the body of a request. With views the result's strings are views
-// of the frame. A panic of the decoder counts as a malformed request.
+// decode reads the body of a request. If views is set, the decoded strings point into the
+// request's buffer. A panic of the decoder counts as a malformed request.
 func (h *Handler) decode(q *wire.Request, req kmsg.Request, views bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -216,8 +216,8 @@ func timeoutOr(ctx context.Context, ms int32, otherwise time.Duration) (context.
 	return context.WithTimeout(ctx, d)
 }
 
-// submit asks the controller; a result of another type than R is a bug that is
-// answered as an unknown server error.
+// submit sends a request to the controller. A result that is not an R is a bug, reported
+// as an unknown server error.
 func submit[R any](ctx context.Context, h *Handler, req request.Request) (R, error) {
 	var none R
 	res, err := h.cfg.Cluster.Submit(ctx, req)
@@ -231,14 +231,14 @@ func submit[R any](ctx context.Context, h *Handler, req request.Request) (R, err
 	return r, nil
 }
 
-// outcomes asks the controller for a change of n things and returns their
-// outcomes, all the same where the request as a whole failed.
+// outcomes sends the controller a request with n items and returns an error for each. If
+// the whole request fails, all get that error.
 func (h *Handler) outcomes(ctx context.Context, req request.Request, n int) []error {
 	errs, _ := h.outcomesOrFailure(ctx, req, n)
 	return errs
 }
 
-// outcomesOrFailure is outcomes that also returns the failure of the whole request.
+// outcomesOrFailure is submitItems that also returns the error of the whole request.
 func (h *Handler) outcomesOrFailure(ctx context.Context, req request.Request, n int) ([]error, error) {
 	res, err := submit[request.Outcomes](ctx, h, req)
 	if err == nil && len(res.Errs) != n {

@@ -15,7 +15,7 @@ import (
 // groupsTopic is the topic that consumer groups are kept in.
 const groupsTopic = "__consumer_offsets"
 
-// segmentBytesMin is the floor of segment.bytes.
+// segmentBytesMin is the minimum of segment.bytes.
 const segmentBytesMin = 1 << 20
 
 // creationWait bounds how long a request waits for a new internal topic.

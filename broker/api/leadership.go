@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// Leadership knows of leader changes that a replica has not taken in yet.
+// Leadership knows of leader changes that a replica has not applied yet.
 type Leadership interface {
 	// Leads reports whether this broker can be sure that it leads a partition.
 	Leads(tp cluster.TopicPartition) bool
@@ -21,7 +21,7 @@ type Leadership interface {
 	Lapsed() time.Duration
 	// Hung reports whether a disk of this broker hangs while others could work.
 	Hung() bool
-	// Blocked reports whether an append to a partition would then wait for that disk.
+	// Blocked reports whether an append to a partition would wait for a hung disk.
 	Blocked(tp cluster.TopicPartition) bool
 	// Confirm returns true once the image holds all that the controller has committed. It
 	// gives up within a second.
@@ -36,15 +36,15 @@ func (h *Handler) deposed(t *image.Topic, partition int32) bool {
 	return h.cfg.Leadership != nil && !h.cfg.Leadership.Leads(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }
 
-// outdated is Leadership.Outdated.
+// outdated reports whether a partition may have a leader that this broker does not know of.
 func (h *Handler) outdated(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Outdated(p)
 }
 
 // floorInDoubt reports whether another replica may have removed tombstones from the tier
-// whose old values this broker would still serve. Witnesses do not rule that out: a
-// firewall that rejects connections looks like the death of the other replicas. A
-// tombstone stays longer by the deletion delay, so that much lag is safe.
+// whose old values this broker would still serve. Probes of the other replicas do not rule
+// that out: a firewall that rejects connections looks like the death of the other
+// replicas. A tombstone stays longer by the deletion delay, so that much lag is safe.
 func (h *Handler) floorInDoubt(img *image.Image, t *image.Topic, p *image.Partition) bool {
 	if h.cfg.Leadership == nil || len(p.Replicas) == 1 || h.cfg.Leadership.Lapsed() <= h.cfg.Broker.TierDeleteDelay {
 		return false
@@ -66,7 +66,7 @@ func (h *Handler) blocked(t *image.Topic, partition int32) bool {
 }
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A
-// client prefers an open connection for its next question, so the answer is the last on c.
+// client prefers an open connection for its retry, so c is then closed after the response.
 func (h *Handler) leaderOn(c *Conn, img *image.Image, p *image.Partition, named cluster.BrokerID) (int32, int16) {
 	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && h.outdated(p) {
 		c.Dismissed = true
@@ -81,8 +81,8 @@ func (h *Handler) deposedAsCoordinator(img *image.Image, group string) bool {
 	return ok && len(t.Partitions) > 0 && h.deposed(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
 }
 
-// appendAsLeader is appendOne across a change of leader. A client that arrives just
-// before the new role is spared an error and its back-off.
+// appendAsLeader is appendOne that waits briefly if this broker has just been elected.
+// That spares the client an error and its back-off.
 func (h *Handler) appendAsLeader(p *production, topic *image.Topic, records []byte, at waiting) (ack PendingAck, full error) {
 	result := p.result(at)
 	ack, full = h.appendOne(p, topic, records, at)

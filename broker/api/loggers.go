@@ -15,7 +15,7 @@ import (
 // rootLogger is Kafka's name for the logger above all others. A node has only this one.
 const rootLogger = "root"
 
-// checkLoggerNode refuses the loggers of any node but this one.
+// checkLoggerNode refuses a broker logger resource that names another node.
 func (h *Handler) checkLoggerNode(name string) outcome {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {

@@ -23,23 +23,22 @@ type Replicas interface {
 type LogDirs interface {
 	// Known says that log.dirs lists the directory.
 	Known(dir string) bool
-	// Move begins to move a replica to a directory. It fails with
-	// partition.ErrStorage where that or the replica is offline, and with
-	// ErrReplicaNotAvailable where there is none here.
+	// Move starts to move a replica to a directory. It fails with partition.ErrStorage if
+	// either is offline, and with ErrReplicaNotAvailable if this broker has no such replica.
 	Move(tp cluster.TopicPartition, dir string) error
 	// Describe lists each directory's replicas by topic.
 	Describe() []LogDir
 }
 
-// LogDir is a log directory; Offline ones hold nothing.
+// LogDir describes a log directory. An offline directory lists no replicas.
 type LogDir struct {
 	Path                    string
 	Offline, Cordoned       bool
-	TotalBytes, UsableBytes int64 // of the file system; -1 unknown
+	TotalBytes, UsableBytes int64 // sizes of the file system; -1 if unknown
 	Replicas                []LogDirReplica
 }
 
-// LogDirReplica is a replica, or with Future the copy of one on its way there,
+// LogDirReplica is a replica in a log directory. Future marks a copy being moved there,
 // which is Lag offsets behind.
 type LogDirReplica struct {
 	Topic     string
@@ -58,7 +57,7 @@ type PendingAck interface {
 	Err() error // the outcome, once Done is closed
 }
 
-// Partition is the handlers' interface to a hosted replica. Hosted adapts a
+// Partition is the handlers' interface to a hosted replica. HostedPartition adapts a
 // partition.Partition to it.
 type Partition interface {
 	Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error)
@@ -76,10 +75,10 @@ type Partition interface {
 	ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 }
 
-// Hosted makes a Partition of the real thing.
+// Hosted adapts a *partition.Partition to the Partition interface.
 type Hosted struct{ *partition.Partition }
 
-// Append hides the difference between a nil *PendingAck and a nil PendingAck.
+// Append appends to the partition, and turns a nil *partition.PendingAck into a nil interface.
 func (h Hosted) Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error) {
 	res, ack, err := h.Partition.Append(req)
 	if ack == nil {

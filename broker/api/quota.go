@@ -46,7 +46,7 @@ func (m mutationQuota[T]) settle(topic T, code int16) {
 	}
 }
 
-// partitionsCreated counts a new topic's partitions. A topic that exists has none.
+// partitionsCreated returns a function that counts the partitions that a creation adds: 0 if the topic exists.
 func (h *Handler) partitionsCreated(validateOnly bool) func(request.NewTopic) int {
 	img := h.cfg.Cluster.Image()
 	return func(t request.NewTopic) int {

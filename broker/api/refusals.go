@@ -9,11 +9,10 @@ import (
 	"strandline/broker/partition"
 )
 
-// Refusals counts the produced batches that a partition did not take. Nil counts
-// nothing.
+// Refusals counts the produced batches that a partition refused. Nil counts nothing.
 type Refusals struct{ batches *prometheus.CounterVec }
 
-// refusalCauses names the causes other than a full disk.
+// refusalCauses maps error codes to the metric's cause label. A full disk is counted separately.
 var refusalCauses = map[int16]string{
 	codeKafkaStorageError:          "storage_error",
 	codeNotEnoughReplicas:          "not_enough_replicas",

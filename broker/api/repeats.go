@@ -1,11 +1,11 @@
 package api
 
-// repeatsKept is how many repeats in one list are answered each, as Kafka answers all.
+// repeatsKept is how many duplicates in a request's list are still answered separately. Kafka answers all.
 const repeatsKept = 2
 
-// merged keeps the first item of each key, and merges the later ones into it. Otherwise a short
-// request could have a large answer repeated a million times. It leaves a list with
-// up to repeatsKept repeats alone, and reuses the memory of items.
+// merged keeps the first item of each key, and merges the later ones into it. Otherwise a
+// short request could have a large answer repeated a million times. It leaves a list with
+// up to duplicatesKeptMax repeats alone, and reuses the memory of items.
 func merged[T any, K comparable](items []T, key func(T) K, merge func(first *T, later T)) []T {
 	places, kept := map[K]int{}, items[:0]
 	for _, item := range items {
@@ -25,7 +25,7 @@ func merged[T any, K comparable](items []T, key func(T) K, merge func(first *T, 
 	return kept
 }
 
-// distinct is merged for items that are their own keys.
+// distinct is mergeDuplicates for items that are their own keys.
 func distinct[T comparable](items []T) []T {
 	return merged(items, func(item T) T { return item }, func(*T, T) {})
 }

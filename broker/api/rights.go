@@ -22,7 +22,7 @@ var ErrDenied = errors.New("request denied")
 type rule struct {
 	// whole lists the rights of the request as a whole. Serve checks them in order.
 	whole []right
-	// items says what the handler checks itself.
+	// items describes, for the docs, the per-item rights that the handler checks itself.
 	items string
 	// open marks an API that needs no right.
 	open bool
@@ -45,14 +45,14 @@ func onCluster(op access.Operation) rule { return rule{whole: []right{{op, acces
 
 func perItem(text string) rule { return rule{items: text} }
 
-// and adds the rights of another rule.
+// and returns a rule that needs the rights of both rules.
 func (r rule) and(o rule) rule {
 	return rule{whole: append(r.whole[:len(r.whole):len(r.whole)], o.whole...), items: r.items + o.items}
 }
 
 func (r rule) declared() bool { return r.open || r.items != "" || len(r.whole) > 0 }
 
-// String is the rule in the words of docs/apis.md.
+// String formats the rule for docs/apis.md.
 func (r rule) String() string {
 	if r.open {
 		return "nothing"
@@ -69,7 +69,7 @@ func (r rule) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// rights returns the checks for a request's caller.
+// rights returns the ACL checker for a request's caller.
 func (h *Handler) rights(c call) authorizer.Rights {
 	if c.forwarded {
 		return authorizer.Rights{}
@@ -80,8 +80,8 @@ func (h *Handler) rights(c call) authorizer.Rights {
 	}
 }
 
-// admit applies an API's rule before its handler runs. If it returns false without an
-// error, out holds the denial.
+// admit applies an API's access rule before its handler runs. If it returns false without
+// an error, out holds the denial.
 func (h *Handler) admit(c call, needs rule, out *wire.Out) (bool, error) {
 	rights := h.rights(c)
 	switch {
@@ -89,7 +89,7 @@ func (h *Handler) admit(c call, needs rule, out *wire.Out) (bool, error) {
 		return true, nil
 	case !needs.declared():
 		return false, fmt.Errorf("%w: %s declares no right", ErrDenied, rights.API)
-	case !rights.Ready(): // a client retries after a close, but not after a denial
+	case !rights.Ready(): // clients retry after a closed connection, but not after an authorization error
 		return false, fmt.Errorf("%w: the ACLs are not loaded yet", ErrDenied)
 	case len(needs.whole) == 0:
 		return true, nil
@@ -186,7 +186,7 @@ func (h *Handler) checkConfig(c call, op access.Operation, kind kmsg.ConfigResou
 	return outcome{}
 }
 
-// denied is the outcome of a missing right.
+// denied returns the code and message of an authorization failure.
 func denied(code int16) outcome {
 	return refused(code, "Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
 }

@@ -29,13 +29,13 @@ func (h *Handler) shareGroupsOn() bool {
 	return h.cfg.ShareGroups != nil && h.groupKindOn(image.ShareFeature)
 }
 
-// changeQueues runs a reset or a deletion, and then has the leaders of the group's queues take
-// it in. A change that fails may have been made in part.
+// changeQueues runs a reset or a deletion, and then has the leaders of the group's queues
+// apply it. A change that fails may have been made in part.
 func (h *Handler) changeQueues(ctx context.Context, groupID string, change func() error) error {
 	if h.cfg.ShareGroups == nil || h.cfg.Queues == nil {
 		return change()
 	}
-	queues, _ := h.cfg.ShareGroups.Queues(ctx, groupID) // the change reports a coordinator's error
+	queues, _ := h.cfg.ShareGroups.Queues(ctx, groupID) // change() will report any coordinator error
 	defer h.cfg.Queues.Refresh(ctx, queues)
 	return change()
 }

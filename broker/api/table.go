@@ -13,7 +13,7 @@ import (
 // row is one API: what ApiVersions advertises, and how a request is served.
 type row struct {
 	wire.API
-	// shape is the source of API.Shape, in the words of wire.ParseShape.
+	// shape describes the request's fields in the syntax of wire.ParseShape.
 	shape string
 	// needs declares the rights of the API.
 	needs rule
@@ -24,8 +24,8 @@ type row struct {
 // those of Handler.Serve.
 type handlerFunc func(*Handler, context.Context, call, *wire.Out) (Deferred, error)
 
-// byKey indexes table. init fills it, because handlers read it: a handler that named
-// table would be an initialization cycle.
+// byKey indexes apiTable. init fills it, because a handler that referred to apiTable would
+// cause an initialization cycle.
 var byKey [128]*row
 
 func init() {
@@ -463,8 +463,8 @@ func Lookup(key int16) (*wire.API, bool) {
 	return &byKey[key].API, true
 }
 
-// Serve answers a request: by a frame in out, by a Deferred, or by neither where
-// none is expected. An error closes the connection.
+// Serve handles a request. It writes a response to out, returns a deferred one, or does
+// neither if none is expected. An error closes the connection.
 func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
 	api, ok := Lookup(q.Key)
 	switch {
@@ -495,7 +495,7 @@ type message[T any] interface {
 	Default()
 }
 
-// answer decodes, calls fn and encodes, for a request that is answered at once.
+// answer returns a handler that decodes the request, calls fn and encodes its response at once.
 func answer[T any, Q message[T], R kmsg.Response](fn func(*Handler, context.Context, call, Q) R) handlerFunc {
 	return func(h *Handler, ctx context.Context, c call, out *wire.Out) (Deferred, error) {
 		req := Q(new(T))

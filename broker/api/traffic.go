@@ -15,7 +15,7 @@ func (h *Handler) meterOf(c call, zone string) traffic.Client {
 	return h.cfg.Traffic.Client(&c.metered, zone, c.ClientID, c.Principal, c.Remote)
 }
 
-// meter counts a produced batch, and whether it would go direct if its topic were a bucket topic.
+// meter counts a produced batch's bytes, and whether it would bypass the object store in a bucket topic.
 func (p *production) meter(client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte) {
 	if client == (traffic.Client{}) {
 		return

@@ -4,9 +4,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// startTransactions raises the cluster to the level of transactions, unless it is there
-// already. It returns codeNone once the local image shows that level, and otherwise the
-// code and text for a FindCoordinator response of the given version.
+// startTransactions raises the cluster to the format level of transactions, unless it is
+// there already. It returns codeNone once the local image shows that level, and otherwise
+// the code and text for a FindCoordinator response of the given version.
 func (h *Handler) startTransactions(version int16) (int16, string) {
 	img := h.cfg.Cluster.Image()
 	if _, started := img.Transactions(); started {

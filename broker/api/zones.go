@@ -18,16 +18,16 @@ type zoneMemo struct {
 	clientID string
 	brokers  []*image.Broker
 	client   zone.Client
-	command  bool // the client has named CommandSoftware
+	command  bool // the client sent CommandSoftware in ApiVersions
 	// named holds the partitions that were fetched without a leader epoch while this broker
-	// was their named leader.
+	// was their advertised leader.
 	named map[cluster.TopicPartition]struct{}
 }
 
 // locate returns the zone of a request's client. It allocates only if the client id or the
 // image's brokers have changed since the connection's last request.
 func (h *Handler) locate(c *Conn, clientID []byte) zone.Client {
-	if c.Console { // its address is the browser's
+	if c.Console { // the remote address is the browser's, not the client's
 		return zone.Client{}
 	}
 	m, brokers := &c.zone, h.cfg.Cluster.Image().Brokers()
@@ -44,7 +44,7 @@ func (h *Handler) locate(c *Conn, clientID []byte) zone.Client {
 }
 
 // zoneOf returns the zone to which a request's client is steered, or "". For the zone that
-// the client runs in, read c.from.Zone. Both outlast detach.
+// the client runs in, read c.from.Zone. Both stay valid after detachFromFrame.
 func zoneOf(c call) string {
 	if !c.from.Steered {
 		return ""

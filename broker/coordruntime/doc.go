@@ -12,11 +12,10 @@
 //
 // # Goroutines
 //
-// Each led partition has a shard goroutine, which also syncs its appends if the
-// topic requires it. One watcher tracks the leadership and high watermark of
-// local replicas. Up to Limits.Appliers goroutines feed followers' views. One
-// keeper syncs the views periodically and replaces damaged ones. Runtime.Close
-// stops them all.
+// Each led partition has a shard goroutine, which also syncs its appends if the topic
+// requires it. One watcher tracks the leadership and high watermark of local replicas. Up
+// to Limits.Appliers goroutines feed followers' views. One goroutine syncs the views
+// periodically and replaces damaged ones. Runtime.Close stops them all.
 //
 // # Files
 //
@@ -30,20 +29,20 @@
 //     batch as the contents. A view is rebuilt if the log ends before the
 //     position, starts after it, has another epoch there, or has lost later
 //     tombstones to compaction. Every non-empty key set (Schema.SetBytes) has a
-//     mark. A set marked as filled has entries; readers must check a set marked
-//     as in doubt.
+//     mark. A set marked as non-empty has entries; readers must check a set marked
+//     as maybe empty.
 //   - C2 A view is fed from records below the high watermark only. Records of a
 //     transaction wait, by producer id, for their marker. A later tombstone of
 //     their key drops them. They are also kept in memory.
 //   - C3 One goroutine at a time moves a view forward: the shard where this
 //     replica leads, else an applier.
 //   - C4 The records of one event are in one batch. An event sees the records of
-//     all earlier events. A Tx.Then callback gets nil only after every record
+//     all earlier events. A Tx.AfterCommit callback gets nil only after every record
 //     visible to its event is in the view.
 //   - C5 A machine gets events only between its load and Unload. It is loaded
 //     after the view has reached the log end at which this replica became leader.
-//   - C6 Every function that Do or Tx.Next has taken runs once, and so does every
-//     function given to Tx.Then, in order.
+//   - C6 Every function that Do or Tx.QueueEvent has taken runs once, and so does every
+//     function given to Tx.AfterCommit, in order.
 //
 // # Errors
 //

@@ -2,17 +2,16 @@ package coordruntime
 
 import "errors"
 
-// Outcomes of Do, Read and Tx.Then.
+// Outcomes of Do, Read and Tx.AfterCommit.
 var (
-	// ErrNotCoordinator: this broker does not lead the partition. In Tx.Then and
-	// Unload: leadership was lost or the shard must reload before the append was
-	// confirmed. The records may still survive.
+	// ErrNotCoordinator: this broker does not lead the partition. In Tx.AfterCommit and
+	// Unload: leadership was lost or the shard must reload before the append was confirmed.
+	// The records may still survive.
 	ErrNotCoordinator = errors.New("not the coordinator of the partition")
 	// ErrLoading: this broker leads the partition and has not loaded it yet;
 	// retriable.
 	ErrLoading = errors.New("coordinator is loading the partition")
-	// ErrBusy: as many events wait for the partition as may; retriable. Nothing
-	// was taken.
+	// ErrBusy: the partition's event queue is full, and the event was not queued; retriable.
 	ErrBusy = errors.New("coordinator has too many events waiting")
 	// ErrTooLarge: the records of one event do not fit one batch.
 	ErrTooLarge = errors.New("records of one event are larger than a batch may be")
@@ -20,16 +19,15 @@ var (
 	ErrClosed = errors.New("coordinator is closed")
 )
 
-// errReplaced ends a tenure whose view must be built again; another one begins.
+// errReplaced stops a shard whose view must be rebuilt. A new shard then starts.
 var errReplaced = errors.New("the view is built again")
 
-// errTurn: a replica of the same partition that was here before has not let go of
-// the view yet.
+// errTurn: an earlier local replica of the same partition has not released the view yet.
 var errTurn = errors.New("the view is still in use")
 
-// errContradiction: a view that was just built again from its log is not one of
-// it. It is tried again later, not at once.
+// errContradiction: a view that was just rebuilt still does not match its log. The rebuild
+// is retried after a delay.
 var errContradiction = errors.New("the log contradicts itself")
 
-// errEnded: the tenure is over.
+// errEnded: the shard has stopped serving its partition.
 var errEnded = errors.New("the tenure is over")

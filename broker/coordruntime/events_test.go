@@ -277,7 +277,7 @@ func (*stuck) Unload(error)                 {}
 
 // TestLeadershipIsLostInTheMiddle holds C5 and C6: appends in flight fail in
 // order, queued events run once and fail, the machine is unloaded last, and the
-// next tenure loads from the log.
+// next shard loads from the log.
 func TestLeadershipIsLostInTheMiddle(t *testing.T) {
 	for _, how := range []string{"follower", "led again", "offline", "unhosted", "closed"} {
 		t.Run(how, func(t *testing.T) {

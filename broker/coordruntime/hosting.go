@@ -19,31 +19,31 @@ const (
 	// syncEvery is how far, in time, a view may be behind its log after a power
 	// loss.
 	syncEvery = 5 * time.Second
-	// stepsMax bounds the chunks that an applier feeds to one view before
-	// another one has its turn.
+	// stepsMax bounds the log chunks that are applied to one follower's view before other
+	// views get a chance.
 	stepsMax = 16
 )
 
-// replica is one hosted replica.
+// replica is the runtime's state for one local replica of the internal topic.
 type replica struct {
 	tp cluster.TopicPartition
 	p  Partition
 	// turn holds one token. Only the goroutine that took it advances the view
 	// (C3). Successive replicas of a partition share the channel.
 	turn chan struct{}
-	view *view // of the appliers; under turn
-	// applied is where the view is; -1: not known.
+	view *view // used while following; guarded by viewLock
+	// applied is the log offset that the view has reached, or -1 if unknown.
 	applied atomic.Int64
 	// stuck is a high watermark below which there was no further whole batch.
 	stuck atomic.Int64
-	gone  atomic.Bool // not hosted any more
+	gone  atomic.Bool // the replica has been removed from this broker
 	// fed: the view has reached the high watermark since the watcher's last tick.
 	// It is set only with Config.LazyFollowers.
 	fed atomic.Bool
 
-	// Under Runtime.mu.
+	// Runtime.mu guards the fields below.
 	shard   *shard
-	busy    bool // an applier is at work
+	busy    bool // an applier goroutine is working on the view
 	retryAt time.Time
 	lastErr string
 }
@@ -89,10 +89,9 @@ func (r *Runtime) leaveLocked(rep *replica) {
 	}
 }
 
-// poke wakes the watcher.
 func (r *Runtime) poke() { chans.Signal(r.kick) }
 
-// watch starts shards and appliers where there is something for them.
+// watch starts a shard for each replica that leads, and an applier for each follower whose view lags.
 func (r *Runtime) watch() {
 	tick := time.NewTicker(retryEvery)
 	defer tick.Stop()
@@ -139,17 +138,17 @@ func (r *Runtime) look() {
 	}
 }
 
-// behind says whether an applier has something to do, or to look at.
+// behind reports whether the view lags behind the high watermark or lies outside the log.
 func (rep *replica) behind(st partition.LogState) bool {
 	at := cluster.Offset(rep.applied.Load())
 	return at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load()) || at < st.LogStartOffset || at > st.LogEndOffset
 }
 
-// leadLocked begins a tenure.
+// leadLocked starts the shard of a replica that has become leader.
 func (r *Runtime) leadLocked(rep *replica, epoch cluster.LeaderEpoch) {
 	s := newShard(r, rep, epoch)
 	rep.shard = s
-	rep.p.RemoveWaiter(r.woken) // the shard has its own
+	rep.p.RemoveWaiter(r.woken) // the shard registers its own waiter
 	r.setLedLocked(rep.tp.Partition, s)
 	r.workers.Go(func() {
 		err := s.run()
@@ -203,7 +202,7 @@ func (r *Runtime) endedLocked(rep *replica, err error) {
 		return
 	}
 	if now := r.mu.replicas[rep.tp]; now != nil && now != rep {
-		now.retryAt = time.Time{} // it may have waited for the turn
+		now.retryAt = time.Time{} // the new replica may have waited for viewLock
 	}
 	if err == nil || errors.Is(err, ErrNotCoordinator) || errors.Is(err, ErrClosed) {
 		rep.lastErr = ""
@@ -217,7 +216,7 @@ func (r *Runtime) endedLocked(rep *replica, err error) {
 	r.cfg.Logger.Error("a coordinator's view cannot follow its log; it is tried again", "topic", r.cfg.Topic, "partition", rep.tp.Partition, "err", err)
 }
 
-// feed moves the view of a follower forward.
+// feed applies newly committed batches to a follower's view.
 func (r *Runtime) feed(rep *replica) (err error) {
 	select {
 	case <-rep.turn:
@@ -265,7 +264,7 @@ func (r *Runtime) forget(rep *replica) error {
 	current := r.mu.replicas[rep.tp] == rep
 	r.mu.Unlock()
 	if !current {
-		return nil // it is hosted again
+		return nil // the partition is hosted here again
 	}
 	if err := r.cfg.Views.drop(rep.tp); err != nil {
 		return err
@@ -278,15 +277,15 @@ func (r *Runtime) forget(rep *replica) error {
 	return nil
 }
 
-// openView opens a replica's view. The caller holds the replica's turn.
+// openView opens a replica's view. The caller holds the replica's viewLock.
 func (r *Runtime) openView(rep *replica) (*view, error) {
 	rep.applied.Store(-1)
 	rep.stuck.Store(-1)
 	return openView(r.cfg.Views, rep.tp, r.cfg.Schema, &rep.applied)
 }
 
-// step applies the next decided batches to a view, which is begun again first
-// where it is not one of this log (C1). It returns whether there may be more.
+// step applies the next committed batches to a view. It first resets a view that does not
+// match the log (C1). It reports whether there may be more.
 func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool, err error) {
 	if why := v.disagrees(st, rep.p); why != "" {
 		if v.known {
@@ -313,8 +312,7 @@ func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool,
 	return more && v.next < st.HighWatermark, err
 }
 
-// keep makes the views durable from time to time, and replaces them where they
-// are damaged.
+// keep syncs the views periodically, and replaces their database if it is damaged.
 func (r *Runtime) keep() {
 	tick := time.NewTicker(retryEvery)
 	defer tick.Stop()
@@ -327,7 +325,7 @@ func (r *Runtime) keep() {
 			return
 		}
 		r.cfg.Views.heal()
-		if live := r.cfg.Views.db.Load(); live != db { // perhaps by another topic's runtime
+		if live := r.cfg.Views.db.Load(); live != db { // the database was replaced, perhaps by another topic's runtime
 			db = live
 			r.reopen()
 		}

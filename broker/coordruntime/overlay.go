@@ -11,22 +11,22 @@ import (
 // keeps each key's older versions too, to restore them if an append fails. It
 // holds at most Limits.InFlightBytes plus one batch.
 //
-// Most records reach the view before they are read, so versions are indexed
-// lazily. late holds the newest versions, which the next read adds to latest.
+// Most records reach the view before they are read, so versions are indexed lazily.
+// unindexed holds the newest versions, which the next read adds to latest.
 type overlay struct {
 	latest map[string]*version
 	late   []*version
 	// layers are the batches, oldest first; the last one is being filled.
 	layers [][]*version
 
-	slab  []version  // room for versions to come
-	keys  []byte     // room for their view keys
-	spare []*version // room for a layer
+	slab  []version  // preallocated versions
+	keys  []byte     // preallocated bytes for view keys
+	spare []*version // a slice to reuse for the next layer
 }
 
-// version is one record of a key.
+// version is one uncommitted record of a key, linked to that key's older and newer ones.
 type version struct {
-	key          string // "" while it is late
+	key          string // "" until the version is indexed
 	entry        Entry  // Value nil: a tombstone
 	older, newer *version
 	entered      bool
@@ -52,7 +52,7 @@ func (o *overlay) get(viewKey []byte) (Entry, bool) {
 	return Entry{}, false
 }
 
-// matching returns the newest versions of the keys with a prefix, from one on,
+// matching returns the newest versions of the keys with a prefix, starting at from,
 // tombstones included, in the order of keys.
 func (o *overlay) matching(prefix, from []byte) []Entry {
 	o.enter()
@@ -66,7 +66,7 @@ func (o *overlay) matching(prefix, from []byte) []Entry {
 	return found
 }
 
-// enter has late versions be found.
+// enter adds the unindexed versions to latest, so that reads find them.
 func (o *overlay) enter() {
 	for i, v := range o.late {
 		o.late[i] = nil
@@ -79,8 +79,7 @@ func (o *overlay) enter() {
 	o.late = o.late[:0]
 }
 
-// push puts a record on top, into the layer that is being filled. With an error
-// of the schema it has done nothing.
+// push adds a record to the open layer. If the schema refuses its key, nothing changes.
 func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	if cap(o.keys)-len(o.keys) < len(r.Key)+8 {
 		o.keys = make([]byte, 0, max(slabKeyBytes, 2*len(r.Key)))
@@ -105,7 +104,7 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	return nil
 }
 
-// mark is the place in the layer being filled that rollback goes back to.
+// mark returns the current position in the open layer, for rollback.
 func (o *overlay) mark() int { return len(o.layers[len(o.layers)-1]) }
 
 // rollback removes the versions pushed after mark, newest first.
@@ -132,14 +131,14 @@ func (o *overlay) placed(base cluster.Offset) {
 	}
 }
 
-// fail takes back the layer before the one being filled, whose append failed.
+// fail removes the last sealed layer, whose append failed.
 func (o *overlay) fail() {
 	n := len(o.layers) - 2
 	o.take(o.layers[n])
 	o.layers = slices.Delete(o.layers, n, n+1)
 }
 
-// take takes versions back, the newest first.
+// take removes versions from the overlay, newest first.
 func (o *overlay) take(versions []*version) {
 	o.enter()
 	for _, v := range slices.Backward(versions) {
@@ -147,7 +146,7 @@ func (o *overlay) take(versions []*version) {
 	}
 }
 
-// dropOldest forgets the oldest layer: the view has it.
+// dropOldest removes the oldest layer, once its batch is in the view.
 func (o *overlay) dropOldest() {
 	late := 0
 	for _, v := range o.layers[0] {
@@ -157,7 +156,7 @@ func (o *overlay) dropOldest() {
 			late++
 		}
 	}
-	// Those of the oldest layer are the oldest of the late ones.
+	// The oldest layer's unindexed versions are at the front of the list.
 	clear(o.late[:late])
 	if late == len(o.late) {
 		o.late = o.late[:0]

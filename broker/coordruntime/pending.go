@@ -35,20 +35,20 @@ func (o openTxns) matching(prefix []byte) iter.Seq2[Pending, error] {
 	}
 }
 
-// pending is the part of a view that waits for markers (C2).
+// pending holds a view's transactional records until their commit or abort markers (C2).
 type pending struct {
 	open    openTxns
 	keys    map[string]int // the number of records under each view key
-	changed bool           // open differs from shown
+	changed bool           // open differs from published
 
-	// mu makes shown change together with the database, for other goroutines.
+	// mu lets other goroutines see published and the database change atomically.
 	mu    sync.Mutex
 	shown openTxns
 }
 
 func (p *pending) reset() { p.open, p.keys, p.changed = openTxns{}, map[string]int{}, true }
 
-// add takes in an entry of the database.
+// add loads one pending record from its database entry.
 func (p *pending) add(e store.Entry) error {
 	record, err := parsePending(e)
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *pending) add(e store.Entry) error {
 	return nil
 }
 
-// committed returns the open transactions as of the last step, on any goroutine.
+// committed returns the open transactions as of the view's last write. Any goroutine may call it.
 func (p *pending) committed() openTxns {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +81,7 @@ func (v *view) loadPending() error {
 	return nil
 }
 
-// commit writes the changes of a step.
+// commit writes a batch of view changes and publishes the open transactions.
 func (v *view) commit(b *store.WriteBatch) error {
 	p := &v.pending
 	if !p.changed {
@@ -138,8 +138,8 @@ func (v *view) release(b *store.WriteBatch, producer cluster.ProducerID, drop fu
 	}
 }
 
-// supersede drops the pending records that are older than a tombstone of their key.
-// The view keeps no tombstones, so decide could not tell that they are outdated.
+// supersede drops the pending records that are older than a tombstone of their key. The
+// view keeps no tombstones, so applyMarker could not tell that they are outdated.
 func (v *view) supersede(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return

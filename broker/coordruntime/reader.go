@@ -51,7 +51,7 @@ func scan(db store.Reader, tp cluster.TopicPartition, prefix, from []byte) iter.
 	}
 }
 
-// hasEntry says whether a view has an entry with a prefix.
+// hasEntry reports whether a view has an entry with a prefix.
 func hasEntry(db store.Reader, tp cluster.TopicPartition, prefix []byte) (bool, error) {
 	for _, err := range db.Scan(store.ViewEntries(tp, prefix)) {
 		return err == nil, err
@@ -102,7 +102,7 @@ func (r snapshotReader) Pending(prefix []byte) iter.Seq2[Pending, error] {
 	return r.open.matching(prefix)
 }
 
-// liveReader reads a view with the overlay on top, on the shard's goroutine.
+// liveReader reads a view together with the leader's uncommitted records, on the shard's goroutine.
 type liveReader struct {
 	view    *view
 	overlay *overlay
@@ -186,7 +186,7 @@ func (r liveReader) Pending(prefix []byte) iter.Seq2[Pending, error] {
 	}
 }
 
-// corrupt makes a malformed entry an error that has the database replaced.
+// corrupt returns the error for a malformed entry. That error causes the database to be replaced.
 func corrupt(key []byte, err error) error {
 	return &store.CorruptError{Dir: "views", Key: hex.EncodeToString(key), Cause: err}
 }

@@ -23,8 +23,7 @@ type Limits struct {
 	// InFlightBytes bounds the records of one partition that are appended and
 	// not committed: above it no event runs until some are.
 	InFlightBytes int
-	// Appliers bounds the partitions that are fed from their log at once,
-	// where they are followers or being loaded.
+	// Appliers bounds how many following or loading partitions apply their logs to their views at once.
 	Appliers int
 	// ApplyBytes is how much of the log is applied in one batch.
 	ApplyBytes int
@@ -46,12 +45,12 @@ type Config struct {
 	NewMachine func(partition int32, epoch cluster.LeaderEpoch) Machine
 	Limits     Limits
 	Codec      recordbatch.Codec // compression of appended batches
-	Now        func() time.Time  // nil: time.Now
+	Now        func() time.Time  // defaults to time.Now
 	// Timestamp dates the records; nil: Now. With it, Now can be a clock that
 	// never jumps.
 	Timestamp func() time.Time
 	LimitHit  func(limit string) // optional
-	Logger    *slog.Logger       // nil: none
+	Logger    *slog.Logger       // may be nil
 	// LazyFollowers feeds followers' views about once a second, not after each
 	// batch. A new leader then applies the last second before it serves.
 	LazyFollowers bool
@@ -59,8 +58,8 @@ type Config struct {
 
 // Status describes a Runtime.
 type Status struct {
-	// Partitions hosted here; of those that this broker leads, Loading ones
-	// take no event yet.
+	// Partitions counts the local replicas, and Leading those that lead. Loading counts the
+	// leaders that take no events yet.
 	Partitions, Leading, Loading int
 	// Lag is the number of offsets between views and high watermarks.
 	Lag int64
@@ -72,13 +71,13 @@ type Status struct {
 // methods may be called from several goroutines at once.
 type Runtime struct {
 	cfg     Config
-	slots   chan struct{} // Limits.Appliers
+	slots   chan struct{} // semaphore of size Limits.Appliers
 	closing chan struct{}
-	kick    chan struct{} // cap 1: wakes the watcher
+	kick    chan struct{} // capacity 1; wakes watchReplicas
 	woken   *partition.Waiter
 	workers sync.WaitGroup
 	rebuilt atomic.Int64
-	// led are the shards by partition; replaced as a whole, under mu.
+	// led has the shards by partition. The map is replaced as a whole, under mu.
 	led atomic.Pointer[map[int32]*shard]
 
 	mu struct {
@@ -143,7 +142,7 @@ func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx))
 	return r.explain(partition, err)
 }
 
-// explain turns errEnded into the error that fits the partition's current state.
+// explain turns errLeadershipEnded into the error that fits the partition's current state.
 // A led partition counts as loading.
 func (r *Runtime) explain(partition int32, err error) error {
 	switch {
@@ -171,10 +170,10 @@ func (r *Runtime) closed() bool {
 	}
 }
 
-// Read calls fn, on the caller's goroutine, with a reader of the partition's view
-// at one moment. It shows every event that Tx.Then has confirmed, every committed
-// marker, and no uncommitted record. The reader is valid until fn returns, and fn must
-// be quick. It fails with ErrNotCoordinator, ErrLoading, ErrClosed or fn's error.
+// Read calls fn, on the caller's goroutine, with a reader of the partition's view at one
+// moment. It shows every event that Tx.AfterCommit has confirmed, every committed marker,
+// and no uncommitted record. The reader is valid until fn returns, and fn must be quick.
+// It fails with ErrNotCoordinator, ErrLoading, ErrClosed or fn's error.
 func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	s := (*r.led.Load())[partition]
 	if s == nil {
@@ -186,7 +185,7 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	s.awaitMarkers()
 	reader, err := s.view.snapshot()
 	if err != nil {
-		return ErrLoading // it was replaced
+		return ErrLoading // the view's database was replaced
 	}
 	defer func() { _ = reader.snap.Close() }()
 	// A serving shard's view is never dropped, so this check proves that the
@@ -194,7 +193,7 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	if err := s.readable(); err != nil {
 		return r.explain(partition, err)
 	}
-	// The shard may not have noticed yet that a successor takes commits.
+	// The shard may not have noticed yet that a new leader accepts commits.
 	if st := s.rep.p.LogState(); !st.Leading || st.LeaderEpoch != s.epoch {
 		return r.explain(partition, errEnded)
 	}
@@ -213,8 +212,8 @@ func (r *Runtime) Led() (loaded, loading []int32) {
 	return loaded, append(loading, failed...)
 }
 
-// Loaded is Led with, apart from those that are loading, those whose last attempt
-// failed: they are tried again, and may fail for ever.
+// Loaded is LedPartitions, but lists the partitions whose last load failed separately.
+// Those are retried, and may fail for ever.
 func (r *Runtime) Loaded() (loaded, loading, failed []int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -232,7 +231,7 @@ func (r *Runtime) Loaded() (loaded, loading, failed []int32) {
 	return loaded, loading, failed
 }
 
-// Status returns the current figures.
+// Status returns the runtime's current partition counts and lag.
 func (r *Runtime) Status() Status {
 	st := Status{Rebuilt: r.rebuilt.Load()}
 	r.mu.Lock()

@@ -9,8 +9,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Runtimes hands the replicas of internal topics to the runtimes that follow
-// their logs, by topic. It is complete before replicas are opened.
+// Runtimes maps each internal topic to its runtime, and passes it that topic's replicas.
+// Fill it before replicas are opened.
 type Runtimes map[string]*Runtime
 
 // Hosted implements replicas.HostingListener, as does Unhosted.
@@ -26,13 +26,13 @@ func (c Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
 	}
 }
 
-// startPatience bounds how long a start waits, before it says that the
-// broker is ready, for coordinators that load: a view that is built again from a
-// long log, or a log with offline followers, may take any time.
+// startPatience bounds how long a starting broker delays readiness for loading
+// coordinators. A view rebuilt from a long log, or a log with offline followers, may take
+// any time.
 const startPatience = 30 * time.Second
 
-// Settled says whether a start that has served for a time need not wait
-// for coordinators any longer, and logs why.
+// Settled reports whether a broker that has served for the given time may stop waiting for
+// its coordinators, and logs why.
 func (c Runtimes) Settled(served time.Duration, logger *slog.Logger) bool {
 	for topic, r := range c {
 		if _, loading, _ := r.Loaded(); len(loading) > 0 && served < startPatience {

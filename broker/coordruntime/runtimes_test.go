@@ -19,7 +19,7 @@ import (
 )
 
 // undecided is a partition that is led; of its log nothing is decided until a later
-// tenure finds it empty.
+// shard finds it empty.
 type undecided struct {
 	tp    cluster.TopicPartition
 	later atomic.Bool

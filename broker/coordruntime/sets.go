@@ -7,18 +7,18 @@ import (
 	"strandline/metadata/store"
 )
 
-// A view marks each key set by its last change. After a write the set has an
-// entry. After a deletion, a reader must check.
+// The marks of a key set in a view. After a write the set is non-empty. After a deletion,
+// a reader must check.
 const (
 	setFilled  = "f"
 	setDoubted = "d"
 )
 
-// doubtsMax bounds the doubted sets that one step checks. The rest are checked
+// doubtsMax bounds the possibly empty key sets that one step checks. Others are checked
 // when sets are listed.
 const doubtsMax = 4096
 
-// noteSet marks a set as filled or in doubt.
+// noteSet marks a key set as non-empty or as possibly empty.
 func (v *view) noteSet(b *store.WriteBatch, set []byte, filled bool) {
 	note := setDoubted
 	if filled {
@@ -38,8 +38,7 @@ func (v *view) noteSet(b *store.WriteBatch, set []byte, filled bool) {
 	}
 }
 
-// tidy forgets the sets that the last step has emptied. Until then, and where it
-// does not come to it, readers look for themselves.
+// tidy removes the marks of the key sets that the last step emptied. Readers check any that remain.
 func (v *view) tidy() error {
 	v.note = ""
 	if len(v.doubts) == 0 {

@@ -26,12 +26,12 @@ const (
 	endedPhase
 )
 
-// tickMin is the shortest time between two ticks: a machine whose deadline does
-// not move must not take a processor for itself.
+// tickMin is the shortest time between two ticks: a machine whose deadline does not move
+// must not spin.
 const tickMin = time.Millisecond
 
-// slowLoad is from when on a coordinator's loading is worth a line: a broker leads
-// some fifty partitions, most of them empty.
+// slowLoad is the load time from which a load is logged. A broker leads some fifty
+// partitions, most of them empty.
 const slowLoad = time.Second
 
 // keptBytesMax bounds the buffers that a shard keeps.
@@ -40,14 +40,14 @@ const keptBytesMax = 256 << 10
 // eventsMax bounds the events that run between checks of the high watermark.
 const eventsMax = 512
 
-// shard is one tenure of this broker as leader of a partition. Only its goroutine
-// uses the fields, except those marked as shared.
+// shard runs one partition's machine while this broker leads it in one leader epoch. Only
+// its goroutine uses the fields, except those marked as shared.
 type shard struct {
 	r     *Runtime
 	rep   *replica
 	epoch cluster.LeaderEpoch
 	woken *partition.Waiter
-	kick  chan struct{} // cap 1: wakes the shard
+	kick  chan struct{} // capacity 1; wakes the shard
 	phase atomic.Int32  // shared between goroutines
 
 	queue struct { // shared between goroutines
@@ -66,12 +66,12 @@ type shard struct {
 	tx      Tx
 	group   group
 	flight  flight
-	todo    []event // taken from the queue
-	ran     int     // of todo
-	batch   []byte  // scratch of append
+	todo    []event // events dequeued for running
+	ran     int     // how many events of todo have run
+	batch   []byte  // reused buffer for the batch to append
 	timer   *time.Timer
 	ticked  time.Time
-	full    bool // as much is in flight as may be
+	full    bool // Limits.InFlightBytes is reached
 }
 
 // flight is the batches that are appended and not yet in the view, oldest first.
@@ -80,13 +80,13 @@ type flight struct {
 	bytes   int
 }
 
-// flying is one of them, or only functions that wait as long as the one before.
+// flying is an appended batch that is not in the view yet, or only callbacks that wait for the previous batch.
 type flying struct {
-	next  cluster.Offset // exclusive end
+	next  cluster.Offset // the offset after the batch
 	bytes int
-	layer bool // it has a layer of the overlay
+	layer bool // the batch has a layer in the overlay
 	thens []func(error)
-	// pending are its records, if it is transactional.
+	// pending has the batch's records if it is transactional.
 	pending []Pending
 }
 
@@ -99,11 +99,10 @@ func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 	return s
 }
 
-// poke wakes the shard.
 func (s *shard) poke() { chans.Signal(s.kick) }
 
-// readable says why the shard takes neither events nor reads, or nil; errEnded
-// where another shard may, later.
+// readable returns nil if the shard accepts events and reads. After errLeadershipEnded, a
+// later shard may accept them.
 func (s *shard) readable() error {
 	switch s.phase.Load() {
 	case servingPhase:
@@ -114,7 +113,6 @@ func (s *shard) readable() error {
 	return errEnded
 }
 
-// do queues an event.
 func (s *shard) do(e event) error {
 	q := &s.queue
 	q.Lock()
@@ -133,7 +131,7 @@ func (s *shard) do(e event) error {
 	return nil
 }
 
-// run is the shard's goroutine. It returns why the tenure ended.
+// run is the shard's goroutine. It returns why the shard stopped.
 func (s *shard) run() error {
 	p := s.rep.p
 	p.AddWaiter(s.woken)
@@ -142,7 +140,7 @@ func (s *shard) run() error {
 	defer s.timer.Stop()
 	defer s.phase.Store(endedPhase)
 	select {
-	case <-s.rep.turn: // C3
+	case <-s.rep.turn: // only one goroutine advances a view (C3)
 		defer func() { s.rep.turn <- struct{}{} }()
 	case <-s.r.closing:
 		return ErrClosed
@@ -160,7 +158,7 @@ func (s *shard) run() error {
 	return err
 }
 
-// led returns the log's state, or why this tenure is over.
+// led returns the log's state, or the reason why the shard must stop.
 func (s *shard) led() (partition.LogState, error) {
 	st := s.rep.p.LogState()
 	switch {
@@ -174,7 +172,7 @@ func (s *shard) led() (partition.LogState, error) {
 	return st, nil
 }
 
-// load makes the view hold everything that is in the log now, then the machine.
+// load brings the view up to the current log end, and then loads the machine.
 func (s *shard) load() error {
 	began := s.r.cfg.Now()
 	st, err := s.led()
@@ -222,8 +220,7 @@ func (s *shard) load() error {
 	return nil
 }
 
-// catchUp applies one chunk, with a slot, after it made sure that the view is
-// one of this log.
+// catchUp takes an applier slot, checks that the view matches the log, and applies one chunk.
 func (s *shard) catchUp(st partition.LogState) (more bool, err error) {
 	select {
 	case s.r.slots <- struct{}{}:
@@ -237,11 +234,11 @@ func (s *shard) catchUp(st partition.LogState) (more bool, err error) {
 	return s.r.step(s.rep, s.view, st)
 }
 
-// serve runs events until the tenure is over.
+// serve runs events until the shard must stop.
 func (s *shard) serve() error {
 	for {
 		select {
-		case <-s.woken.C: // it is looked at now
+		case <-s.woken.C: // clear the signal: the log's state is read next
 		default:
 		}
 		st, err := s.refresh()
@@ -283,8 +280,8 @@ func (s *shard) absorb(st partition.LogState) error {
 	return nil
 }
 
-// land completes the batches that the view has. With an error all that are in
-// flight fail, and the overlay stays as it is.
+// land runs the callbacks of the batches that have reached the view. With an error, it
+// fails all batches in flight and leaves the overlay unchanged.
 func (s *shard) land(err error) {
 	n := 0
 	for ; n < len(s.flight.batches); n++ {
@@ -471,7 +468,7 @@ func (s *shard) unload(err error) {
 	}
 	s.machine.Unload(err)
 	level := slog.LevelInfo
-	if _, lost := s.led(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // happens to dozens at once
+	if _, lost := s.led(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // a routine stop, which hits dozens of shards at once
 		level = slog.LevelDebug
 	}
 	s.r.cfg.Logger.Log(context.Background(), level, "coordinator unloaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,

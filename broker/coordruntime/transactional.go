@@ -36,9 +36,9 @@ func (s *shard) appendAlone(st partition.LogState, tx *Tx) {
 	}
 }
 
-// awaitMarkers returns once the view has the markers that are committed now, or the
-// tenure has ended. Markers do not pass through the shard, so a transaction can be
-// complete a moment before the view shows it.
+// awaitMarkers returns once the view has the markers that are committed now, or the shard
+// has stopped. Markers do not pass through the shard, so a transaction can be complete a
+// moment before the view shows it.
 func (s *shard) awaitMarkers() {
 	if len(s.view.pending.committed()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
 		return

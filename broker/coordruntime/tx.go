@@ -15,8 +15,8 @@ type Tx struct {
 	timestamp int64
 	producer  Producer
 	records   []Record
-	pending   []Pending // the same, if they are transactional
-	bytes     int       // at most, in a batch
+	pending   []Pending // the event's records, if they are transactional
+	bytes     int       // upper bound on the records' encoded size
 	thens     []func(error)
 	err       error
 }
@@ -33,7 +33,7 @@ var noProducer = Producer{ID: cluster.NoProducerID, Epoch: cluster.NoProducerEpo
 // recordBytesMax bounds a record's overhead beyond its key and value.
 const recordBytesMax = 32
 
-// errMixed refuses an event whose records would be in several batches.
+// errMixed refuses an event whose records have different producers, and so would need several batches.
 var errMixed = errors.New("an event appends for one producer, or for none")
 
 // Reader reads the view with everything that earlier events and this one
@@ -51,10 +51,9 @@ func (tx *Tx) Append(records ...Record) {
 	}
 }
 
-// AppendTransactional appends records that count once the producer's
-// transaction is committed by its marker; until then Reader.Pending shows them
-// to later events, and nothing else does. One event appends for one
-// producer only, and then nothing without.
+// AppendTransactional appends records that take effect once the producer's transaction is
+// committed by its marker; until then Reader.Pending shows them to later events, and
+// nothing else does. An event cannot mix producers, or transactional and plain records.
 func (tx *Tx) AppendTransactional(p Producer, records ...Record) {
 	tx.add(p, records)
 	for _, r := range records {
@@ -98,7 +97,7 @@ func (tx *Tx) Next(fn func(now time.Time, m Machine, tx *Tx)) { tx.s.todo = appe
 // so many bytes.
 func (tx *Tx) Reserve(bytes int) { tx.bytes += bytes }
 
-// reset begins another event.
+// reset clears the Tx for the next event.
 func (tx *Tx) reset(timestamp int64) {
 	clear(tx.records)
 	clear(tx.thens)
@@ -110,7 +109,7 @@ type group struct {
 	codec    recordbatch.Codec
 	producer Producer
 	builder  recordbatch.Builder
-	bytes    int // at most, of the batch
+	bytes    int // upper bound on the batch's size
 	thens    []func(error)
 }
 

@@ -16,10 +16,10 @@ import (
 // is rebuilt.
 const viewFormat = 2
 
-// position is how much of the log is in a view.
+// position is the point up to which a view has applied its log.
 type position struct {
-	next  cluster.Offset      // exclusive
-	epoch cluster.LeaderEpoch // of the record before next; NoLeaderEpoch where nothing was applied
+	next  cluster.Offset      // the first offset not applied yet
+	epoch cluster.LeaderEpoch // leader epoch of the last applied record, or NoLeaderEpoch
 	// begun is LogState.CompactedTombstonesBelow at the view's creation. The view
 	// never held records that were removed before then.
 	begun cluster.Offset
@@ -44,22 +44,22 @@ type view struct {
 	schema Schema
 
 	position
-	known bool // there is a position; else the view must be begun
-	// rebuiltFor is set once the view has been rebuilt since it was opened. A second
-	// mismatch with the same history is an error (errContradiction).
+	known bool // false until the view has been initialised
+	// rebuiltFor is set once the view has been rebuilt since it was opened. A second mismatch
+	// with the same logRemovals is an error (errRebuiltViewMismatch).
 	rebuiltFor *history
 	pending    pending
 
 	decoder     recordbatch.Decoder
-	buf         []byte // of the log
-	viewKey     []byte // scratch, as are the next two
+	buf         []byte // reused buffer for log reads
+	viewKey     []byte // viewKey, key and value are reused buffers
 	key         []byte
 	value       []byte
 	positionKey []byte
 	applied     *atomic.Int64
 
-	// Of the step under way: the set of the last change, its mark, and the sets
-	// that a deletion has left in doubt.
+	// Within the current step: the key set that changed last, its mark, and the sets that
+	// deletions may have emptied.
 	noted  []byte
 	note   string
 	doubts map[string]bool
@@ -88,8 +88,7 @@ func openView(views *Views, tp cluster.TopicPartition, schema Schema, applied *a
 	return v, nil
 }
 
-// trouble names an error of the database, and has it replaced where it is
-// damaged.
+// trouble adds context to a database error, and schedules the database's replacement if it is damaged.
 func (v *view) trouble(err error) error {
 	if err == nil {
 		return nil
@@ -105,8 +104,7 @@ func (v *view) publish() {
 	}
 }
 
-// disagrees says why the view cannot be moved forward along the log (C1), "" where
-// it can.
+// disagrees returns why the view does not match the log (C1), or "" if it does.
 func (v *view) disagrees(st partition.LogState, p Partition) string {
 	switch {
 	case !v.known:
@@ -118,7 +116,7 @@ func (v *view) disagrees(st partition.LogState, p Partition) string {
 	case v.missed(st):
 		return fmt.Sprintf("compaction may have removed deletions below %d", st.CompactedTombstonesBelow)
 	}
-	// A view that was just begun, and nothing else, has an epoch that no record has.
+	// Only a freshly reset view has an epoch that no record has.
 	if epoch, _ := p.EpochAt(v.next - 1); epoch != v.epoch {
 		return fmt.Sprintf("the log has leader epoch %d there", epoch)
 	}
@@ -148,8 +146,8 @@ func (v *view) restart(st partition.LogState) error {
 	return nil
 }
 
-// advance applies the next decided batches, about maxBytes of them. It returns
-// false where there were none.
+// advance applies the next decided batches, about maxBytes of them. It returns false if
+// there were none.
 func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 	var err error
 	if cap(v.buf) > 2*maxBytes {
@@ -167,8 +165,8 @@ func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 	return true, nil
 }
 
-// apply moves the view past whole batches (C1, C2). After an error the view is
-// where its position says, and is to be opened again.
+// apply moves the view past whole batches (C1, C2). After an error the view matches its
+// stored position, and must be reopened.
 func (v *view) apply(batches []byte) error {
 	if v.reads(batches) {
 		b := v.db.NewBatch()
@@ -236,8 +234,8 @@ func (v *view) writeAt(b *store.WriteBatch, at position) error {
 	return v.tidy()
 }
 
-// put enters the records of a batch from an offset on: those of a transaction as
-// pending ones.
+// put writes a batch's records from an offset on to the view. Transactional records are
+// stored as pending.
 func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Offset) error {
 	open := batch.IsTransactional()
 	for r, err := range v.decoder.Records(batch) {
@@ -296,9 +294,9 @@ func parsePosition(value []byte) (position, bool) {
 // errBadView marks a malformed view entry.
 var errBadView = errors.New("malformed entry")
 
-// appendRecord encodes a record: offset, timestamp, then the view key where it
-// is pending, the key, and the value, each but the last behind its length. A
-// tombstone ends with the key and one bit in its length.
+// appendRecord encodes a record: offset, timestamp, then the view key where it is pending,
+// the key, and the value, each but the last with a length prefix. A tombstone ends with
+// the key and one bit in its length.
 func appendRecord(dst, viewKey []byte, r recordbatch.Record) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Offset))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Timestamp))
@@ -349,7 +347,7 @@ func parsePending(e store.Entry) (Pending, error) {
 	if !ok {
 		return Pending{}, corrupt(e.Key, errBadView)
 	}
-	// The slices outlive the step of the scan.
+	// Copy the value, because the entry outlives this iteration of the scan.
 	entry, err := parseRecord(append([]byte(nil), e.Value...), true)
 	if err != nil || entry.Offset != offset {
 		return Pending{}, corrupt(e.Key, errBadView)

@@ -15,9 +15,9 @@ import (
 // ViewsConfig configures Views.
 type ViewsConfig struct {
 	FS     disk.FS
-	Dir    string // made if missing; nothing else lies in it
+	Dir    string // created if missing; holds only the views' database
 	Logger *slog.Logger
-	// Fatal is store.Config.Fatal.
+	// Fatal is called on an unrecoverable database error; see store.Config.Fatal.
 	Fatal func(error)
 }
 
@@ -35,9 +35,9 @@ type Views struct {
 	cfg   ViewsConfig
 	db    atomic.Pointer[store.DB] // nil: closed, or being replaced
 	dirty atomic.Bool              // something was committed since the last sync
-	// suspect is the damaged database that heal will replace, or nil.
+	// suspect is the damaged database that replaceDamaged will replace, or nil.
 	suspect atomic.Pointer[suspect]
-	ill     chan struct{} // cap 1: there is a suspect
+	ill     chan struct{} // capacity 1; signals that suspect is set
 
 	mu     disk.Mutex // held over opening and replacing the database
 	closed bool
@@ -102,8 +102,8 @@ func (v *Views) live() (*store.DB, error) {
 	return db, nil
 }
 
-// damaged notes an error of a database that live returned, where it says that
-// the database cannot be trusted. It may be called while the database is read.
+// damaged schedules a database's replacement if err shows that it is damaged. It may be
+// called while the database is read.
 func (v *Views) damaged(bad *store.DB, err error) {
 	var corrupt *store.CorruptError
 	if !errors.As(err, &corrupt) || !v.suspect.CompareAndSwap(nil, &suspect{db: bad, err: err}) {
@@ -139,7 +139,7 @@ func (v *Views) heal() {
 		}
 	case nil: // an earlier attempt failed
 	default:
-		return // replaced meanwhile
+		return // the database has already been replaced
 	}
 	db, err := v.begin()
 	if err != nil {
@@ -161,15 +161,15 @@ func (v *Views) Sync() error {
 	}
 	switch {
 	case errors.Is(err, store.ErrClosed):
-		return nil // replaced, or closed in order
+		return nil // the database was replaced or cleanly closed
 	case err != nil:
 		v.dirty.Store(true)
 	}
 	return err
 }
 
-// Retain drops the views of all partitions but those that keep names. It is to
-// be called while no runtime uses them.
+// Retain drops the views of the partitions for which keep is false. Call it while no
+// runtime uses the views.
 func (v *Views) Retain(keep func(cluster.TopicPartition) bool) error {
 	db, err := v.live()
 	if err != nil {
@@ -213,7 +213,7 @@ func (v *Views) commit(b *store.WriteBatch) error {
 	return errors.Join(err, b.Close())
 }
 
-// Stats are the database's, zero after Close.
+// Stats returns the database's statistics, or zero after Close.
 func (v *Views) Stats() store.Stats {
 	db, err := v.live()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Why a request finds no session.
+// Errors of a fetch whose session cannot be used.
 var (
 	ErrUnknown  = errors.New("no such fetch session")
 	ErrEpoch    = errors.New("invalid fetch session epoch")
@@ -19,25 +19,25 @@ var (
 )
 
 const (
-	// Initial and Final are the epochs of a full request: one that wants a
-	// session, one that wants none.
+	// InitialEpoch and FinalEpoch mark a full fetch request. The first asks for a new session,
+	// the second for none.
 	Initial int32 = 0
 	Final   int32 = -1
-	// NoSession is the id of none.
+	// NoSession is the session id of a fetch without a session.
 	NoSession int32 = 0
 	// PartitionsMax is the default bound on the partitions of all sessions.
 	PartitionsMax = 500_000
-	// idleMax is how long a session keeps its slot unused, and how long it has
-	// it for certain.
+	// idleMax is the idle time after which a session can be evicted, and the age from which a
+	// larger session can evict it.
 	idleMax = 2 * time.Minute
 )
 
 // Config configures a Cache.
 type Config struct {
-	Slots      int          // sessions; 0: none
-	Partitions int          // of all sessions; 0: PartitionsMax
+	Slots      int          // maximum number of sessions; 0 disables them
+	Partitions int          // maximum partitions of all sessions; 0 means PartitionsMax
 	LimitHit   func()       // optional; called when a limit is reached
-	Random     func() int32 // proposes ids; nil: random ones
+	Random     func() int32 // generates session ids; nil means random ids
 }
 
 // Cache holds the sessions of a broker.
@@ -46,19 +46,19 @@ type Cache struct {
 
 	mu       sync.Mutex
 	sessions map[int32]*Session
-	used     list.List // of *Session, the longest unused first
+	used     list.List // holds *Session, least recently used first
 	parts    int
 	evicted  uint64
 	old      evictable // sessions that a larger one may evict
 }
 
-// place is a session's part of the cache's index, guarded by its lock.
+// place is the cache's bookkeeping for one session. Cache.mu guards it.
 type place struct {
 	element  *list.Element // nil: not in the cache
 	created  time.Time
 	lastUsed time.Time
 	size     int
-	index    int // in the heap of old sessions, -1: none
+	index    int // position in the eviction heap, or -1
 }
 
 // New returns an empty cache.
@@ -78,12 +78,12 @@ func New(cfg Config) *Cache {
 // Head holds a request's session fields.
 type Head struct {
 	ID, Epoch int32
-	ByID      bool // it names topics by id
+	ByID      bool // the request names topics by id
 	// Principal is the caller. To other principals, its session does not exist.
 	Principal string
 }
 
-// IsFull tells whether the request names everything that it asks for.
+// IsFull reports whether the request is a full fetch, not an incremental one.
 func (h Head) IsFull() bool { return h.Epoch == Initial || h.Epoch == Final }
 
 // Begin finds a request's session and updates its partitions. It returns false,
@@ -160,7 +160,7 @@ func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, 
 	return id
 }
 
-// room makes room for a new session.
+// room evicts sessions as needed, and reports whether a new one fits.
 func (c *Cache) room(now time.Time, size int) bool {
 	full := len(c.sessions) >= c.cfg.Slots
 	tooMany := c.parts+size > c.cfg.Partitions
@@ -235,7 +235,7 @@ type Stats struct {
 	Evicted              uint64
 }
 
-// Stats returns the present numbers.
+// Stats returns the cache's current size and eviction count.
 func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,7 +28,7 @@ type Answer struct {
 	HighWatermark    cluster.Offset
 	LastStableOffset cluster.Offset
 	LogStartOffset   cluster.Offset
-	// Data, Failed and Diverging are never left out.
+	// A partition with Data, Failed or Diverging set is always included in the response.
 	Data, Failed, Diverging bool
 }
 
@@ -38,13 +38,13 @@ func (a Answer) offsets() offsets {
 
 type offsets struct{ highWatermark, lastStable, logStart cluster.Offset }
 
-// unseen are the offsets of a partition that the client has yet to hear of.
+// unseen marks a partition whose offsets the client has not received yet.
 var unseen = offsets{-1, -1, -1}
 
 // Part is one partition of a session.
 type Part struct {
 	Ask
-	// Topic is the name of the topic whose id the key has, once it was found.
+	// Topic is the name that the key's topic id resolved to, or "" before that.
 	Topic string
 
 	said       offsets
@@ -60,11 +60,11 @@ type Session struct {
 	place
 
 	mu    sync.Mutex
-	epoch int32 // of the next request
+	epoch int32 // the epoch that the next request must carry
 	parts map[Key]*Part
-	ring  Part // next is the first to be served, prev the last
+	ring  Part // sentinel of the partition list: next is served first, prev last
 
-	saying func(*Part, Answer) bool // say; bound once, not for each answer
+	saying func(*Part, Answer) bool // recordResult, bound once to save an allocation per response
 }
 
 func newSession(id int32, h Head, size int) *Session {
@@ -108,24 +108,24 @@ func (s *Session) say(p *Part, a Answer) bool {
 	if a.Failed {
 		p.said = unseen
 	}
-	if a.Data { // F3
+	if a.Data { // a partition with data moves to the end of the order (F3)
 		p.unlink()
 		s.link(p)
 	}
 	return must
 }
 
-// Turn is the use of a session by one request.
+// Turn is one fetch request's access to its session.
 type Turn struct {
 	session *Session
-	epoch   int32 // of the session after this request
+	epoch   int32 // the session's epoch after this request
 }
 
 // ID is the id of the session.
 func (t Turn) ID() int32 { return t.session.id }
 
-// Parts calls fn with each partition, in the order in which they are to be
-// served. fn may set Topic and may not keep the session waiting.
+// Parts calls fn with each partition, in the order in which they are to be served. fn may
+// set Topic and must not block.
 func (t Turn) Parts(size func(int), fn func(*Part)) {
 	s := t.session
 	s.mu.Lock()
@@ -136,9 +136,9 @@ func (t Turn) Parts(size func(int), fn func(*Part)) {
 	}
 }
 
-// Answer calls fn, which calls say once with each partition of Parts to learn
-// whether it must be in the answer. ErrEpoch: a later request was faster, fn was
-// not called (F1).
+// Answer calls fn, which calls record once per partition to learn whether the response
+// must include it. If a later request has overtaken this one, it returns ErrEpoch without
+// calling fn (F1).
 func (t Turn) Answer(fn func(say func(*Part, Answer) bool)) error {
 	s := t.session
 	s.mu.Lock()

@@ -14,11 +14,11 @@ type TopicPartitions struct {
 
 // Special epochs of a ConsumerHeartbeatRequest, for joining and leaving.
 const (
-	// JoinEpoch: to join, or to begin again.
+	// JoinEpoch is sent to join or rejoin the group.
 	JoinEpoch int32 = 0
-	// LeaveEpoch: to leave.
+	// LeaveEpoch is sent to leave the group.
 	LeaveEpoch int32 = -1
-	// LeaveStaticEpoch: to leave and come back under its instance id.
+	// LeaveStaticEpoch is sent by a static member that leaves temporarily.
 	LeaveStaticEpoch int32 = -2
 )
 
@@ -32,16 +32,15 @@ type ConsumerHeartbeatRequest struct {
 	MemberEpoch int32
 	Client      Client
 	RackID      *string
-	// RebalanceTimeout is how long the member may take to give partitions up;
-	// negative: not changed.
+	// RebalanceTimeout is how long the member may take to revoke partitions; negative: not changed.
 	RebalanceTimeout time.Duration
 	SubscribedTopics []string
 	SubscribedRegex  *string
 	Assignor         *string
 	// Owned are the partitions that the member has.
 	Owned []TopicPartitions
-	// Hidden, if set, reports the topics that the sender may not describe. If this
-	// heartbeat matches the group's expressions, it leaves them out.
+	// Hidden, if set, reports the topics that the sender may not describe. They are left out
+	// if this heartbeat refreshes the group's regex matches.
 	Hidden func(topic string) bool
 }
 
@@ -51,7 +50,7 @@ type ConsumerHeartbeatResponse struct {
 	MemberEpoch int32
 	// HeartbeatInterval is when the next heartbeat is wanted.
 	HeartbeatInterval time.Duration
-	// HasAssignment is false where nothing has changed for the member.
+	// HasAssignment is false if nothing has changed for the member.
 	HasAssignment bool
 	Assignment    []TopicPartitions
 }

@@ -18,10 +18,9 @@ type Effects struct {
 	Replies []Reply
 }
 
-// Reply answers the request Token. Err, or the response that belongs to the
-// request, is set; neither means done, where there is nothing to tell. An answer
-// to a JoinRequest has Join also where Err is set: it carries the member id,
-// which ErrMemberIDRequired is about.
+// Reply answers the request with that Token. Either Err or the matching response field is
+// set; neither means success without data. A reply to a JoinRequest has Join even with
+// Err, since ErrMemberIDRequired needs the member id.
 type Reply struct {
 	Token Token
 	Err   error

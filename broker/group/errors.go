@@ -9,8 +9,8 @@ var (
 	ErrUnknownMember = errors.New("the group has no such member")
 	// ErrIllegalGeneration: the generation is not the group's.
 	ErrIllegalGeneration = errors.New("not the generation of the group")
-	// ErrInconsistentProtocol: no protocol that all members have, or not the
-	// one that was chosen.
+	// ErrInconsistentProtocol: the members share no protocol, or the request names another
+	// than the chosen one.
 	ErrInconsistentProtocol = errors.New("the protocols do not agree with those of the group")
 	// ErrRebalanceInProgress: the member has to join again.
 	ErrRebalanceInProgress = errors.New("the group is rebalancing")
@@ -19,15 +19,14 @@ var (
 	ErrFencedInstance = errors.New("another member has the group instance id")
 	// ErrGroupMaxSize: the group has as many members as it may have (KIP-389).
 	ErrGroupMaxSize = errors.New("the group is full")
-	// ErrMemberIDRequired: the client is to join again with the id that it is
-	// given (KIP-394).
+	// ErrMemberIDRequired: the client must rejoin with the id that it is given (KIP-394).
 	ErrMemberIDRequired = errors.New("the member has to join again with the id it was given")
 	// ErrInvalidSessionTimeout: outside group.min.session.timeout.ms and
 	// group.max.session.timeout.ms.
 	ErrInvalidSessionTimeout = errors.New("the session timeout is not in the allowed range")
-	// ErrInvalidGroupID: a group id that cannot be one, such as "".
+	// ErrInvalidGroupID: the group id is not valid, for example "".
 	ErrInvalidGroupID = errors.New("not a group id")
-	// ErrNonEmptyGroup: only possible while the group has no members.
+	// ErrNonEmptyGroup: the operation needs a group without members.
 	ErrNonEmptyGroup = errors.New("the group has members")
 	// ErrGroupIDNotFound: there is no such group, or not of that type.
 	ErrGroupIDNotFound = errors.New("no such group")
@@ -40,13 +39,12 @@ var (
 	ErrUnsupportedAssignor = errors.New("no such assignor")
 	// ErrStaleMemberEpoch: the member epoch is an older one (KIP-848).
 	ErrStaleMemberEpoch = errors.New("the member epoch is stale")
-	// ErrUnsupportedVersion: the group does not take the request from clients
-	// as old as that.
+	// ErrUnsupportedVersion: the request's version is too old for this kind of group.
 	ErrUnsupportedVersion = errors.New("the version of the request is too old for the group")
 	// ErrFencedMemberEpoch: the member has to give up its partitions and join
 	// again (KIP-848).
 	ErrFencedMemberEpoch = errors.New("the member is fenced by its epoch")
-	// ErrInvalidRegex: a subscription that is no regular expression (KIP-848).
+	// ErrInvalidRegex: the subscribed regular expression is not valid (KIP-848).
 	ErrInvalidRegex = errors.New("not a regular expression")
 	// ErrInvalidRequest: fields of the request that contradict each other.
 	ErrInvalidRequest = errors.New("the request is malformed")
@@ -54,9 +52,9 @@ var (
 	ErrInvalidCommitOffsetSize = errors.New("the committed offsets do not fit a batch")
 	// ErrOffsetMetadataTooLarge: longer than offset.metadata.max.bytes.
 	ErrOffsetMetadataTooLarge = errors.New("the metadata of the offset is too long")
-	// ErrCoordinatorLoading: the coordinator is there and not ready yet.
+	// ErrCoordinatorLoading: this broker is the coordinator, but is still loading its groups.
 	ErrCoordinatorLoading = errors.New("the coordinator is loading")
-	// ErrNotCoordinator: another broker has the group.
+	// ErrNotCoordinator: another broker coordinates the group.
 	ErrNotCoordinator = errors.New("not the coordinator of the group")
 	// ErrCoordinatorNotAvailable: no answer is possible now; asking again may
 	// help.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// ListFilter selects groups; an empty list selects all. States and types are
-// compared without regard to case; a word that names none selects none.
+// ListFilter selects groups; an empty list selects all. States and types are compared
+// without regard to case; an unknown name matches no group.
 type ListFilter struct {
 	States []State
 	Types  []Type
@@ -21,7 +21,7 @@ type Listed struct {
 	Type         Type
 }
 
-// Selects says whether the filter selects the group.
+// Selects reports whether the filter selects the group.
 func (f ListFilter) Selects(l Listed) bool {
 	return (len(f.States) == 0 || slices.Contains(f.States, l.State)) &&
 		(len(f.Types) == 0 || slices.Contains(f.Types, l.Type))

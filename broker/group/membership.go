@@ -12,8 +12,7 @@ type Protocol struct {
 	Metadata []byte
 }
 
-// DistinctProtocols is list without those whose name came before. list itself may
-// be returned, and is not changed.
+// DistinctProtocols keeps the first protocol of each name. It does not modify list, but may return it.
 func DistinctProtocols(list []Protocol) []Protocol {
 	seen := make(map[string]struct{}, len(list))
 	for _, p := range list {
@@ -33,17 +32,17 @@ func DistinctProtocols(list []Protocol) []Protocol {
 	return distinct
 }
 
-// JoinRequest asks for membership of a classic group, or for a new round of it.
+// JoinRequest joins or rejoins a classic group.
 type JoinRequest struct {
 	Token Token
-	// MemberID is "" where the client has none yet.
+	// MemberID is "" if the client has none yet.
 	MemberID string
 	// InstanceID makes the member a static one (KIP-345); "" is a dynamic one.
 	InstanceID string
 	// NewMemberID is the id to give a member that has none: see NewMemberID.
 	NewMemberID string
-	// RequireMemberID: a dynamic member without an id is to join again with the
-	// one that it is given (KIP-394; from version 4).
+	// RequireMemberID: a dynamic member without an id must rejoin with the one that it is
+	// given (KIP-394; from version 4).
 	RequireMemberID bool
 	// CanSkipAssignment: the client knows JoinResponse.SkipAssignment (KIP-814;
 	// from version 9).
@@ -52,14 +51,14 @@ type JoinRequest struct {
 	ProtocolType      string
 	// Protocols by preference, the best first.
 	Protocols []Protocol
-	// SessionTimeout is how long a member may be silent.
+	// SessionTimeout is how long a member may go without a heartbeat.
 	SessionTimeout time.Duration
-	// RebalanceTimeout is how long others wait for it; version 0 has none and
+	// RebalanceTimeout is how long a rebalance waits for this member; version 0 has none and
 	// uses SessionTimeout.
 	RebalanceTimeout time.Duration
 }
 
-// NewMemberID is the name of a new member: unique must not come twice.
+// NewMemberID builds a new member's id. The caller never passes the same unique string twice.
 func NewMemberID(clientID, instanceID, unique string) string {
 	if instanceID != "" {
 		return instanceID + "-" + unique
@@ -78,7 +77,7 @@ type JoinResponse struct {
 	Leader       string
 	// SkipAssignment tells a leader that the previous assignment holds (KIP-814).
 	SkipAssignment bool
-	// Members is for the leader alone.
+	// Members is set only in the group leader's response.
 	Members []JoinMember
 }
 
@@ -89,14 +88,13 @@ type JoinMember struct {
 	Metadata   []byte
 }
 
-// SyncRequest asks for the member's assignment; the leader's brings all of them.
+// SyncRequest asks for the member's assignment; the leader's request carries all assignments.
 type SyncRequest struct {
 	Token      Token
 	MemberID   string
 	InstanceID string
 	Generation int32
-	// ProtocolType and Protocol are "" where the client does not say (before
-	// version 5).
+	// ProtocolType and Protocol are "" if the client does not say (before version 5).
 	ProtocolType string
 	Protocol     string
 	Assignments  []Assignment
@@ -125,14 +123,13 @@ type HeartbeatRequest struct {
 	Generation int32
 }
 
-// LeaveRequest takes members out of a classic group.
+// LeaveRequest removes members from a classic group.
 type LeaveRequest struct {
 	Token   Token
 	Members []LeavingMember
 }
 
-// LeavingMember is named by its id, by its instance id with an id of "", or by
-// both.
+// LeavingMember identifies a member to remove by its member id, its instance id, or both.
 type LeavingMember struct {
 	MemberID   string
 	InstanceID string

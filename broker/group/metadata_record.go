@@ -19,18 +19,17 @@ type Metadata struct {
 	// none.
 	Protocol string
 	Leader   string
-	// StateTime is when the group came into its state; zero where the record is
-	// of a version that does not say.
+	// StateTime is when the group entered its state; zero if the record's version lacks that time.
 	StateTime time.Time
 	Members   []MemberMetadata
 }
 
-// MemberMetadata is a member of a Metadata.
+// MemberMetadata is the stored form of a classic group's member.
 type MemberMetadata struct {
 	MemberID   string
 	InstanceID string
 	Client     Client
-	// RebalanceTimeout is SessionTimeout where the record does not say.
+	// RebalanceTimeout equals SessionTimeout if the record's version lacks the field.
 	RebalanceTimeout time.Duration
 	SessionTimeout   time.Duration
 	// Subscription is the metadata of the chosen protocol.

@@ -4,8 +4,7 @@ import "strandline/internal/cluster"
 
 // OffsetFetchRequest asks for offsets that a group has committed.
 type OffsetFetchRequest struct {
-	// MemberID is "" and MemberEpoch negative for a client that is no member of
-	// a KIP-848 group.
+	// MemberID is "" and MemberEpoch negative for a client outside a KIP-848 group.
 	MemberID    string
 	MemberEpoch int32
 	// RequireStable refuses offsets that an open transaction is about to change

@@ -25,10 +25,10 @@ func offsetRecordBytes(group, topic, metadata string) int {
 	return 64 + len(group) + len(topic) + len(metadata)
 }
 
-// appendOffsetRecord writes the record of a committed offset behind buf, and returns
-// it with the longer buf. The record has version 4 of Apache Kafka's schema, or
-// version 1, which has neither leader epoch nor topic id, where ExpireTime is set.
-// Times are kept to the millisecond.
+// appendOffsetRecord appends a committed offset's record to buf, and returns the record
+// and the extended buf. The record has version 4 of Apache Kafka's schema, or version 1,
+// which has neither leader epoch nor topic id, where ExpireTime is set. Times are kept to
+// the millisecond.
 func appendOffsetRecord(buf []byte, group, topic string, partition int32, o CommittedOffset) (Record, []byte) {
 	v := kmsg.OffsetCommitValue{
 		Version:         newestOffsetCommit,
@@ -76,8 +76,7 @@ func ParseOffset(value []byte) (CommittedOffset, error) {
 	return o, nil
 }
 
-// parseValue has read decode a value that begins with a version no newer than
-// newest.
+// parseValue checks that a value's version is at most newest, and decodes the value with read.
 func parseValue(what string, value []byte, newest int16, read func([]byte) error) error {
 	b := kbin.Reader{Src: value}
 	version := b.Int16()

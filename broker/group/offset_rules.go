@@ -17,34 +17,30 @@ type OffsetConfig struct {
 	Retention time.Duration
 }
 
-// Rules is a group as its offsets see it; each kind of group implements it.
+// Rules decides when a group's offsets may be committed, deleted or expired. Each kind of group implements it.
 type Rules interface {
-	// CheckCommit says whether the group takes the commit now. Errors:
-	// ErrCoordinatorNotAvailable, ErrUnknownMember, ErrFencedInstance,
-	// ErrIllegalGeneration, ErrStaleMemberEpoch, ErrUnsupportedVersion,
-	// ErrRebalanceInProgress.
+	// CheckCommit reports whether the group accepts the commit now. Errors:
+	// ErrCoordinatorNotAvailable, ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
+	// ErrStaleMemberEpoch, ErrUnsupportedVersion, ErrRebalanceInProgress.
 	CheckCommit(CommitRequest) error
-	// CheckOffsetDelete says whether offsets can be deleted at all. Errors:
+	// CheckOffsetDelete reports whether offsets can be deleted at all. Errors:
 	// ErrGroupIDNotFound, ErrNonEmptyGroup.
 	CheckOffsetDelete() error
-	// CheckDelete says whether the group can be deleted. Errors:
-	// ErrGroupIDNotFound, ErrNonEmptyGroup.
+	// CheckDelete reports whether the group can be deleted. Errors: ErrGroupIDNotFound, ErrNonEmptyGroup.
 	CheckDelete() error
-	// Subscribed: members read the topic, or may, for all that is known.
+	// Subscribed reports whether members subscribe to the topic, or might because their subscriptions are unknown.
 	Subscribed(topic string) bool
-	// Expiry says from when on the retention of offsets counts; false while
-	// none may expire.
+	// Expiry returns when the retention of offsets starts, or false while none may expire.
 	Expiry() (Expiry, bool)
 }
 
-// Expiry is from when on the retention of a group's offsets counts.
+// Expiry says when the retention period of a group's offsets starts.
 type Expiry struct {
 	// Since is when the group became empty; zero: the offset's CommitTime.
 	Since time.Time
 }
 
-// Expired says whether the offset may be dropped. Its own ExpireTime wins over
-// the retention.
+// Expired reports whether the offset may be dropped. Its own ExpireTime wins over the retention.
 func (e Expiry) Expired(now time.Time, retention time.Duration, o CommittedOffset) bool {
 	if !o.ExpireTime.IsZero() {
 		return !now.Before(o.ExpireTime)
@@ -62,8 +58,7 @@ func (o CommittedOffset) Of(topic cluster.TopicID) bool {
 	return o.TopicID.IsZero() || topic.IsZero() || o.TopicID == topic
 }
 
-// CommitOffsets has the group take the offsets of req: records for those that are
-// accepted, and the answer.
+// CommitOffsets validates a commit, and returns the reply and the records of the accepted offsets.
 func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules, req CommitRequest) Effects {
 	if err := rules.CheckCommit(req); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}
@@ -98,7 +93,7 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules,
 // recordTextMax bounds a string in a record: its length has 16 bits there.
 const recordTextMax = 1<<15 - 1
 
-// longer says whether s has more than limit UTF-16 code units.
+// longer reports whether s has more than limit UTF-16 code units.
 func longer(s string, limit int) bool {
 	if len(s) <= limit {
 		return false
@@ -110,9 +105,9 @@ func longer(s string, limit int) bool {
 	return n > limit
 }
 
-// DeleteOffsets has the group forget the offsets of req, those of topics that it
-// reads apart (ErrSubscribedToTopic). A partition that has none is no error;
-// there says whether one has, committed or in an open transaction.
+// DeleteOffsets deletes the requested offsets, except in subscribed topics
+// (ErrSubscribedToTopic). A missing offset is no error. hasOffset reports whether a
+// partition has one, committed or in an open transaction.
 func DeleteOffsets(groupID string, rules Rules, req OffsetDeleteRequest, there func(PartitionName) (bool, error)) (Effects, error) {
 	if err := rules.CheckOffsetDelete(); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}, nil
@@ -136,7 +131,7 @@ func DeleteOffsets(groupID string, rules Rules, req OffsetDeleteRequest, there f
 	return fx, nil
 }
 
-// StoredOffset is a committed offset and where it belongs.
+// StoredOffset is a committed offset with its topic and partition.
 type StoredOffset struct {
 	PartitionName
 	CommittedOffset
@@ -144,7 +139,7 @@ type StoredOffset struct {
 	Pending bool
 }
 
-// OffsetExpired says whether a group no longer needs one of its offsets.
+// OffsetExpired reports whether a group no longer needs one of its offsets.
 func OffsetExpired(now time.Time, cfg OffsetConfig, rules Rules, o StoredOffset) bool {
 	expiry, ok := rules.Expiry()
 	return ok && !o.Pending && expiry.Expired(now, cfg.Retention, o.CommittedOffset) && !rules.Subscribed(o.Topic)

@@ -12,21 +12,21 @@ type CommittedOffset struct {
 	Offset cluster.Offset
 	// LeaderEpoch is that of the last record read, or NoLeaderEpoch (KIP-320).
 	LeaderEpoch cluster.LeaderEpoch
-	// Metadata is the client's, opaque.
+	// Metadata is an opaque string from the client.
 	Metadata string
-	// CommitTime is when the coordinator had it.
+	// CommitTime is when the coordinator received the commit.
 	CommitTime time.Time
 	// ExpireTime is set by clients of OffsetCommit 2 to 4 and wins over
 	// offsets.retention.minutes; zero: not set.
 	ExpireTime time.Time
-	// TopicID is zero where the client did not use ids (KIP-848).
+	// TopicID is zero if the client did not use ids (KIP-848).
 	TopicID cluster.TopicID
 }
 
 // CommitRequest commits offsets of a group of either type.
 type CommitRequest struct {
 	Token Token
-	// MemberID is "" and Generation negative for a client that is no member.
+	// MemberID is "" and Generation negative for a non-member.
 	MemberID   string
 	InstanceID string
 	// Generation of a classic group, member epoch of a KIP-848 group.

@@ -46,8 +46,8 @@ func ParseQueueKey(key []byte) (QueueKey, error) {
 	return QueueKey{Group: k.Group, Topic: cluster.TopicID([]byte(k.Topic)), Partition: k.Partition}, nil
 }
 
-// RunState is the stored state of a run. A held run is stored as available, with the
-// delivery count that it had before.
+// RunState is the stored delivery state of a range of offsets. Locked records are stored
+// as available, with their previous delivery count.
 type RunState uint8
 
 // The states of runs. Their numbers are stored.
@@ -69,7 +69,7 @@ type Run struct {
 	Deliveries  int16
 }
 
-// Queue is the stored form of a queue.
+// Queue is the stored state of one share group for one partition.
 type Queue struct {
 	// Start is the first offset that may be unfinished. cluster.NoOffset means undecided:
 	// the leader applies share.auto.offset.reset, and saves before it answers a fetch.
@@ -83,7 +83,7 @@ type Queue struct {
 	// LeaderEpoch is the partition's leader epoch at the last load. It fences older leaders.
 	LeaderEpoch cluster.LeaderEpoch
 	// SavedEpoch is the LeaderEpoch of the last save, or the log's epoch at a later reset, or
-	// cluster.NoLeaderEpoch. A new leader cuts the queue at that epoch's end.
+	// cluster.NoLeaderEpoch. A new leader truncates the queue at that epoch's end.
 	SavedEpoch cluster.LeaderEpoch
 	// Sequence orders saves. The leader adds 1 for each new save. A load raises it
 	// above every save that an earlier load may still send.
@@ -94,13 +94,13 @@ type Queue struct {
 	Retries, DeadLetters, Expired, Dropped int64
 }
 
-// StoredQueue is a queue and where it belongs.
+// StoredQueue is a queue with its group, topic and partition.
 type StoredQueue struct {
 	QueueKey
 	Queue
 }
 
-// Cut returns the queue without what it says about end and later offsets.
+// Cut returns the queue without the state of the offsets from end on.
 func (q Queue) Cut(end cluster.Offset) Queue {
 	runs := q.Runs
 	q.Start, q.Runs = min(q.Start, end), nil
@@ -113,7 +113,7 @@ func (q Queue) Cut(end cluster.Offset) Queue {
 	return q
 }
 
-// Lag counts the offsets from a decided start to end that are not done.
+// Lag counts the unfinished offsets from Start, which must be set, up to end.
 func (q Queue) Lag(end cluster.Offset) int64 {
 	q = q.Cut(end)
 	lag := end - q.Start
@@ -161,7 +161,7 @@ type ShareSettings struct {
 	DeadLetterAutoCreate bool   // the broker's errors.deadletterqueue.auto.create.topics.enable
 }
 
-// OffsetReset says where a queue with an undecided start begins.
+// OffsetReset says where a queue without a start offset begins.
 type OffsetReset uint8
 
 // The values of share.auto.offset.reset.
@@ -171,7 +171,7 @@ const (
 	ResetByDuration
 )
 
-// Check returns ErrMalformedRecord unless the queue keeps the rules of its fields.
+// Check returns ErrMalformedRecord unless the queue's fields satisfy their documented constraints.
 func (q Queue) Check() error {
 	if q.Start < cluster.NoOffset || q.Start == cluster.NoOffset && len(q.Runs) > 0 {
 		return fmt.Errorf("%w: a queue with start offset %d and %d runs", ErrMalformedRecord, q.Start, len(q.Runs))

@@ -89,8 +89,8 @@ func (t RecordType) fields() (fields, bool) {
 	return groupOnly, false
 }
 
-// Append adds the bytes of the key to dst. No string may be longer than 32767
-// bytes, and the type has to be one of those above.
+// Append adds the bytes of the key to dst. No string may be longer than 32767 bytes, and
+// the type has to be a known RecordType.
 func (k RecordKey) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(k.Type))
 	dst = appendString(dst, k.Group)
@@ -119,7 +119,7 @@ func ParseRecordKey(key []byte) (RecordKey, error) {
 	return RecordKey{}, fmt.Errorf("record key of type %d: %w", k.typ, why)
 }
 
-// IsOffsetKey says whether a key is of the type of a committed offset's.
+// IsOffsetKey reports whether a record key belongs to a committed offset.
 func IsOffsetKey(key []byte) bool {
 	if len(key) < 2 {
 		return false
@@ -128,15 +128,15 @@ func IsOffsetKey(key []byte) bool {
 	return t == OffsetCommitRecord || t == LegacyOffsetCommitRecord
 }
 
-// keyParts is a RecordKey whose strings are views of its bytes.
+// keyParts is a RecordKey whose strings point into the encoded key.
 type keyParts struct {
 	typ                  RecordType
 	group, topic, member []byte
 	partition            int32
 }
 
-// splitKey reads a key; false where it is not understood, of which then only the
-// type may be there.
+// splitKey parses a record key. For an unknown or malformed key it returns false, with at
+// most the type set.
 func splitKey(key []byte) (keyParts, bool) {
 	r := keyReader{rest: key}
 	k := keyParts{typ: RecordType(r.int16())}
@@ -158,7 +158,7 @@ func appendString(dst []byte, s string) []byte {
 	return append(binary.BigEndian.AppendUint16(dst, uint16(len(s))), s...)
 }
 
-// keyReader reads a key from its front; bad once it was too short.
+// keyReader decodes a record key. It sets bad if the key is too short.
 type keyReader struct {
 	rest []byte
 	bad  bool
@@ -166,7 +166,7 @@ type keyReader struct {
 
 var noBytes [4]byte
 
-// next returns n bytes, or up to 4 zero ones where they are not there.
+// next consumes n bytes. If too few are left, it returns up to 4 zero bytes.
 func (r *keyReader) next(n int) []byte {
 	if r.bad || n < 0 || n > len(r.rest) {
 		r.bad = true

@@ -17,9 +17,9 @@ type State string
 // The states of groups: PreparingRebalance and CompletingRebalance are of the
 // classic protocol alone, Assigning and Reconciling of KIP-848's.
 const (
-	// Empty: no members; offsets may be there.
+	// Empty: the group has no members, but may have offsets.
 	Empty State = "Empty"
-	// PreparingRebalance: members are awaited to join.
+	// PreparingRebalance: the group waits for its members to join.
 	PreparingRebalance State = "PreparingRebalance"
 	// CompletingRebalance: the leader's assignment is awaited.
 	CompletingRebalance State = "CompletingRebalance"
@@ -43,7 +43,7 @@ const ConsumerProtocol = "consumer"
 type Description struct {
 	State        State
 	ProtocolType string
-	// Protocol and the members' Metadata are told while the group is Stable.
+	// Protocol and the members' Metadata are set only while the group is Stable.
 	Protocol string
 	Members  []MemberDescription
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// ViewKind is the first byte of a view key.
+// ViewKind is the first byte of a key in the coordinator's view. It tells the kind of record.
 type ViewKind byte
 
 // The kinds of view keys.
@@ -50,7 +50,7 @@ func AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	return appendViewKey(dst, k.typ, k.group, k.topic, k.partition, k.member), nil
 }
 
-// ViewKey is where the view keeps the record of the key k.
+// ViewKey returns the key under which the coordinator's view stores the record.
 func (k RecordKey) ViewKey() []byte {
 	room := len(k.Group) + len(k.Topic) + len(k.Member) + 16
 	return appendViewKey(make([]byte, 0, room), k.Type, k.Group, k.Topic, k.Partition, k.Member)
@@ -70,7 +70,7 @@ func ViewKeyGroup(viewKey []byte) (id string, prefix int) {
 	return string(bytes.ReplaceAll(name, []byte{0, 0xff}, []byte{0})), prefix
 }
 
-// ViewPrefixBytes is the second result of ViewKeyGroup.
+// ViewPrefixBytes returns the length of a view key's group prefix, as ViewKeyGroup does.
 func ViewPrefixBytes(viewKey []byte) int {
 	if len(viewKey) == 0 || ViewKind(viewKey[0]) == OtherKind {
 		return len(viewKey)
@@ -86,7 +86,6 @@ func ViewPrefixBytes(viewKey []byte) int {
 	}
 }
 
-// text is the strings of a key.
 type text interface{ string | []byte }
 
 func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition int32, memberID T) []byte {
@@ -103,7 +102,7 @@ func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition
 	}
 }
 
-// view is the part of the view that has the records of a known type.
+// view returns the ViewKind under which records of a known type are stored.
 func (t RecordType) view() ViewKind {
 	switch {
 	case t <= OffsetCommitRecord:

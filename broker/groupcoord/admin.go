@@ -67,7 +67,7 @@ func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer
 	return describeAs(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description { return c.Describe(c.env()) })
 }
 
-// describeAs describes a group, which must be a G of type typ. Errors: ErrGroupIDNotFound.
+// describeAs describes a group, which must have the group type typ. Errors: ErrGroupIDNotFound.
 func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D) (none D, _ error) {
 	if err := checkGroupID(id); err != nil {
 		return none, err
@@ -116,8 +116,7 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	}
 }
 
-// delete deletes some offsets or queues of a group, or, where no more than that are left,
-// the group with them.
+// delete deletes one batch of a group's offsets or queues. The last batch also deletes the group.
 func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token group.Token) (more bool, err error) {
 	e, err := s.find(now, id)
 	if err != nil {
@@ -164,7 +163,7 @@ func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token grou
 	return false, nil
 }
 
-// everyOffset are the partitions that a group has offsets of, also in open
+// everyOffset yields the partitions in which a group has offsets, including those of open
 // transactions.
 func (s *shard) everyOffset(id string) iter.Seq2[group.PartitionName, error] {
 	return func(yield func(group.PartitionName, error) bool) {
@@ -193,7 +192,7 @@ func (s *shard) everyOffset(id string) iter.Seq2[group.PartitionName, error] {
 	}
 }
 
-// List implements broker/api's GroupAdmin. Partitions are listed side by side.
+// List implements broker/api's GroupAdmin. Partitions are listed in parallel.
 func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Listed, error) {
 	loaded, loading := g.runtime.Led()
 	if len(loading) > 0 {
@@ -223,7 +222,7 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 	return slices.Concat(lists...), nil
 }
 
-// listPartition lists the groups in memory, and from the view those that are not.
+// listPartition lists a partition's groups: those in memory, and then the others from the view.
 func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFilter) ([]group.Listed, error) {
 	var list []group.Listed
 	seen := map[string]bool{}
@@ -258,8 +257,7 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 	return list, nil
 }
 
-// storedGroups are the groups that the view knows, as they are while they have no
-// members, each once and without those that were seen.
+// storedGroups yields each group in the view once, listed as empty. It skips the groups in seen.
 func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
 		onlyOffsets := kind{typ: group.Classic, view: group.OffsetKind, set: true}
@@ -277,7 +275,8 @@ func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.L
 	}
 }
 
-// storedIDs are the groups that have entries in a part of the view, pending ones included, each once.
+// storedIDs yields, once each, the ids of the groups with view entries of one kind, including
+// those of open transactions.
 func storedIDs(r coordruntime.Reader, view group.ViewKind) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		pending := map[string]bool{}

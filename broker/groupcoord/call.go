@@ -12,16 +12,16 @@ import (
 	"strandline/broker/quota"
 )
 
-// call is a caller that waits.
+// call is a request that waits for its reply from a shard.
 type call struct {
-	done chan group.Reply // cap 1
+	done chan group.Reply // capacity 1, so the shard never blocks
 }
 
 // event is the work that a call runs on a shard. token identifies the call.
 type event func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token)
 
-// ask runs an event on the shard of a group and waits for the answer, no longer
-// than ctx lasts, and at most patience where that is positive.
+// ask runs an event on a group's shard and waits for the reply, until ctx ends or a
+// positive timeout passes.
 func (g *Groups) ask(ctx context.Context, groupID string, patience time.Duration, ev event) (group.Reply, error) {
 	p, err := g.partition(groupID)
 	if err != nil {

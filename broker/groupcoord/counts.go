@@ -19,15 +19,14 @@ type counts struct {
 	mu         sync.Mutex
 	members    map[counted]int64 // groups in memory
 	rebalances map[group.Type]int64
-	tallies    map[*shard]tally // of the last whole pass
+	tallies    map[*shard]tally // counts from each shard's last complete sweep
 }
 
 // Stats describes the groups of the partitions that this broker leads.
 type Stats struct {
-	// Groups by type and state. Those without members are as many as the last
-	// pass over them found.
+	// Groups counts groups by type and state. The counts of empty groups come from the last expiry sweep.
 	Groups []GroupCount
-	// Offsets is how many committed offsets the last pass found.
+	// Offsets is how many committed offsets the last expiry sweep found.
 	Offsets int64
 	// Since the start: offsets committed, and offsets dropped because they had
 	// expired or their topic was deleted.
@@ -44,7 +43,7 @@ type GroupCount struct {
 	Count int64
 }
 
-// Stats returns the present figures.
+// Stats returns the current group metrics.
 func (g *Groups) Stats() Stats {
 	c := &g.counts
 	st := Stats{Commits: c.commits.Load(), Expired: c.expired.Load(), Rebalances: map[group.Type]int64{}}
@@ -70,8 +69,8 @@ func (g *Groups) Stats() Stats {
 	return st
 }
 
-// count moves a group from how it was counted to how it is now; the zero value is
-// not at all.
+// count moves a group from its old type and state to the new ones in the metrics. The zero
+// value means not counted.
 func (c *counts) count(at *counted, now counted) {
 	if *at == now {
 		return
@@ -124,14 +123,14 @@ func (c *counts) answered(r group.Reply) {
 	}
 }
 
-// swept stores the tally of a shard's pass.
+// swept stores the counts from a shard's completed sweep.
 func (c *counts) swept(s *shard, t tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tallies[s] = t
 }
 
-// left forgets a shard.
+// left drops an unloaded shard's counts.
 func (c *counts) left(s *shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,11 +2,10 @@
 // (the subpackages of broker/group), committed offsets and the queues of share groups
 // to the log that keeps them (broker/coordruntime).
 //
-// Owns, for each partition of __consumer_offsets that this broker leads: the
-// in-memory groups (those with members or waiting requests); the routing of
-// requests to a group's protocol; waiting callers; group timers; the pass that
-// removes expired offsets, offsets and queues of deleted topics, and unused groups; the
-// metrics for these.
+// Owns, for each partition of __consumer_offsets that this broker leads: the in-memory
+// groups (those with members or waiting requests); the routing of requests to a group's
+// protocol; waiting callers; group timers; the sweep that removes expired offsets, offsets
+// and queues of deleted topics, and unused groups; the metrics for these.
 //
 // May not touch: the rules of a group, Kafka's codes, the wire, the log.
 //
@@ -19,18 +18,18 @@
 //
 // # Kinds of groups
 //
-// Offsets, deletion, expiry, listing, timers, loading and metrics are the same code
-// for each kind of group. That code uses the type kind, and the liveGroup that
-// a kind loads. An id that has only offsets follows the rules of an empty classic
-// group. The requests of one protocol ask for a concrete type, and refuse a group of
-// any other. So does the migration between classic and consumer groups.
+// Offsets, deletion, expiry, listing, timers, loading and metrics are the same code for
+// each kind of group. That code uses the type groupKind, and the liveGroup that a kind
+// loads. An id that has only offsets follows the rules of an empty classic group. The
+// requests of one protocol ask for a concrete type, and refuse a group of any other. So
+// does the migration between classic and consumer groups.
 //
 // To add a kind:
 //
 //  1. Give it a Type, record types and a ViewKind in package group.
-//  2. Write a kind and a liveGroup in a file like kind_consumer.go, and add the kind
-//     to kinds.
-//  3. Add its requests. Each calls find, checks the type with as, and ends in apply
+//  2. Write a groupKind and a liveGroup in a file like kind_consumer.go, and add the kind
+//     to groupKinds.
+//  3. Add its requests. Each calls find, checks the type with groupAs, and ends in apply
 //     or refuse.
 //
 // # Invariants

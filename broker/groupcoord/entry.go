@@ -6,25 +6,25 @@ import (
 	"strandline/broker/group"
 )
 
-// entry is a group in memory, with its timer and its place in the metrics.
+// entry is a group in memory, with its timer and its metric labels.
 type entry struct {
 	id    string
 	group liveGroup
 
 	due   time.Time
-	place int // in the timers; -1: not there
+	place int // position in the timer heap, or -1
 
 	counted counted
 }
 
-// counted is how a group is counted at present.
+// counted are the type and state under which a group is counted in the metrics.
 type counted struct {
 	typ   group.Type
 	state group.State
 }
 
-// find returns a group, from memory or from the view; nil where there is none.
-// Groups that only have offsets are none here.
+// find returns a group from memory or from the view. It returns nil for an unknown group,
+// and for an id that has only offsets.
 func (s *shard) find(now time.Time, id string) (*entry, error) {
 	if e := s.groups[id]; e != nil {
 		return e, nil
@@ -39,7 +39,7 @@ func (s *shard) find(now time.Time, id string) (*entry, error) {
 	return s.insert(id, g), nil
 }
 
-// load makes a group of its records; nil where there are none, or on an error.
+// load rebuilds a group from its records. It returns nil if there are none, or on an error.
 func (s *shard) load(now time.Time, id string) (liveGroup, error) {
 	for _, k := range kinds {
 		records, err := k.read(s.reader, id)
@@ -71,8 +71,8 @@ func (s *shard) remove(e *entry) {
 	s.g.counts.count(&e.counted, counted{})
 }
 
-// keepOrEvict is called after each event of a group: it stays in memory, or not.
-// e may be nil, as find returns it.
+// keepOrEvict runs after each event of a group, and evicts the group from memory if it is
+// idle. e may be nil.
 func (s *shard) keepOrEvict(e *entry) {
 	if e == nil || s.groups[e.id] != e {
 		return
@@ -86,8 +86,8 @@ func (s *shard) keepOrEvict(e *entry) {
 	s.g.counts.count(&e.counted, counted{l.Type, l.State})
 }
 
-// as returns the group that find found, if there is one and it is a T. It is for
-// requests that belong to one protocol.
+// as returns the entry's group if e is not nil and the group is a T. It is for requests
+// that belong to one protocol.
 func as[T any](e *entry) (g T, ok bool) {
 	if e != nil {
 		g, ok = e.group.(T)

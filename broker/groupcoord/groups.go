@@ -16,8 +16,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// regexRefresh is how often regular expressions are matched again where no topic
-// was created, which then finds the same.
+// regexRefresh is how often regex subscriptions are matched again if no topic was created.
 const regexRefresh = 10 * time.Minute
 
 // Topic is the topic that groups are kept in.
@@ -28,7 +27,7 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	return group.AppendViewKey(dst, recordKey)
 }
 
-// SetBytes implements coordruntime.Schema: the offsets of a group are a set, and so
+// SetBytes implements coordruntime.Schema: the offsets of a group form a key set, and so
 // are its own records if its kind has several.
 func (Schema) SetBytes(viewKey []byte) int {
 	isSet := func(k kind) bool { return k.set && viewKey[0] == byte(k.view) }
@@ -46,8 +45,8 @@ type Config struct {
 	Groups config.Groups
 	// Node is this broker, for its dynamic overrides.
 	Node   cluster.BrokerID
-	Now    func() time.Time // nil: time.Now
-	Logger *slog.Logger     // nil: none
+	Now    func() time.Time // defaults to time.Now
+	Logger *slog.Logger     // may be nil
 }
 
 // Groups serves the groups of all partitions that this broker leads. It
@@ -66,15 +65,14 @@ type Groups struct {
 
 	drops struct {
 		sync.Mutex
-		// names are the topics deleted since the start, the newest last; bounded
-		// by droppedMax, as a pass over everything is as good.
+		// names are the recently deleted topics, newest last, up to deletedTopicsMax. A full sweep
+		// covers older ones.
 		names []droppedTopic
 	}
-	dropped atomic.Int64 // how often a topic was deleted
+	dropped atomic.Int64 // counts the metadata changes that deleted topics
 }
 
-// New makes groups that serve nothing yet; Machine is to be given to the runtime
-// that Start is then given.
+// New returns Groups that do not serve yet. Build a runtime with NewMachine, and pass it to Start.
 func New(cfg Config) *Groups {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -134,7 +132,7 @@ func (g *Groups) consumerConfig(img *image.Image, groupID string) consumer.Confi
 	}
 }
 
-// partition is where a group is kept.
+// partition returns the partition of __consumer_offsets that stores a group.
 func (g *Groups) partition(groupID string) (int32, error) {
 	t, ok := g.cfg.Watch.Image().Topic(Topic)
 	if !ok || len(t.Partitions) == 0 {
@@ -143,7 +141,7 @@ func (g *Groups) partition(groupID string) (int32, error) {
 	return cluster.CoordinatorPartition(groupID, int32(len(t.Partitions))), nil
 }
 
-// changed learns of a new image.
+// changed handles a metadata change.
 func (g *Groups) changed(img *image.Image, d *image.Delta) {
 	g.topics.follow(img, d)
 	var names []string

@@ -13,7 +13,7 @@ import (
 // those of several, the first kind here counts.
 var kinds = []kind{consumerKind, shareKind, streamsKind, classicKind}
 
-// kind is a kind of group. Offsets, deletion, expiry, listing, timers, loading and
+// kind describes classic, consumer, share or Streams groups. Offsets, deletion, expiry, listing, timers, loading and
 // metrics know a group only through its kind and the liveGroup that the kind loads.
 type kind struct {
 	typ  group.Type
@@ -22,7 +22,7 @@ type kind struct {
 	head group.RecordType
 	// member is the record that holds members. A group without it is idle.
 	member group.RecordType
-	// load makes a group of its records. It may keep their bytes, but not the slice.
+	// load rebuilds a group from its records. It may keep their bytes, but not the slice.
 	load func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
 
 	// set says that a group has more records than its head; see Schema.SetBytes. Only such
@@ -31,8 +31,8 @@ type kind struct {
 	protocolType string
 	// target is the record that is written once for each rebalance.
 	target group.RecordType
-	// checkFetch says whether a member may read its group's offsets; nil allows every member.
-	// It runs outside the shard's goroutine, so it reads only r.
+	// checkFetch reports whether a member may read its group's offsets; nil allows every
+	// member. It runs outside the shard's goroutine, so it reads only r.
 	checkFetch func(k kind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
 }
 
@@ -51,7 +51,7 @@ type liveGroup interface {
 	// Delete returns tombstones for the group's records, except its offsets. The group
 	// takes no more events. Errors: those of CheckDelete.
 	Delete(now time.Time) (group.Effects, error)
-	// Expires says whether the group is deleted once it has neither members nor offsets.
+	// Expires reports whether the group is deleted once it has neither members nor offsets.
 	Expires() bool
 }
 
@@ -69,7 +69,7 @@ func (k kind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 	}
 }
 
-// readHead returns a group's head record; false if the group is not of this kind.
+// readHead returns a group's main metadata record; false if the group is not of this kind.
 func (k kind) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
 	return r.Get(group.RecordKey{Type: k.head, Group: id}.ViewKey())
 }

@@ -74,7 +74,7 @@ func (c *consumerGroup) Sync(now time.Time, req group.SyncRequest) group.Effects
 	return c.Group.Sync(now, c.env(), req)
 }
 
-// Heartbeat is that of the classic protocol.
+// Heartbeat serves the classic protocol's Heartbeat request.
 func (c *consumerGroup) Heartbeat(now time.Time, req group.HeartbeatRequest) group.Effects {
 	return c.HeartbeatClassic(now, c.env(), req)
 }

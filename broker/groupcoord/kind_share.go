@@ -35,8 +35,8 @@ func loadShare(g *Groups, now time.Time, id string, records []group.Record) (liv
 type shareGroup struct {
 	*share.Group
 	groups *Groups
-	// queued has the partition count at which a topic was last found to have all its
-	// queues. Only sweepQueues takes queues from a group with members.
+	// queued has, by topic, the partition count for which all queues are known to exist. Only
+	// sweepQueues removes queues from a group with members.
 	queued map[cluster.TopicID]int
 }
 
@@ -86,8 +86,8 @@ func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 }
 
 // findShare returns a share group. If the id is unused and create is set, the group is a
-// new one without a record. Errors: ErrGroupIDNotFound. The caller ends in apply or
-// refuse, and passes e.
+// new one without a record. Errors: ErrGroupIDNotFound. The caller must pass e to apply or
+// refuse.
 func (s *shard) findShare(now time.Time, id string, create bool) (e *entry, c *shareGroup, err error) {
 	if e, err = s.find(now, id); err != nil {
 		return nil, nil, err
@@ -162,7 +162,7 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, re
 	return more
 }
 
-// warnOfClamps logs a stored setting that would be refused now.
+// warnOfClamps logs a group's stored settings that are outside the broker's current bounds.
 func (g *Groups) warnOfClamps(id string) {
 	if err := config.ValidateGroup(g.cfg.Watch.Image().GroupConfig(id), g.cfg.Groups); err != nil {
 		g.cfg.Logger.Warn("a setting of a group is not valid; the nearest bound or the default applies", "group", id, "error", err)

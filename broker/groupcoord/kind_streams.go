@@ -106,8 +106,8 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 	return resp, nil
 }
 
-// streamsHeartbeat runs a heartbeat on what find found, and returns the group's entry. A join
-// begins a group, which takes the place and the offsets of an empty classic group.
+// streamsHeartbeat runs a heartbeat on the group in old, which may be nil, and returns the group's entry. A first join
+// creates a group, which takes the place and the offsets of an empty classic group.
 func (s *shard) streamsHeartbeat(now time.Time, id string, old *entry, req streams.Request) (e *entry, resp streams.Response, fx group.Effects, err error) {
 	g, exists := as[*streamsGroup](old)
 	_, isClassic := as[classicGroup](old)

@@ -83,7 +83,7 @@ type collection struct {
 
 func (c *collection) read(partition int32, fn func(coordruntime.Reader) error) {
 	if !c.more {
-		_ = c.g.runtime.Read(partition, fn) // not led any more, or full
+		_ = c.g.runtime.Read(partition, fn) // fails if leadership was lost or the limit is reached
 	}
 }
 

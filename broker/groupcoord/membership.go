@@ -27,9 +27,9 @@ func checkTexts(texts ...string) error {
 	return nil
 }
 
-// subscriptionMax bounds the names that a member subscribes to, as its record has
-// them: a batch of the default max.message.bytes holds no more, and to find that out
-// would hold up the other groups of the partition.
+// subscriptionMax bounds the encoded size of a member's subscribed topic names. More would
+// not fit the default max.message.bytes, and finding that out on the shard would delay
+// other groups.
 const subscriptionMax = 1 << 20
 
 func checkSubscription(names []string) error {
@@ -103,7 +103,7 @@ func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.Jo
 	}
 }
 
-// joinFirst begins a classic group. old is nil, or an empty group that makes room.
+// joinFirst creates a classic group for its first join. old is nil, or an empty group that it replaces.
 func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *entry, req group.JoinRequest) (err error) {
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
@@ -121,7 +121,7 @@ func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *en
 	return nil
 }
 
-// refuse answers a request with an error. e is what find returned for it.
+// refuse answers a request with an error. e is the request's group, or nil.
 func (s *shard) refuse(tx *coordruntime.Tx, e *entry, token group.Token, err error) {
 	s.reply(tx, group.Reply{Token: token, Err: err})
 	s.keepOrEvict(e)

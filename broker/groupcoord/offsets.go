@@ -17,7 +17,7 @@ import (
 // the group's id and a topic's name once, but the key of each partition repeats them.
 const keyBytesMax = 16 << 20
 
-// checkKeys wraps refusal if the partitions exceed keyBytesMax.
+// checkKeys returns an error that wraps refusal if the partitions' keys exceed keyBytesMax.
 func checkKeys[P any](groupID string, partitions []P, topic func(P) string, refusal error) error {
 	bytes := 0
 	for _, p := range partitions {
@@ -44,7 +44,7 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 	return group.CommitResponse{}, err
 }
 
-// commit has a group check and encode offsets. The entry is nil if the group has none.
+// commit validates and encodes a group's offsets. The returned entry is nil for an id that has only offsets.
 func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entry, group.Effects) {
 	var e *entry
 	err := checkKeys(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
@@ -57,14 +57,14 @@ func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entr
 		return e, e.group.Commit(now, req)
 	case req.Generation >= 0:
 		err = s.noMember(id)
-	default: // a group that only has offsets comes with its first one
+	default: // the first commit creates a group that has only offsets
 		return nil, s.g.simple(now, id).Commit(now, req)
 	}
 	return nil, group.Effects{Replies: []group.Reply{{Token: req.Token, Err: err}}}
 }
 
-// noMember returns the error for a member of a group that find did not find.
-// Either the group does not exist or it has only offsets.
+// noMember returns the error for a member of a group without a record. Either the group
+// does not exist or it has only offsets.
 func (s *shard) noMember(id string) error {
 	has, err := hasOffsets(s.reader, id)
 	switch {
@@ -114,7 +114,7 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 	return resp, nil
 }
 
-// checkFetch says whether a member may read its group's offsets.
+// checkFetch reports whether a member may read its group's offsets.
 func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if req.MemberID == "" && req.MemberEpoch < 0 {
 		return nil
@@ -154,7 +154,7 @@ func (g *Groups) someOffsets(r coordruntime.Reader, id string, asked []group.Fet
 		if err != nil {
 			return nil, err
 		}
-		// Without an id the topic may be deleted, and the next pass drops the offset.
+		// Without a topic id in the request, hide an offset of a deleted topic. The next sweep drops it.
 		if o.Of(p.TopicID) && (!p.TopicID.IsZero() || !gone(g.cfg.Watch.Image(), group.StoredOffset{PartitionName: name, CommittedOffset: o})) {
 			out[i] = fetched(name, o)
 		}
@@ -259,9 +259,8 @@ func (s *shard) deleteOffsets(now time.Time, tx *coordruntime.Tx, id string, req
 	return nil
 }
 
-// rules are those of the group that find found; where it found none, those of a
-// group that only has offsets. The error is ErrGroupIDNotFound where it has none
-// either.
+// rules returns the offset rules of the group in e. If e is nil, it returns those of a
+// simple group, or ErrGroupIDNotFound if the id has no offsets either.
 func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 	if e != nil {
 		return e.group, nil
@@ -276,8 +275,7 @@ func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 	return s.g.simple(now, id), nil
 }
 
-// hasOffsets says whether a group has offsets, committed or in an open
-// transaction.
+// hasOffsets reports whether a group has offsets, committed or in an open transaction.
 func hasOffsets(r coordruntime.Reader, id string) (bool, error) {
 	prefix := group.ViewPrefix(group.OffsetKind, id)
 	for _, err := range r.Scan(prefix) {

@@ -64,8 +64,8 @@ func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
 	})
 }
 
-// NewQueues names a partition of Topic after queues were created, started, reset or cut in it. It is for
-// one reader, which misses partitions if it falls far behind.
+// NewQueues returns a channel that gets a __consumer_offsets partition whenever queues in it are created, started,
+// reset or truncated. It is for one reader, which misses partitions if it falls far behind.
 func (g *Groups) NewQueues() <-chan int32 { return g.newQueues }
 
 // inSteps runs step on a share group until it reports that nothing is left. Each step is

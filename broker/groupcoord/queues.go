@@ -101,7 +101,7 @@ func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*gro
 		if q, err = readQueue(s.reader, k); err == nil {
 			old := q
 			changed, err = change(&q)
-			// A leader's first save may decide the start, or cut the queue.
+			// A leader's first save may set the start offset, or truncate the queue.
 			s.newQueues = q.SavedEpoch != old.SavedEpoch && (old.Start < 0 || q.Lag(math.MaxInt64) > old.Lag(math.MaxInt64))
 		}
 		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
@@ -145,7 +145,7 @@ func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) erro
 		case next.StateEpoch != q.StateEpoch, next.LeaderEpoch != q.LeaderEpoch, next.Sequence < q.Sequence:
 			return false, group.ErrQueueFenced
 		case next.Sequence == q.Sequence:
-			return false, nil // a repetition; the answer waits for the first one's commit
+			return false, nil // a repeated save; its reply waits for the original's commit
 		}
 		*q = next
 		q.SavedEpoch = next.LeaderEpoch
@@ -188,8 +188,8 @@ func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *gro
 	return false, nil
 }
 
-// sweepQueues looks at some queues, and drops those of topics that are gone for good. An undeleted
-// topic finds its queues again, and their leaders cut them where its old epochs end.
+// sweepQueues scans the next queues, and drops those of topics that are gone for good. An undeleted
+// topic finds its queues again, and their leaders truncate them where its old epochs end.
 func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 	w, img := &s.sweep, s.g.cfg.Watch.Image()
 	var fx group.Effects
@@ -212,6 +212,6 @@ func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 			bytes += len(e.Key)
 		}
 	}
-	s.append(tx, fx, func(error) {}) // the next pass tries again
+	s.append(tx, fx, func(error) {}) // the next sweep retries a failure
 	return done, nil
 }

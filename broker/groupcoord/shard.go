@@ -25,13 +25,13 @@ type shard struct {
 	stored    stored
 	timers    timers
 	waiting   map[group.Token]*call
-	token     group.Token // the last one given
-	now       time.Time   // of the last event
+	token     group.Token // the last request token issued
+	now       time.Time   // time of the last event
 	sweep     sweep
-	// stateEpoch is the last one given to a queue.
+	// stateEpoch is the last state epoch that was given to a queue.
 	stateEpoch  int64
 	leaderEpoch cluster.LeaderEpoch
-	// newQueues says that the next append creates, starts, resets or cuts a queue.
+	// newQueues says that the next append creates, starts, resets or truncates a queue.
 	newQueues bool
 }
 
@@ -39,14 +39,14 @@ func newShard(g *Groups, partition int32) *shard {
 	return &shard{g: g, partition: partition, groups: map[string]*entry{}, waiting: map[group.Token]*call{}}
 }
 
-// wait gives a caller its token.
+// wait records a waiting request and returns its token.
 func (s *shard) wait(c *call) group.Token {
 	s.token++
 	s.waiting[s.token] = c
 	return s.token
 }
 
-// answer gives a caller its answer (G1).
+// answer delivers a reply to the request that waits for it (G1).
 func (s *shard) answer(r group.Reply) {
 	if c := s.waiting[r.Token]; c != nil {
 		delete(s.waiting, r.Token)
@@ -223,7 +223,7 @@ func (s *shard) failed(e *entry, err error) {
 		s.answer(group.Reply{Token: token, Err: translate(err)})
 	}
 	if errors.Is(err, coordruntime.ErrNotCoordinator) || errors.Is(err, coordruntime.ErrClosed) {
-		return // everything goes
+		return // the whole shard is about to unload
 	}
 	again, lerr := s.load(s.now, e.id)
 	switch {

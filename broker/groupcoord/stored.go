@@ -7,16 +7,16 @@ import (
 	"strandline/broker/group"
 )
 
-// storedWords is the size of a filter, in words: 16 KiB, which for 10,000 groups
-// is wrong about one in a hundred that are not stored.
+// storedWords sizes the Bloom filter at 16 KiB, which gives about 1% false positives with
+// 10,000 groups.
 const storedWords = 2048
 
 var storedSeed = maphash.MakeSeed()
 
-// stored is a Bloom filter of the groups that may have records other than
-// offsets, in the view or in flight. It saves a view lookup on commits of groups
-// that never had members. All bits of a name are in one word. The zero value is
-// empty. Deleted groups stay in it until a full pass rebuilds it.
+// stored is a Bloom filter of the groups that may have records other than offsets, in the
+// view or in flight. It saves a view lookup on commits of groups that never had members.
+// All bits of a name are in one word. The zero value is empty. Deleted groups stay in it
+// until a full sweep rebuilds it.
 type stored struct{ words []uint64 }
 
 func bitsOf(id string) (word, bits uint64) {
@@ -33,7 +33,7 @@ func (s *stored) add(id string) {
 	s.words[word] |= bits
 }
 
-// maybe is false for a group that is not there.
+// maybe returns false only if the group is certainly not stored.
 func (s *stored) maybe(id string) bool {
 	if s.words == nil {
 		return false
@@ -42,7 +42,7 @@ func (s *stored) maybe(id string) bool {
 	return s.words[word]&bits == bits
 }
 
-// store notes the groups of records that are appended.
+// store adds the groups of appended records to the Bloom filter.
 func (s *shard) store(records []group.Record) {
 	for _, r := range records {
 		if r.Value == nil || group.IsOffsetKey(r.Key) || group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {

@@ -9,46 +9,45 @@ import (
 	"strandline/metadata/image"
 )
 
-// Bounds of one step of a pass, beside deleteBytesMax, and the time between two
-// steps, in which others have their turn.
+// Limits of one sweep step, besides deleteBytesMax, and the pause between steps that lets
+// requests run.
 const (
 	sweepEntries = 2048
 	sweepRecords = 512
 	sweepPause   = 5 * time.Millisecond
-	// firstSweep is how long after its start a shard waits for its first pass:
-	// members come first.
+	// firstSweep delays a new shard's first sweep, so that members are served first.
 	firstSweep = 30 * time.Second
-	// droppedMax bounds the names of deleted topics that are kept. Offsets say
-	// which topic they are of by its id; the names are for those that do not.
+	// droppedMax bounds the remembered names of deleted topics. They are needed for offsets
+	// stored without a topic id.
 	droppedMax = 1024
 )
 
 // sweep is the pass that drops obsolete offsets and groups. It goes over the
 // offsets, then over the groups of each kind, then over the queues, some entries at a time.
 type sweep struct {
-	next    time.Time // of the next step
+	next    time.Time // when the next step is due
 	running bool
-	again   bool   // another pass was asked for meanwhile
-	phase   int    // 0: offsets; n: the groups of kinds[n-1]; then queues
+	again   bool   // another sweep was requested during this one
+	phase   int    // 0: offsets; n: the groups of groupKinds[n-1]; then queues
 	cursor  []byte // the view key to go on from
 	began   time.Time
-	// expiry is when a pass next removes empty groups. As in Kafka, neither a start nor a
+	// expiry is when a sweep next removes empty groups. As in Kafka, neither a start nor a
 	// deleted topic brings that forward.
 	expiry time.Time
-	// deleted are the names of topics that were deleted before the pass began.
+	// deleted are the names of topics that were deleted before the sweep began.
 	deleted map[string]time.Time
-	seen    int64 // of Groups.dropped
+	seen    int64 // the last seen value of Groups.topicDeletions
 	tally   tally
-	stored  stored // as far as the pass has got
+	stored  stored // the new Bloom filter, filled as the sweep proceeds
 
 	// State of the group at the cursor.
 	groupID string
-	entered bool // rules and pending are those of groupID, in this step
+	entered bool // rules and pending have been loaded for groupID in this step
 	rules   group.Rules
 	pending map[group.PartitionName]bool
 }
 
-// tally holds the counts of one pass.
+// tally holds the offsets and empty groups that one sweep has counted.
 type tally struct {
 	offsets int64
 	empty   map[group.Type]int64 // groups that are not in memory
@@ -59,7 +58,7 @@ func (s *shard) beginSweeping(now time.Time) {
 	s.sweep.expiry = now.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 }
 
-// noticeDrops has a pass begin where a topic was deleted since the last one.
+// noticeDrops schedules a sweep if a topic was deleted since the last one.
 func (s *shard) noticeDrops(now time.Time) {
 	n := s.g.dropped.Load()
 	if n == s.sweep.seen {
@@ -87,8 +86,8 @@ func (g *Groups) drop(names []string) {
 	g.dropped.Add(1)
 	loaded, _ := g.runtime.Led()
 	for _, p := range loaded {
-		// Where that fails, the shard has events enough to notice it by, or a
-		// pass before it, as it begins.
+		// If this fails, the shard is busy or loading. Its next event or first sweep then notices
+		// the deletion.
 		_ = g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
 			if s, ok := m.(*shard); ok {
 				s.begin(now)
@@ -107,7 +106,7 @@ func (g *Groups) droppedNames() map[string]time.Time {
 	return names
 }
 
-// sweepSome does a step of the pass that is due.
+// sweepSome runs the next step of the sweep.
 func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	w := &s.sweep
 	if w.next.IsZero() || w.next.After(now) {
@@ -152,8 +151,8 @@ func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	}
 }
 
-// sweepOffsets looks at some offsets, and drops those that have expired or whose
-// topic is gone. done: it has reached the end.
+// sweepOffsets scans the next offsets, and drops those that have expired or whose topic is
+// gone. done reports the end of the offsets.
 func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err error) {
 	w := &s.sweep
 	img := s.g.cfg.Watch.Image()
@@ -172,7 +171,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 		k, kerr := group.ParseRecordKey(e.Key)
 		o, oerr := storedOffset(e)
 		if kerr != nil || oerr != nil {
-			continue // of a version to come, or damaged: not ours to drop
+			continue // keep a record that is damaged or has a newer version
 		}
 		w.tally.offsets++
 		if err := s.enter(now, k.Group); err != nil {
@@ -191,7 +190,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 	return true, nil
 }
 
-// enter makes ready for the offsets of a group.
+// enter loads a group's rules and pending offsets before its offsets are swept.
 func (s *shard) enter(now time.Time, id string) error {
 	w := &s.sweep
 	if w.entered && w.groupID == id {
@@ -222,7 +221,7 @@ func (s *shard) enter(now time.Time, id string) error {
 	return nil
 }
 
-// isGone says whether the topic of an offset was deleted.
+// isGone reports whether the topic of an offset was deleted.
 func (w *sweep) isGone(img *image.Image, o group.StoredOffset) bool {
 	if gone(img, o) {
 		return true
@@ -241,8 +240,8 @@ func (s *shard) dropOffsets(tx *coordruntime.Tx, records []group.Record) {
 	})
 }
 
-// sweepGroups looks at some groups of one kind, and expires those that have
-// neither members nor offsets.
+// sweepGroups scans the next groups of one kind, and expires those that have neither
+// members nor offsets.
 func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l kind) (done bool, err error) {
 	w := &s.sweep
 	n, bytesOut := 0, 0

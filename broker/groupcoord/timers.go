@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// timers has the group that is due first on top.
+// timers is a min-heap of groups by their next deadline.
 type timers []*entry
 
 func (t timers) Len() int           { return len(t) }
@@ -15,14 +15,14 @@ func (t timers) Swap(i, j int) {
 	t[i].place, t[j].place = i, j
 }
 
-// Push is for package heap.
+// Push implements heap.Interface.
 func (t *timers) Push(x any) {
 	e := x.(*entry)
 	e.place = len(*t)
 	*t = append(*t, e)
 }
 
-// Pop is for package heap.
+// Pop implements heap.Interface.
 func (t *timers) Pop() any {
 	last := len(*t) - 1
 	e := (*t)[last]
@@ -31,7 +31,7 @@ func (t *timers) Pop() any {
 	return e
 }
 
-// set has e be due at a time; zero: never.
+// set schedules a group's timer. A zero time cancels it.
 func (t *timers) set(e *entry, due time.Time) {
 	switch {
 	case due.IsZero():

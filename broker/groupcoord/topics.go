@@ -29,7 +29,7 @@ func (l *latestTopics) get() *topics {
 	return l.last
 }
 
-// follow takes a subscription's delta, which saves get a comparison of all topics.
+// follow applies a metadata delta, so that the next call of get need not compare all topics.
 func (l *latestTopics) follow(img *image.Image, d *image.Delta) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,14 +42,13 @@ func (l *latestTopics) follow(img *image.Image, d *image.Delta) {
 	l.last = l.last.next(img, d)
 }
 
-// topics is the image as KIP-848 groups see it.
+// topics adapts the metadata image to consumer.Topics.
 type topics struct {
 	img *image.Image
-	// version and created are indexes of the metadata log: those of the last
-	// change of a topic, its partitions or their racks, and of the last topic
-	// created; both no less than that.
+	// version is a metadata log index at or after the last change of a topic, its partitions
+	// or their racks. created is the same for the last topic creation or ACL change.
 	version, created int64
-	// racks: some broker is in one.
+	// racks says that at least one broker has a rack.
 	racks bool
 }
 
@@ -63,7 +62,7 @@ func anyRack(img *image.Image) bool {
 	return slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return b.Rack != "" })
 }
 
-// next is the view of img, which d leads to.
+// next returns the topics of img, given the delta d from the previous image.
 func (t *topics) next(img *image.Image, d *image.Delta) *topics {
 	n := &topics{img: img, version: t.version, created: t.created, racks: anyRack(img)}
 	if img.Access().ACLs != t.img.Access().ACLs { // expressions may match other topics now
@@ -84,7 +83,7 @@ func (t *topics) next(img *image.Image, d *image.Delta) *topics {
 	return n
 }
 
-// moved tells whether a topic has other partitions, or replicas elsewhere.
+// moved reports whether a topic's partition count or replica assignment changed.
 func moved(c image.TopicChange) bool {
 	if len(c.Old.Partitions) != len(c.New.Partitions) {
 		return true

@@ -16,7 +16,7 @@ var (
 	ErrNoRenewal = errors.New("the group does not allow the renewal of locks (share.renew.acknowledge.enable)")
 )
 
-// AckType is what a member says about a record. The numbers are those of Kafka's protocol.
+// AckType is how a member acknowledges a record. The numbers are those of Kafka's protocol.
 type AckType int8
 
 // The types of acknowledgements. Gap says that a batch has no record at the offset.
@@ -58,8 +58,8 @@ func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]A
 	return acks, nil
 }
 
-// Acknowledge applies the result of AppendAcks. Offsets below the start are ignored. It
-// fails with ErrNotHeld or ErrNoRenewal, and then changes nothing.
+// Acknowledge applies a member's acknowledgements, as built by AppendAcks. Offsets below the start
+// offset are ignored. It fails with ErrNotHeld or ErrNoRenewal, and then changes nothing.
 func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
 	for _, a := range acks {
 		if a.End > q.end() {

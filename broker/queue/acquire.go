@@ -8,18 +8,18 @@ import (
 	"strandline/internal/cluster"
 )
 
-// roundingMax bounds how far one batch may exceed the limit of locks. Each held record can
-// become a run, and the stored form must fit one record.
+// roundingMax bounds how far acquiring a whole batch may exceed the limit of record locks.
+// Each locked record can become a run, and the stored queue must fit one log record.
 const roundingMax = 20_000
 
 // Span is a range of offsets. End is exclusive.
 type Span struct{ First, End cluster.Offset }
 
-// Offer is a part of the log that the caller has at hand, and the most that a member wants of it.
+// Offer are the batches that the caller has read for a member to acquire, with the fetch's limits.
 type Offer struct {
-	// Span is what was read. Outside Batches, it has no record that a consumer may read.
+	// OffsetRange is the range that was read. Outside Batches, it has no record that a consumer may read.
 	Span
-	// Batches ascend. The first may begin before Span does.
+	// Batches are in offset order. The first may begin before the range that was read.
 	Batches []Span
 	// MaxRecords is rounded up to the end of a batch, unless Exact is set.
 	MaxRecords int64
@@ -35,14 +35,14 @@ type Delivery struct {
 	Count int16
 }
 
-// Alone reports whether a delivery is a last attempt that no other record may accompany.
-// With two attempts only, every retry would be one.
+// Alone reports whether a delivery is a last attempt, which is sent without other records.
+// That rule is off for a delivery limit of 2, where every retry is the last.
 func (d Delivery) Alone(limit int16) bool { return limit > 2 && d.Count >= limit }
 
-// Acquire locks the offered records that are available, in order. It finishes the offsets
-// without records that it passes.
+// Acquire locks the available candidate records for a member, in order. It marks the
+// offsets without records that it passes as done.
 func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
-	if o.First > q.end() { // the offer was read for an earlier state
+	if o.First > q.end() { // the candidates were read for an earlier state of the queue
 		return nil
 	}
 	defer q.tidy()
@@ -77,14 +77,14 @@ func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
 type taking struct {
 	q                  *Queue
 	exact, accompanied bool
-	// No batch is begun at soft records, and no record is taken at hard.
+	// No new batch is begun after softLimit records, and no record is acquired after hardLimit.
 	soft, hard int64
 	room       int64
 	taken      int64
 	deliveries []Delivery
 }
 
-// take chooses among the offsets of one batch. It returns false if a limit has stopped it.
+// take acquires the available offsets of one batch. It returns false if it hit a limit.
 func (t *taking) take(first, end cluster.Offset) bool {
 	q := t.q
 	for i := q.find(first); i < len(q.runs) && q.runs[i].first < end; i++ {
@@ -113,7 +113,7 @@ func (t *taking) take(first, end cluster.Offset) bool {
 	return t.add(first, end, 1)
 }
 
-// add takes a range, and returns false if only a part of it fits.
+// add acquires a range of offsets, and returns false if only a part fits the limits.
 func (t *taking) add(first, end cluster.Offset, count int16) bool {
 	n := min(int64(end-first), t.hard-t.taken)
 	if n <= 0 {
@@ -130,8 +130,8 @@ func (t *taking) add(first, end cluster.Offset, count int16) bool {
 	return to == end
 }
 
-// company is the size of the largest delivery that may include a run. It halves from half
-// the delivery limit on, so a record that crashes its consumers shares its last delivery with no other.
+// company returns the most records that a delivery with this run may have. The size halves with each attempt from half
+// the delivery limit on, so a record that crashes consumers has its last attempt alone.
 func (q *Queue) company(r *run) int64 {
 	switch limit := q.Settings.DeliveryLimit; {
 	case r.deliveries < 2 || limit <= 2:

@@ -2,17 +2,17 @@
 // partition, as the partition's leader keeps it. broker/queuecoord runs them.
 //
 // A queue is a start offset and a list of runs that follow it without a gap. A run is
-// available, held by a member, dying (it waits for the dead-letter topic) or done. The
-// offsets after the last run have never been delivered.
+// available, held by a member, waiting for the dead-letter topic, or done. The offsets
+// after the last run have never been delivered.
 //
 // The package is pure. An event is a method that is given the time. The shell reads the
-// effects from Version (save), Next (read), Deadline (set a timer) and Dying (write dead
-// letters). Goroutines: none.
+// effects from Version (save), NextDeliverable (read), Deadline (set a timer) and
+// HasPendingDeadLetters (write dead letters). Goroutines: none.
 //
 // # Invariants
 //
 //   - U1 An offset is held by at most one member.
-//   - U2 A done offset stays done, unless Cut removes it from the log.
+//   - U2 A done offset stays done, unless Truncate removes it from the log.
 //   - U3 An offset becomes done only by an acknowledgement, by its last attempt, by its
 //     dead letter, or because the log has no record there that a consumer may read.
 //   - U4 Version changes whenever the runs or the start of Stored do.

@@ -11,7 +11,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Holder is a member, with the way by which its session reaches the queue.
+// Holder identifies a member that locks records, and the broker connection through which its session calls.
 type Holder struct {
 	Member string
 	Via    uint64
@@ -26,7 +26,7 @@ type run struct {
 type status struct {
 	state      group.RunState
 	deliveries int16
-	// The other fields are not stored. A held run has the state RunAvailable.
+	// held and the fields below are not stored. A locked run has the state RunAvailable.
 	held   bool
 	holder Holder
 	// until is the end of the lock or of the back-off, or zero.
@@ -44,12 +44,12 @@ func (s *status) waiting() bool { return s.state == group.RunAvailable && !s.hel
 
 func (s *status) dying() bool { return s.state == group.RunRejected || s.state == group.RunExhausted }
 
-// Counts are numbers of records.
+// Counts counts a queue's records by what happened to them.
 type Counts struct {
 	// Delivered includes Retries, the deliveries after a record's first.
 	Delivered, Retries           int64
 	Accepted, Released, Rejected int64
-	// TimedOut counts the locks that ended without an acknowledgement, also with their session.
+	// TimedOut counts the record locks that expired, or whose session closed, without an acknowledgement.
 	TimedOut int64
 	// Exhausted counts the records that used up their attempts.
 	Exhausted   int64
@@ -60,7 +60,7 @@ type Counts struct {
 	Dropped int64
 }
 
-// Add adds other counts.
+// Add adds each counter of o to c.
 func (c *Counts) Add(o Counts) {
 	*c = Counts{
 		c.Delivered + o.Delivered, c.Retries + o.Retries, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
@@ -68,23 +68,23 @@ func (c *Counts) Add(o Counts) {
 	}
 }
 
-// Queue is the state of one queue. It is for one goroutine at a time.
+// Queue is the delivery state of one share group for one partition. It is not safe for concurrent use.
 type Queue struct {
 	// Settings may be replaced at any time.
 	Settings group.ShareSettings
-	// Compacted says that a batch may have offsets without a record. Exhausted offsets then
-	// wait as for a dead letter, so that only records count as dropped.
+	// Compacted says that a batch may have offsets without a record. Offsets that reach the delivery limit
+	// then wait until the log is read, so that only real records count as dropped.
 	Compacted bool
-	// Counts covers the time since New.
+	// Counts counts records since the queue was loaded into memory.
 	Counts Counts
 
-	earlier Counts // those that were stored before New
+	earlier Counts // the counts that the queue was loaded with
 	start   cluster.Offset
 	runs    []run
 	version uint64
 }
 
-// New returns the queue of a stored form, which must have a start and pass Check.
+// New builds a queue from its stored form, which must have a start offset and pass Check.
 func New(stored group.Queue, settings group.ShareSettings) *Queue {
 	q := &Queue{Settings: settings, start: stored.Start, earlier: Counts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}}
 	for _, r := range stored.Runs {
@@ -143,8 +143,8 @@ func (q *Queue) Next() cluster.Offset {
 	return cluster.NoOffset
 }
 
-// room is how many records may be delivered for the first time. Finished records do not
-// count, so a slow record does not stop those behind it.
+// room returns how many more records may be delivered for the first time. Finished records
+// do not count against the limit, so a slow record does not block later ones.
 func (q *Queue) room() int64 {
 	if len(q.runs) >= 2*q.Settings.MaxRecordLocks {
 		return 0
@@ -183,7 +183,7 @@ func (q *Queue) Tick(now time.Time) {
 	q.tidy()
 }
 
-// Leave releases the records of a holder. An empty Member stands for all members of its Via.
+// Leave releases a holder's records. An empty Member means all members with that CallerID.
 func (q *Queue) Leave(h Holder, now time.Time) {
 	for i := range q.runs {
 		if r := &q.runs[i]; r.held && r.holder.Via == h.Via && (h.Member == "" || h.Member == r.holder.Member) {
@@ -194,7 +194,7 @@ func (q *Queue) Leave(h Holder, now time.Time) {
 	q.tidy()
 }
 
-// release ends a failed attempt.
+// release unlocks a run after a failed delivery attempt.
 func (q *Queue) release(r *run, now time.Time) {
 	q.version++
 	if r.deliveries >= q.Settings.DeliveryLimit {
@@ -215,8 +215,8 @@ func (q *Queue) giveUp(r *run, cause group.RunState) {
 	}
 }
 
-// Trim finishes the offsets below the log start. A held record keeps its lock, and a
-// dying record still gets its dead letter.
+// Trim finishes the offsets below the log start. Locked records keep their locks, and
+// pending dead letters are still written.
 func (q *Queue) Trim(logStart cluster.Offset) {
 	if logStart > q.start {
 		q.Counts.Expired += q.skip(q.start, logStart)
@@ -224,7 +224,7 @@ func (q *Queue) Trim(logStart cluster.Offset) {
 	}
 }
 
-// skip finishes the waiting offsets of a range, and returns their number.
+// skip marks the available offsets of a range as done, and returns their number.
 func (q *Queue) skip(first, end cluster.Offset) (skipped int64) {
 	for r := range q.between(first, end) {
 		if r.waiting() {
@@ -255,7 +255,7 @@ func (q *Queue) Dying() bool {
 	return slices.ContainsFunc(q.runs, func(r run) bool { return r.dying() })
 }
 
-// StillDying returns the parts of saved runs that are dying now.
+// StillDying returns the parts of saved runs that still wait for the dead-letter topic.
 func (q *Queue) StillDying(saved []group.Run) (dying []group.Run) {
 	for _, s := range saved {
 		for i := q.find(s.First); i < len(q.runs) && q.runs[i].first <= s.Last; i++ {
@@ -267,7 +267,8 @@ func (q *Queue) StillDying(saved []group.Run) (dying []group.Run) {
 	return dying
 }
 
-// Bury finishes the dying records of a range. written says that they have dead letters.
+// Bury finishes the records in a range that wait for the dead-letter topic. They count as dropped
+// unless written is set.
 func (q *Queue) Bury(first, end cluster.Offset, written bool) {
 	if n := q.FinishDying(first, end); written {
 		q.Counts.DeadLetters += n
@@ -276,8 +277,8 @@ func (q *Queue) Bury(first, end cluster.Offset, written bool) {
 	}
 }
 
-// FinishDying finishes the dying offsets of a range, and returns their number. It counts
-// nothing, as suits offsets without a record.
+// FinishDying finishes the offsets in a range that wait for the dead-letter topic, and
+// returns their number. It leaves Counts alone, so it suits offsets without a record.
 func (q *Queue) FinishDying(first, end cluster.Offset) (finished int64) {
 	for r := range q.between(first, min(end, q.end())) {
 		if r.dying() {
@@ -290,7 +291,7 @@ func (q *Queue) FinishDying(first, end cluster.Offset) (finished int64) {
 	return finished
 }
 
-// Holding is what one member holds.
+// Holding describes the records that one member has locked.
 type Holding struct {
 	Records int64
 	// First is the lowest offset, and Deadline the earliest end of a lock.
@@ -302,16 +303,16 @@ type Holding struct {
 type Summary struct {
 	// Start is the oldest unfinished offset. End follows the last one that was delivered or skipped.
 	Start, End cluster.Offset
-	// Finished, Retrying and Dying count the offsets between them that are done, that wait
-	// for another attempt, and that wait for the dead-letter topic.
+	// Finished, Retrying and Dying count the offsets between Start and End that are done, that
+	// wait for another attempt, and that wait for the dead-letter topic.
 	Finished, Retrying, Dying int64
 	// Held is keyed by member id.
 	Held map[string]Holding
-	// Retries, DeadLetters, Expired and Dropped are those of Counts, since the queue's creation.
+	// Retries, DeadLetters, Expired and Dropped are totals since the queue's creation; see Counts.
 	Retries, DeadLetters, Expired, Dropped int64
 }
 
-// Summary sums up the runs.
+// Summary returns the queue's offsets and record counts, for operators.
 func (q *Queue) Summary() Summary {
 	stored := q.Stored()
 	s := Summary{Start: q.start, End: q.end(), Held: map[string]Holding{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}
@@ -345,7 +346,7 @@ func (q *Queue) end() cluster.Offset {
 	return q.runs[len(q.runs)-1].end
 }
 
-// extend makes the runs reach an offset.
+// extend extends the list of runs so that it covers the offsets below to.
 func (q *Queue) extend(to cluster.Offset) {
 	if end := q.end(); to > end {
 		q.runs = append(q.runs, run{first: end, end: to})
@@ -357,7 +358,7 @@ func (q *Queue) find(o cluster.Offset) int {
 	return sort.Search(len(q.runs), func(i int) bool { return q.runs[i].end > o })
 }
 
-// split makes an offset the first of its run, and returns find's index.
+// split splits a run so that one begins at the offset, and returns that run's index.
 func (q *Queue) split(o cluster.Offset) int {
 	i := q.find(o)
 	if i == len(q.runs) || q.runs[i].first >= o {
@@ -368,7 +369,8 @@ func (q *Queue) split(o cluster.Offset) int {
 	return i + 1
 }
 
-// between yields runs that cover exactly the part of a range from the start on. tidy must follow.
+// between yields runs that cover exactly the range, less offsets below the start offset. It
+// splits runs, so call mergeRuns afterwards.
 func (q *Queue) between(first, end cluster.Offset) iter.Seq[*run] {
 	return func(yield func(*run) bool) {
 		if first >= end {
@@ -380,7 +382,7 @@ func (q *Queue) between(first, end cluster.Offset) iter.Seq[*run] {
 	}
 }
 
-// tidy joins equal neighbours, and moves the start past a done run.
+// tidy merges adjacent runs of equal status, and moves the start offset past a finished run.
 func (q *Queue) tidy() {
 	kept := q.runs[:0]
 	for _, r := range q.runs {

@@ -19,18 +19,18 @@ const (
 	streamKind = "queues"
 	// bytesMax bounds a frame, and the frames that wait to be written.
 	bytesMax = 64 << 20
-	// callsMax bounds the unanswered calls of one stream. Each tap has one.
+	// callsMax bounds the unanswered calls of one stream. Each partitionReader keeps one open.
 	callsMax = 1 << 18
 	// callMax bounds the wait for a reply.
 	callMax = 5 * time.Second
 )
 
-// kind is the kind of a call. Its numbers travel.
+// kind is the type of a call between brokers. The numbers are sent on the wire.
 type kind byte
 
 const (
 	// Calls from a session's broker to the partition's leader.
-	kindWatch       kind = iota + 1 // replies with each change of next, until an error or kindUnwatch
+	kindWatch       kind = iota + 1 // replies whenever the next deliverable offset changes, until an error or kindUnwatch
 	kindUnwatch                     // has no reply
 	kindCheck                       // replies once the state epoch is confirmed
 	kindAcquire                     // replies with deliveries
@@ -39,20 +39,20 @@ const (
 	// Calls from the partition's leader to the group's coordinator.
 	kindLoad
 	kindSave
-	// The call from the partition's leader to the leader of its dead letters.
+	// The call from the partition's leader to the leader of the dead-letter partition.
 	kindAppend
 	// The call from the group's coordinator to the partition's leader. It is a kindCheck that loads no idle queue.
 	kindRefresh
 )
 
-// call has the fields of all kinds.
+// call is a request between brokers about a queue. Each kind uses only some of the fields.
 type call struct {
 	kind kind
 	key  group.QueueKey
 	// epoch is the partition's leader epoch in the caller's image.
 	epoch  cluster.LeaderEpoch
 	member string
-	// number is the id of a tap, or the state epoch that a load checks.
+	// number is the id of a partitionReader, or the state epoch that a load checks.
 	number int64
 	offer  queue.Offer
 	acks   []queue.Ack
@@ -60,11 +60,11 @@ type call struct {
 	bytes []byte
 }
 
-// reply has the fields of all replies.
+// reply is the response to a call. Each kind of call uses only some of the fields.
 type reply struct {
 	err error
-	// next is where the queue must be read. Of two replies of one owner, the one with
-	// the higher turn is newer. A reply with turn 0 does not say.
+	// next is the queue's next deliverable offset. Of two replies from one leaderQueue, the
+	// one with the higher sequence is newer. With sequence 0, next is not set.
 	next       cluster.Offset
 	turn       uint64
 	deliveries []queue.Delivery
@@ -74,13 +74,13 @@ type reply struct {
 
 var errFailed = errors.New("the broker could not carry out the call")
 
-// outcomes lists the errors of replies. The index travels, so new ones go at the end.
+// outcomes lists the errors that a reply can carry. The index is sent on the wire, so new ones go at the end.
 var outcomes = []error{
 	nil, errFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
 	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced, errBatchRefused,
 }
 
-// remoteError is an outcome with the words of the broker that had it.
+// remoteError is one of replyErrors, with the error message from the other broker.
 type remoteError struct {
 	error
 	text string
@@ -169,7 +169,7 @@ func readReply(in *varint.Reader) (r reply) {
 // errUnreachable makes a client look for the leader again.
 var errUnreachable = fmt.Errorf("%w: the leader cannot be reached", partition.ErrNotLeader)
 
-// send makes a call, at most once. It does not block. answer may be nil, and must not block.
+// send sends a call to a broker, at most once and without blocking. answer may be nil, and must not block.
 func (q *Queues) send(to cluster.BrokerID, c call, answer func(reply)) {
 	var taker ordered.Caller
 	if answer == nil {
@@ -211,7 +211,7 @@ func (q *Queues) begin(led cluster.TopicPartition, c call) Pending {
 // call may still have taken effect.
 func (p Pending) Wait(ctx context.Context) error { return p.wait(ctx).err }
 
-// wait gives up when another broker leads the partition, because the called one may be frozen.
+// wait returns the reply. It gives up if the partition's leader changes, because the old leader may be frozen.
 func (p Pending) wait(ctx context.Context) reply {
 	select {
 	case r := <-p.replies:
@@ -237,14 +237,14 @@ func (p Pending) wait(ctx context.Context) reply {
 	}
 }
 
-// caller is this broker, or the stream from another one.
+// caller is the origin of calls: this broker, or a stream from another broker.
 type caller struct {
 	ctx context.Context
 	via uint64
 }
 
-// accept serves a stream. Its end releases the records of the sessions behind it, as the
-// end of their connections would.
+// accept serves another broker's stream. When the stream ends, the records locked by that
+// broker's sessions are released.
 func (q *Queues) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
 	from := &caller{ctx: ctx, via: q.callers.Add(1)}
 	context.AfterFunc(ctx, func() {

@@ -3,12 +3,12 @@
 //
 // It has two sides, which talk only through calls. A call to this broker uses no socket.
 //
-//   - The broker that a client asks keeps its Session. A tap lines up the fetches of one
-//     queue there. The first in line reads this broker's replica, offers the batches to the
-//     queue's owner, and sends those that it acquired. For a bucket topic, that broker may be
+//   - The broker that a client asks keeps its Session. A partitionReader serialises the fetches of one
+//     queue there. The first waiting fetch reads this broker's replica, offers the batches to the
+//     leader, and sends those that it acquired. For a bucket topic, that broker may be
 //     a follower, so only offsets cross zones.
-//   - The partition's leader keeps the owner. It loads and saves the queue on the group's
-//     coordinator, ends locks, writes dead letters, and tells the taps where to read.
+//   - The partition's leader keeps the leaderQueue. It loads and saves the queue on the group's
+//     coordinator, ends locks, writes dead letters, and tells the readers where to read.
 //
 // The coordinator's broker tells a leader of a reset or a deletion, and of the queues that it has inherited.
 //
@@ -23,23 +23,23 @@
 //
 // # Goroutines
 //
-// One that notifies new leaders. One per owner, and another while it has dead letters. One per remote read or release of a tap, one
-// per load, save or append being served, and those of the streams. Close ends them all.
+// One that notifies new leaders. One per leaderQueue, and another while it has dead letters. One per remote read or
+// release of a reader, one per load, save or append being served, and those of the streams. Close ends them all.
 //
 // # Locks
 //
-// The order is Session.mu, Queues.mu, owner.mu, tap.mu. A partition's lock may precede tap.mu.
-// A reply may run under owner.mu, so it only stores a result and signals a channel.
-// No call to a disk runs under these locks, since the metadata's subscriber takes them.
+// The order is Session.mu, Queues.mu, leaderQueue.mu, partitionReader.mu. A partition's lock may precede
+// partitionReader.mu. A reply may run under leaderQueue.mu, so it only stores a result and signals a channel. No call
+// to a disk runs under these locks, since the metadata's subscriber takes them.
 //
 // # Invariants
 //
 //   - V1 An acknowledgement succeeds only after a save with its effect is committed.
 //   - V2 A record is acquired only when its bytes are on this broker's disk.
-//   - V3 An owner has one load, check or save in flight. It repeats a failed one, and never
+//   - V3 A leaderQueue has one load, check or save in flight. It repeats a failed one, and never
 //     rolls back. It delivers nothing while a save is overdue.
-//   - V4 A session gets no record before the owner has confirmed the state epoch for it.
-//   - V5 A record is saved as dying before its dead letter is appended, and is done only after.
+//   - V4 A session gets no record before the leader has confirmed the state epoch for it.
+//   - V5 A record is saved as rejected or exhausted before its dead letter is appended, and is done only after.
 //   - V6 A queue with a start is loaded after each change of leader, whether or not a member fetches.
 //
 // # Errors

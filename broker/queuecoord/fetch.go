@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// checkGrace is the least that a fetch waits for a queue to load. A client may take its
-	// first response as the sign that later records will reach it.
+	// checkGrace is the minimum time that a fetch waits for a queue to load. A client may take
+	// its first response as the sign that later records will reach it.
 	checkGrace = time.Second
-	// remoteGrace is the least that a fetch waits for a remote read, which may find its bytes cached.
+	// remoteGrace is the minimum time that a fetch waits for a remote read, which may find its bytes cached.
 	remoteGrace = 10 * time.Millisecond
 )
 
-// Want is the most that a fetch takes.
+// Want bounds the records and bytes that a share fetch acquires.
 type Want struct {
 	// Records is rounded up to the end of a batch, unless Exact is set.
 	Records int64
@@ -28,7 +28,7 @@ type Want struct {
 	Bytes       int
 	MinOneBatch bool
 
-	accompanied bool // see queue.Offer
+	accompanied bool // the response already has records of another partition
 }
 
 // Records is what a fetch has acquired in one partition. Its holder releases the regions.
@@ -44,7 +44,7 @@ type Part struct {
 	cluster.TopicPartition
 	Records
 	Err error
-	// Traffic is the replica's counter. It is set if there are records.
+	// Traffic counts the replica's bytes in and out. It is set only if records were acquired.
 	Traffic *partition.Traffic
 
 	seat
@@ -58,11 +58,11 @@ type Fetch struct {
 	Deadline time.Time
 	// Draining ends the wait when it is closed.
 	Draining <-chan struct{}
-	// Attempt runs each attempt to acquire. Before that, it may set the Err of parts.
+	// Attempt wraps each attempt to acquire records. It may first set Err on partitions to exclude them.
 	Attempt func(attempt func())
 
 	session *Session
-	wake    chan struct{} // cap 1
+	wake    chan struct{} // capacity 1; wakes the waiting fetch
 }
 
 // Fetch waits until it has acquired records, a part has failed, or the deadline has passed.
@@ -121,7 +121,7 @@ func (f *Fetch) grace() (least time.Duration) {
 	return least
 }
 
-// attempt acquires what it can, and reports whether the fetch is over.
+// attempt acquires the available records, and reports whether the fetch should respond now.
 func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
 	open, backlog := make([]*Part, 0, len(f.Parts)), 0
 	for _, p := range f.Parts {

@@ -28,9 +28,9 @@ const (
 	lettersBytes = 512 << 10
 	// letterBytesMax bounds one dead letter, which must fit a frame.
 	letterBytesMax = bytesMax / 4
-	// recordBytes is more than a record or a header needs besides its content.
+	// recordBytes is an upper bound on the encoding overhead of a record or a header.
 	recordBytes = 32
-	// The pause before another try doubles between these. A new image ends it.
+	// The back-off after a failed dead-letter write doubles between these bounds. A metadata change ends the wait.
 	letterPauseMin = 20 * time.Millisecond
 	letterPauseMax = 5 * time.Second
 )
@@ -45,7 +45,7 @@ func (o *owner) startBurial() {
 	}
 }
 
-// bury writes the dead letters of the runs that are saved as dying (V5).
+// bury writes dead letters for the runs that are saved as rejected or exhausted (V5).
 func (o *owner) bury() {
 	for failures := 0; ; {
 		img, changed := o.q.image()
@@ -90,7 +90,8 @@ func (o *owner) bury() {
 	}
 }
 
-// target returns the topic for a group's dead letters. Its name and its setting stand in for ACLs.
+// target returns the topic for a group's dead letters. In place of ACLs, it checks the topic's
+// name prefix and enable setting.
 func (q *Queues) target(ctx context.Context, img *image.Image, s group.ShareSettings) (*image.Topic, error) {
 	t, ok := img.Topic(s.DeadLetterTopic)
 	switch {
@@ -112,8 +113,8 @@ func (q *Queues) target(ctx context.Context, img *image.Image, s group.ShareSett
 	return t, nil
 }
 
-// writeLetters appends one batch. It halves a batch that the topic refuses, and sends a single
-// refused letter without its record's key and value. After an error, the result is empty.
+// writeLetters appends one batch of dead letters. It halves a batch that the topic refuses, and sends a single refused
+// dead letter without its record's key and value. After an error, the result is empty.
 func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []group.Run) (letters, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, remoteMax)
 	defer cancel()
@@ -154,7 +155,7 @@ func (o *owner) writeLetters(img *image.Image, s group.ShareSettings, runs []gro
 	}
 }
 
-// findDropped tells records from gaps, for a group without a dead-letter topic.
+// findDropped separates dropped records from compaction gaps, for a group without a dead-letter topic.
 func (o *owner) findDropped(runs []group.Run) (letters, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, remoteMax)
 	defer cancel()
@@ -173,20 +174,20 @@ func (o *owner) compacted() bool {
 type letters struct {
 	o     *owner
 	topic string
-	// reads says that the source is read, to copy its records or to find its gaps.
+	// reads says that the source partition is read, to copy its records or to find compaction gaps.
 	reads, copies, needsKeys bool
 	countMax, bytesMax       int
-	batch                    *recordbatch.Builder // nil: no letters are built
-	// covered has the offsets with a letter in the batch, and gaps those that compaction has removed.
+	batch                    *recordbatch.Builder // nil if the group has no dead-letter topic
+	// covered has the offsets with a dead letter in the batch, and gaps those that compaction has removed.
 	covered, gaps []queue.Span
 	decoder       recordbatch.Decoder
-	// records has what is left of the source's batch that ends at read. damaged says that it may lack some.
+	// records is the remainder of the source batch that ends at readEnd. damaged says that some failed to decode.
 	records []recordbatch.Record
 	read    cluster.Offset
 	damaged bool
 }
 
-// fill adds letters until the batch is full. It passes over a run that cannot be read, and
+// fill adds dead letters until the batch is full. It skips a run that cannot be read, and
 // returns the first such error.
 func (l *letters) fill(ctx context.Context, runs []group.Run) (unreadable error) {
 	for _, r := range runs {
@@ -216,7 +217,7 @@ func appendOffset(spans []queue.Span, at cluster.Offset) []queue.Span {
 	return append(spans, queue.Span{First: at, End: at + 1})
 }
 
-// add adds one letter, unless the batch is full.
+// add adds one dead letter, unless the batch is full.
 func (l *letters) add(r group.Run, at cluster.Offset, source recordbatch.Record) bool {
 	headers, size := l.headers(r, at), recordBytes
 	for _, h := range headers {
@@ -225,7 +226,7 @@ func (l *letters) add(r group.Run, at cluster.Offset, source recordbatch.Record)
 	if !l.copies || recordbatch.HeaderBytes+size+len(source.Key)+len(source.Value) > l.bytesMax {
 		source = recordbatch.Record{}
 	}
-	if l.needsKeys && source.Key == nil { // with a null value, the letter would be a tombstone
+	if l.needsKeys && source.Key == nil { // with a null value, the dead letter would be a tombstone
 		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at), append([]byte{}, source.Value...)
 	}
 	size += len(source.Key) + len(source.Value)

@@ -18,8 +18,8 @@ const (
 	notifyPause = time.Second
 )
 
-// Refresh returns once the leaders of some queues have taken in their reset or deletion. A leader
-// that does not answer in time does so at its next save, or within checkInterval.
+// Refresh returns once the leaders of some queues have applied their reset or deletion. A
+// leader that does not answer in time does so at its next save, or within checkInterval.
 func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
 	ctx, cancel := context.WithTimeout(ctx, 2*overdueAfter)
 	defer cancel()
@@ -42,8 +42,8 @@ func (q *Queues) notify(ctx context.Context, k kind, queues []group.StoredQueue)
 	return answered
 }
 
-// notifyNewLeaders has the queues that this broker coordinates loaded after a change of leader,
-// also those without members (V6).
+// notifyNewLeaders tells new partition leaders to load the queues that this broker
+// coordinates, even queues without members (V6).
 func (q *Queues) notifyNewLeaders() {
 	for q.ctx.Err() == nil {
 		img, changed := q.image()
@@ -57,7 +57,8 @@ func (q *Queues) notifyNewLeaders() {
 	}
 }
 
-// queuesToLoad scans this broker's coordinators. complete is false while one cannot be read.
+// queuesToLoad lists the queues coordinated here that their leaders must load. complete is false
+// if a shard was unreadable.
 func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, complete bool) {
 	t, ok := img.Topic(q.cfg.GroupsTopic)
 	if !ok || img.Level() < image.GroupKindsLevel {
@@ -77,8 +78,8 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 	return due, complete
 }
 
-// needsLoad reports whether the leader of an epoch has work on a queue: to cut it where the log
-// has lost records, or to write dead letters. An undecided start waits for a member.
+// needsLoad reports whether the leader of an epoch has work on a queue: to truncate it where the log
+// has lost records, or to write dead letters. A queue without a start offset waits for a member.
 func needsLoad(s group.Queue, epoch cluster.LeaderEpoch) bool {
 	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(dyingRuns(s)) > 0)
 }

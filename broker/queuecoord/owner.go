@@ -17,14 +17,14 @@ import (
 	"strandline/metadata/image"
 )
 
-// owner is a queue on its partition's leader.
+// owner runs one queue on its partition's leader: it serves calls, saves the state and expires locks.
 type owner struct {
 	q       *Queues
 	key     group.QueueKey
 	replica Replica
-	ctx     context.Context // its cause is the answer to the calls that still wait
+	ctx     context.Context // once cancelled, its cause is the error for the calls that still wait
 	stop    context.CancelCauseFunc
-	work    chan struct{} // cap 1; wakes run
+	work    chan struct{} // capacity 1; wakes the queue's goroutine
 
 	mu sync.Mutex
 	// state is nil before the first load.
@@ -46,17 +46,17 @@ type owner struct {
 	next     cluster.Offset
 	turn     uint64
 	timer    *time.Timer
-	due      time.Time // of timer; zero: stopped
-	// dying has the dying runs of the last committed save.
+	due      time.Time // when timer fires; zero if it is stopped
+	// dying has the runs that waited for the dead-letter topic in the last committed save.
 	dying   []group.Run
 	burying bool
 	// stuck is why the last dead letters could not be written, or nil.
 	stuck error
-	// counted has the counts of the states that loads have replaced.
+	// counted sums the counts of earlier in-memory states, which reloads have replaced.
 	counted queue.Counts
 }
 
-// watcher names a tap.
+// watcher identifies a partitionReader that watches a queue.
 type watcher struct {
 	from *caller
 	tap  int64
@@ -68,7 +68,7 @@ type unsaved struct {
 	answer  func(reply)
 }
 
-// serveAsLeader passes a call to the queue's owner, which it starts if the call needs one.
+// serveAsLeader passes a call to the leaderQueue, which it starts if the call needs one.
 func (q *Queues) serveAsLeader(from *caller, c call, answer func(reply)) {
 	q.mu.Lock()
 	o, err := q.owners[c.key], error(nil)
@@ -86,7 +86,7 @@ func (q *Queues) serveAsLeader(from *caller, c call, answer func(reply)) {
 	o.serve(from, c, answer)
 }
 
-// startOwner needs q.mu.
+// startOwner creates a leaderQueue and starts its goroutine. The caller holds q.mu.
 func (q *Queues) startOwner(key group.QueueKey) (*owner, error) {
 	if leader, _ := leaderOf(q.cfg.Watch.Image(), partitionOf(key)); leader != q.cfg.Self {
 		return nil, partition.ErrNotLeader
@@ -150,7 +150,7 @@ func (o *owner) serve(from *caller, c call, answer func(reply)) {
 	answer(r)
 }
 
-// cause is the error of a call to an owner that has ended.
+// cause returns the error for calls that reach a stopped leaderQueue.
 func (o *owner) cause() error {
 	if err := context.Cause(o.ctx); err != nil && !errors.Is(err, context.Canceled) {
 		return err
@@ -158,7 +158,7 @@ func (o *owner) cause() error {
 	return partition.ErrNotLeader
 }
 
-// settle carries out the effects of a change, with o.mu held.
+// settle notifies watchers, schedules a save and resets the timer, as needed. The caller holds o.mu.
 func (o *owner) settle() {
 	next := cluster.NoOffset
 	if o.loaded && o.trouble == nil {
@@ -216,7 +216,7 @@ func (o *owner) forget(from *caller) {
 	}
 }
 
-// follow takes in a new image. A new leader epoch needs a new fence even under the same leader.
+// follow applies new metadata. A new leader epoch forces a reload even if the leader is the same.
 func (o *owner) follow(img *image.Image) {
 	leader, epoch := leaderOf(img, partitionOf(o.key))
 	if leader != o.q.cfg.Self {
@@ -236,7 +236,7 @@ func (o *owner) follow(img *image.Image) {
 	o.settle()
 }
 
-// answerSaved answers the calls that waited for a version up to o.saved, with o.mu held.
+// answerSaved answers the calls that waited for a version up to o.savedVersion, with o.mu held.
 func (o *owner) answerSaved(err error) {
 	o.unsaved = slices.DeleteFunc(o.unsaved, func(u unsaved) bool {
 		if err == nil && u.version > o.saved {
@@ -247,7 +247,7 @@ func (o *owner) answerSaved(err error) {
 	})
 }
 
-// retire removes the owner if it has failed or nothing needs it. It reports whether it did.
+// retire removes the leaderQueue if it has failed or nothing needs it. It reports whether it did.
 func (o *owner) retire() bool {
 	o.q.mu.Lock()
 	defer o.q.mu.Unlock()
@@ -268,13 +268,14 @@ func (o *owner) retire() bool {
 	return true
 }
 
-// needed needs o.mu.
+// needed reports whether the queue has watchers, waiting calls or unfinished work. The caller holds o.mu.
 func (o *owner) needed() bool {
 	return len(o.watchers)+len(o.parked)+len(o.checks) > 0 ||
 		o.state != nil && (o.state.Version() > o.saved || o.state.Dying() || !o.state.Deadline().IsZero())
 }
 
-// resume answers the first checks and serves the parked calls, with o.mu held.
+// resume answers the given number of state epoch checks, and serves the calls that waited for a
+// load. The caller holds o.mu.
 func (o *owner) resume(checks int, err error) {
 	for _, answer := range o.checks[:checks] {
 		answer(reply{err: err})
@@ -286,7 +287,7 @@ func (o *owner) resume(checks int, err error) {
 	}
 }
 
-// counts needs o.mu.
+// counts returns the queue's record counts across reloads. The caller holds o.mu.
 func (o *owner) counts() queue.Counts {
 	counts := o.counted
 	if o.state != nil {

@@ -15,20 +15,20 @@ import (
 	"strandline/internal/disk"
 )
 
-// windowBytes is how much is read at once where batches are small.
+// windowBytes is how much is read at once to find the headers of small batches.
 const windowBytes = 4 << 10
 
-// page is the result of one read, with its batches located. It owns its regions.
+// page is the result of one log read, with the position of each batch. It owns its file regions.
 type page struct {
-	// Span is what the batches and the gaps between them cover.
+	// OffsetRange covers the batches and the gaps between them.
 	queue.Span
 	read      partition.ReadResult
 	committed bool
-	// batches has those that a consumer may read.
+	// batches lists the batches that a consumer may read: no control, empty or aborted ones.
 	batches []located
 }
 
-// located is a batch, with its position in the regions taken together.
+// located is a batch's offset range, and its byte position within a read's concatenated file regions.
 type located struct {
 	queue.Span
 	at, bytes int64
@@ -134,7 +134,7 @@ func (p *page) offer(from cluster.Offset, want Want) queue.Offer {
 	return o
 }
 
-// cut returns the batches that hold the deliveries, with references of their own.
+// cut returns the batches that hold the deliveries, with new references to their file regions.
 func (p *page) cut(deliveries []queue.Delivery) (got Records) {
 	got.Deliveries, got.Tier = deliveries, p.read.Tier
 	var at, bytes int64

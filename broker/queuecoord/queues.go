@@ -21,7 +21,7 @@ import (
 // LimitSessions is the name that LimitHit gets for too many sessions.
 const LimitSessions = "share.sessions"
 
-// Replica is this broker's replica of a partition; *partition.Partition is one.
+// Replica is this broker's replica of a partition; *partition.Partition implements it.
 type Replica interface {
 	Read(req partition.ReadRequest) (partition.ReadResult, error)
 	ReadRemote(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error)
@@ -55,9 +55,9 @@ type Config struct {
 	Self   cluster.BrokerID
 	Watch  Watch
 	Groups Groups
-	// GroupsTopic is the topic of the groups' coordinators.
+	// GroupsTopic is the name of the topic that stores groups: __consumer_offsets.
 	GroupsTopic string
-	// Replica fails with an error of package partition.
+	// Replica returns this broker's replica of a partition, or an error of package partition.
 	Replica func(cluster.TopicPartition) (Replica, error)
 	// Leads reports whether this broker can be sure that no other one leads a partition.
 	Leads func(cluster.TopicPartition) bool
@@ -73,11 +73,11 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Queues is one broker's part in all queues. Its methods may be called from several
-// goroutines at once.
+// Queues holds one broker's share sessions and the queues that it leads. Its methods may
+// be called from several goroutines at once.
 type Queues struct {
 	cfg         Config
-	ctx         context.Context // ends with Close
+	ctx         context.Context // cancelled by Close
 	cancel      context.CancelFunc
 	unsubscribe func()
 	streams     *ordered.Streams
@@ -95,10 +95,10 @@ type Queues struct {
 	limits   sessionLimits
 	taps     map[group.QueueKey]*tap
 	owners   map[group.QueueKey]*owner
-	retired  queue.Counts // of the owners that are gone
+	retired  queue.Counts // summed counts of the leaderQueues that were removed
 }
 
-// New returns Queues that take calls from the mesh.
+// New returns Queues that serve calls from other brokers.
 func New(cfg Config) *Queues {
 	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, taps: map[group.QueueKey]*tap{}, owners: map[group.QueueKey]*owner{}}
 	q.limits = newSessionLimits(cfg.SessionsMax, sessionsBytesMax)
@@ -141,7 +141,7 @@ func (q *Queues) spawn(work func()) bool {
 	return true
 }
 
-// follow passes changes of leaders and settings on.
+// follow passes changes of leaders and settings to the leaderQueues and partitionReaders.
 func (q *Queues) follow(img *image.Image, d *image.Delta) {
 	for _, b := range d.Brokers {
 		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {

@@ -28,25 +28,25 @@ const (
 
 type sessionKey struct{ group, member string }
 
-// Session is one member's state on one broker.
+// Session is one member's share session on this broker.
 type Session struct {
 	q   *Queues
 	key sessionKey
 
 	mu sync.Mutex
-	// epoch is that of the next request.
+	// epoch is the session epoch that the next request must carry.
 	epoch int32
-	// opened counts the replacements. Only the connection of the last one closes the session.
+	// opened counts how often the session was opened. Only the connection that opened it last closes it.
 	opened int
 	detach func() bool
 	closed bool
 	charge charge
 	// incompleteAt is the cluster's number of partitions when Update left out an unknown one, or nil.
 	incompleteAt *int
-	// order has the partitions to fetch, and seats has the same. One that gave records goes to the end.
+	// order lists the keys of slots in fetch order. A partition that returned records moves to the end.
 	order []cluster.TopicPartition
 	seats map[cluster.TopicPartition]*seat
-	// used has the partitions in which the member may hold records, also forgotten ones.
+	// used has the partitions in which the member may hold records, even if they were removed from the session.
 	used map[cluster.TopicPartition]struct{}
 }
 
@@ -106,7 +106,7 @@ func (s *Session) account(conn connection) error {
 	return nil
 }
 
-// reset parts the session from its connection and its partitions, with s.mu held.
+// reset detaches the session from its connection and its partitions, with s.mu held.
 func (s *Session) reset() {
 	if s.detach != nil {
 		s.detach()
@@ -117,7 +117,7 @@ func (s *Session) reset() {
 	s.seats, s.order, s.incompleteAt = map[cluster.TopicPartition]*seat{}, nil, nil
 }
 
-// Continue returns the session of a later request, and counts that request. It fails with
+// Continue looks up an open share session and advances its epoch. It fails with
 // ErrSessionNotFound or ErrSessionEpoch.
 func (q *Queues) Continue(groupID, member string, epoch int32) (*Session, error) {
 	q.mu.Lock()
@@ -203,15 +203,15 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 			}
 		}
 	}
-	if len(s.seats) < most { // a map and a slice keep the room of deleted entries
+	if len(s.seats) < most { // copy both, because a map and a slice keep the memory of deleted entries
 		s.seats, s.order = maps.Collect(maps.All(s.seats)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
 	}
 	return named, s.account(s.charge.conn)
 }
 
-// unknownMax bounds the partitions of a session that this broker does not know. A client names
-// a partition once, and may have heard of it first. If it names more, Continue has it open
-// the session again once the cluster has other partitions.
+// unknownMax bounds a session's partitions that are missing from this broker's metadata,
+// which may lag behind the client's. Further ones are dropped, and the client must reopen
+// the session when the cluster's partition count changes.
 const unknownMax = 64
 
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
@@ -220,10 +220,10 @@ func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) Pendi
 	return s.q.begin(tp, call{kind: kindAcknowledge, key: keyOf(s.key.group, tp), member: s.key.member, acks: acks})
 }
 
-// seat is a partition of a session. Session.mu guards it.
+// seat is a share session's state for one partition. Session.mu guards it.
 type seat struct {
 	tap *tap
-	// checked is set by the reply to the seat's check (V4). tap.mu guards what it points to.
+	// checked becomes true once the leader has confirmed the state epoch (V4). reader.mu guards the bool.
 	checked *bool
 }
 
@@ -234,8 +234,8 @@ func (s *seat) leave() {
 	*s = seat{}
 }
 
-// sit returns a partition's seat with a tap that works. The zero seat stands for a
-// partition that the session no longer has.
+// sit returns a partition's slot with a working reader, or the zero slot if the session no
+// longer has the partition.
 func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,7 +265,8 @@ func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
 	return *at, nil
 }
 
-// served notes that the member has acquired records, or may have.
+// served records that the member may hold records of a partition, and moves the partition to the
+// end of the fetch order.
 func (s *Session) served(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

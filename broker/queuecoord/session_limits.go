@@ -3,7 +3,7 @@ package queuecoord
 const (
 	// sessionsBytesMax bounds the memory of a broker's sessions.
 	sessionsBytesMax = 128 << 20
-	// entryBytes is about the memory of a session, and of each of its partitions with its tap.
+	// entryBytes is about the memory of a session, and of each of its partitions with its reader.
 	entryBytes = 512
 	// connectionShare says that one connection gets a quarter of each limit.
 	connectionShare = 4
@@ -20,7 +20,7 @@ type sessionLimits struct {
 	byConnection map[connection]usage
 }
 
-// charge is what one session counts for. The zero value counts for nothing.
+// charge is what one session counts against the session limits. The zero value counts nothing.
 type charge struct {
 	conn connection
 	usage
@@ -43,7 +43,7 @@ func (l *sessionLimits) replace(old, next charge) bool {
 	return fits
 }
 
-// add returns the new usage of the charge's connection.
+// add adds (sign 1) or removes (sign -1) a charge, and returns its connection's new usage.
 func (l *sessionLimits) add(c charge, sign int) usage {
 	plus := func(u usage) usage { return usage{u.sessions + sign*c.sessions, u.bytes + sign*c.bytes} }
 	own := plus(l.byConnection[c.conn])

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// The pause before a retry doubles from pauseMin to pauseMax. A new image ends it.
+	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
 	pauseMin = 2 * time.Millisecond
 	pauseMax = 200 * time.Millisecond
 	// overdueAfter is how long the coordinator may take before deliveries stop.
 	overdueAfter = time.Second
-	// checkInterval is how long an owner may outlast a reset or deletion of which it was not told.
+	// checkInterval is how often a leader asks the coordinator whether it missed a queue's reset or deletion.
 	checkInterval = 30 * time.Second
 )
 
 var errOverdue = errors.New("the group's coordinator has not answered yet")
 
-// run keeps the stored queue up to date until the owner retires (V3).
+// run keeps the stored queue up to date until the leaderQueue is removed (V3).
 func (o *owner) run() {
 	check := time.NewTicker(checkInterval)
 	defer check.Stop()
@@ -78,8 +78,8 @@ func (o *owner) troubled(err error) {
 	o.settle()
 }
 
-// step makes the call to the coordinator that is due, and reports whether there was one.
-// Each kind of call confirms the state epoch for the checks that came before it (V4).
+// step runs the load, save or check that is due, and reports whether there was one. Each
+// kind of call confirms the state epoch for the checks that came before it (V4).
 func (o *owner) step() (busy bool, err error) {
 	o.mu.Lock()
 	checks, stateEpoch, epoch := len(o.checks), o.header.StateEpoch, o.header.LeaderEpoch
@@ -154,8 +154,8 @@ func dyingRuns(stored group.Queue) []group.Run {
 	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
 }
 
-// load fences earlier leaders and takes the stored queue. If no other leader or reset has changed that
-// since the last load, the queue in memory is newer and keeps its locks.
+// load fences earlier leaders and reads the stored queue. If no other leader or reset has
+// changed it since the last load, the queue in memory is newer and keeps its locks.
 func (o *owner) load() error {
 	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
 	if leader != o.q.cfg.Self {
@@ -194,7 +194,7 @@ func (o *owner) load() error {
 		written = o.header.LeaderEpoch
 	}
 	if written == cluster.NoLeaderEpoch || written > epoch {
-		written = epoch // which ends with the log
+		written = epoch // the current epoch ends at the log end
 	}
 	_, end, err := replica.EpochEnd(epoch, written)
 	if err != nil {
@@ -204,7 +204,7 @@ func (o *owner) load() error {
 	return nil
 }
 
-// install ends a load. From end on, the log may differ from the one that the queue was made for.
+// install puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
 func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

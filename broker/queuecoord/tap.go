@@ -20,15 +20,15 @@ const (
 	// localBytesMax and remoteBytesMax bound one read of each tier.
 	localBytesMax  = 4 << 20
 	remoteBytesMax = 1 << 20
-	// pageLife is how long an unused remote page keeps its files in the cache.
+	// pageLife is how long an unused remote read result keeps its files in the cache.
 	pageLife = 10 * time.Second
 	// remoteMax bounds a remote read.
 	remoteMax = time.Minute
-	// stallMin is the pause of a tap after a read that led nowhere.
+	// stallMin is how long a partitionReader pauses after a read that made no progress.
 	stallMin = 50 * time.Millisecond
 )
 
-// tap is a queue on a broker with sessions that name it. It lasts for one leader.
+// tap serialises this broker's ShareFetch requests for one share partition. A new leader gets a new reader.
 type tap struct {
 	q       *Queues
 	key     group.QueueKey
@@ -36,26 +36,26 @@ type tap struct {
 	leader  cluster.BrokerID
 	replica Replica
 	waiter  partition.Waiter
-	seats   int // Queues.mu guards it
+	seats   int // session slots that use this reader; guarded by Queues.mu
 
 	mu sync.Mutex
-	// err ends the tap. The next fetch makes a new one.
+	// err is set once the reader has failed. The next fetch opens a new reader.
 	err error
-	// next and turn are the owner's latest word.
+	// next is the next deliverable offset, from the leader's reply with the highest sequence.
 	next      cluster.Offset
 	turn      uint64
 	committed bool
-	// line has the fetches that wait, in order. Only those that readers yields may read.
+	// line is in order of arrival. Only those that eligibleFetches yields may read.
 	line []*Fetch
-	// paused is set during a remote read, and for a moment after a read that led nowhere.
+	// paused is set during a remote read, and for a moment after a read that made no progress.
 	paused bool
-	// remote is the result of the last remote read, until a fetch takes it. failure is its error.
+	// remote is the result of the last remote read, until a fetch takes it. remoteErr is its error.
 	remote  *page
 	failure error
 	expiry  *time.Timer
 }
 
-// openTap returns the tap of a queue, for one more seat.
+// openTap returns a queue's shared partitionReader and adds a reference to it.
 func (q *Queues) openTap(key group.QueueKey) (*tap, error) {
 	replica, err := q.cfg.Replica(partitionOf(key))
 	if err != nil {
@@ -79,7 +79,7 @@ func (q *Queues) openTap(key group.QueueKey) (*tap, error) {
 	return t, nil
 }
 
-// close gives up one seat.
+// close drops one reference to the reader. The last one stops it.
 func (t *tap) close() {
 	t.q.mu.Lock()
 	t.seats--
@@ -101,7 +101,7 @@ func (t *tap) failed() error {
 	return t.err
 }
 
-// update makes a change, and wakes the fetches that can go on.
+// update runs change under t.mu, and wakes the fetches that can then proceed.
 func (t *tap) update(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,8 +119,8 @@ func (t *tap) update(change func()) {
 	}
 }
 
-// readers yields the first fetch in line, with t.mu held. It also yields each that waits for
-// fewer bytes than all before it, which would otherwise starve behind them.
+// readers yields the first waiting fetch, and each with a lower MinBytes than all before
+// it, which would otherwise starve. The caller holds t.mu.
 func (t *tap) readers(yield func(*Fetch) bool) {
 	least := math.MaxInt
 	for _, f := range t.line {
@@ -151,7 +151,7 @@ func (t *tap) ready() bool {
 	return !t.paused && t.next != cluster.NoOffset && t.next < end
 }
 
-// hear takes a reply of the owner.
+// hear records the error or the next deliverable offset from a leader's reply.
 func (t *tap) hear(r reply) {
 	t.update(func() {
 		if t.err == nil {
@@ -173,7 +173,7 @@ func (t *tap) follow(img *image.Image) {
 	t.update(func() { t.committed = committed })
 }
 
-// keep replaces the remote page, with t.mu held. The old one is released on another
+// keep replaces the kept remote read, with t.mu held. The old one is released on another
 // goroutine, because that may close a file on a disk that hangs.
 func (t *tap) keep(p *page) {
 	if t.remote != nil {
@@ -209,7 +209,7 @@ func (t *tap) backlog(most int) int {
 	return read.Bytes
 }
 
-// take acquires records for a fetch if it is its turn.
+// take reads and locks records for a fetch, unless an earlier fetch goes first.
 func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
 	t.mu.Lock()
 	if t.err != nil || !t.mayRead(f) || !t.ready() {
@@ -224,7 +224,7 @@ func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
 		p = nil
 	}
 	t.mu.Unlock()
-	// The epoch is taken before the read. The owner refuses an offer from a log that it has cut since.
+	// The epoch is taken before the read. The leader refuses batches from a log that it has truncated since.
 	_, epoch := leaderOf(t.q.cfg.Watch.Image(), partitionOf(t.key))
 	if p == nil && err == nil {
 		if p, err = t.readLocal(req, want.Records); err != nil {
@@ -254,7 +254,8 @@ func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
 	return Records{}, nil
 }
 
-// putBack keeps a remote page that has more to give, so the store is read once and in order.
+// putBack keeps a remote read that has undelivered records, so the store is read once and in
+// order. It releases any other.
 func (t *tap) putBack(p *page) {
 	kept := false
 	t.update(func() {
@@ -267,12 +268,12 @@ func (t *tap) putBack(p *page) {
 	}
 }
 
-// readLocal returns no page if the offset lies in the remote tier. It then starts a read
-// there that outlasts the fetch (V2).
+// readLocal reads the local log. For an offset in the remote tier, it returns nil and
+// starts a background read that outlasts the fetch (V2).
 func (t *tap) readLocal(req partition.ReadRequest, records int64) (*page, error) {
 	read, err := t.replica.Read(req)
 	switch {
-	case errors.Is(err, partition.ErrOffsetOutOfRange): // an empty offer makes the owner look at the log start
+	case errors.Is(err, partition.ErrOffsetOutOfRange): // an acquire without candidates makes the leader check the log start
 		return &page{Span: queue.Span{First: req.Offset, End: req.Offset}}, nil
 	case err != nil:
 		return nil, err
@@ -299,7 +300,7 @@ func (t *tap) readLocal(req partition.ReadRequest, records int64) (*page, error)
 	return nil, nil
 }
 
-// readRemote reads a page within the broker's limit.
+// readRemote reads from the remote tier, within the broker's rate limit.
 func (q *Queues) readRemote(ctx context.Context, replica Replica, req partition.ReadRequest) (*page, error) {
 	turn := q.cfg.RemoteLimit.TakeSlice(int64(req.MaxBytes))
 	if err := turn.Wait(ctx); err != nil {
@@ -313,7 +314,7 @@ func (q *Queues) readRemote(ctx context.Context, replica Replica, req partition.
 	return newPage(req, read, math.MaxInt64)
 }
 
-// readPage reads a page from the tier that has an offset.
+// readPage reads from whichever tier has the requested offset.
 func (q *Queues) readPage(ctx context.Context, replica Replica, req partition.ReadRequest) (*page, error) {
 	read, err := replica.Read(req)
 	if err != nil {

@@ -22,7 +22,7 @@ func (f hungFile) Close() error {
 	return nil
 }
 
-// Owners and the metadata's subscriber wait for a tap's lock.
+// leaderQueues and the metadata's subscriber wait for a partitionReader's lock.
 func TestAHungDiskDoesNotHoldTheLockOfATap(t *testing.T) {
 	for name, tier := range map[string]partition.Tier{"a local page": partition.Local, "a kept remote page": partition.Remote} {
 		synctest.Test(t, func(t *testing.T) {

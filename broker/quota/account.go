@@ -8,7 +8,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// account is the use of one quota, measured in two ways.
+// account tracks the usage of one quota, measured in two ways.
 //
 // The samples give Kafka's rate: their sum over their window. Samples expire, so they
 // forget a request that costs more than a window's quota. The level does not: it rises
@@ -21,8 +21,8 @@ type account struct {
 	level     float64
 }
 
-// workGrace is a quarter of a second of one core. Less work is no debt under any quota, so
-// a tiny quota delays cheap requests as Kafka does.
+// workGrace is a quarter of a second of one core, in percent-seconds. Less CPU time never
+// counts as debt, so a tiny quota delays cheap requests as Kafka does.
 const workGrace = 25
 
 type sample struct {
@@ -48,7 +48,7 @@ func (a *account) add(amount float64) {
 	a.record(amount)
 }
 
-// record adds to the samples alone.
+// record adds usage to the rate samples, but not to the token bucket.
 func (a *account) record(amount float64) {
 	if n := len(a.samples); n == 0 || a.now.Sub(a.samples[n-1].first) >= a.window.Sample {
 		a.samples = append(a.samples, sample{first: a.now})
@@ -57,8 +57,8 @@ func (a *account) record(amount float64) {
 	s.last, s.sum = a.now, s.sum+amount
 }
 
-// room is what the samples allow before the rate exceeds the quota; negative above it.
-// As in Kafka, missing samples count as empty ones, so a new client may send a burst.
+// room is the usage left before the rate exceeds the quota; negative above it. As in
+// Kafka, missing samples count as empty ones, so a new client may send a burst.
 func (a *account) room() float64 {
 	var elapsed time.Duration
 	if len(a.samples) > 0 {
@@ -73,7 +73,7 @@ func (a *account) room() float64 {
 	return room
 }
 
-// debt is the part of the level above one window's quota; negative below it.
+// debt is how far the token bucket's level exceeds one window's quota; negative if it is below.
 func (a *account) debt() float64 { return a.level - a.span()*a.perSecond }
 
 // timeFor is how long the quota takes to pay for an excess, in whole milliseconds.
@@ -99,7 +99,7 @@ func (a *account) delay(k kind, further float64) time.Duration {
 	}
 }
 
-// arrears is how long a connection waits before its first use of the account.
+// arrears is how long a new connection waits for the account's existing debt.
 func (a *account) arrears(k kind) time.Duration {
 	if k == requestTime {
 		return a.delay(k, 0)

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// ErrInDebt means that a new connection's account cannot take a request within holdMax.
+// ErrInDebt means that a new connection would have to wait longer than initialDelayMax for its quota.
 var ErrInDebt = errors.New("the client is too far over its quota")
 
 // holdMax bounds the wait of a new connection's request. It is below the 30 s after
 // which most clients send the request again.
 const holdMax = 25 * time.Second
 
-// A request is charged the CPU time that its Spans measure. Its time on the clock is an
-// estimate of the work that none measures. That time includes waits, such as that of JoinGroup
-// for the other members. So it counts up to workMax, plus workPerByte for each byte.
+// A request is charged the CPU time that its CPUSpans measure. Its wall time estimates the
+// unmeasured work. That time includes waits, such as that of JoinGroup for the other
+// members. So it counts up to estimatedWorkMax, plus estimatedWorkPerByte for each byte.
 const (
 	workMax     = time.Millisecond
 	workPerByte = 20 * time.Nanosecond
@@ -26,17 +26,17 @@ const (
 // Pause waits for a time or until wake is closed. An error ends the connection.
 type Pause func(d time.Duration, wake <-chan struct{}) error
 
-// Client is the state of one connection. Only the connection's reader calls Begin,
-// Mutate, Finish, End and Close. A nil Client has no quotas.
+// Client is the quota state of one connection. Only the connection's reader calls Begin,
+// ChargeMutation, ChargeWork, End and Close. A nil Client has no quotas.
 type Client struct {
 	quotas *Quotas
 	pause  Pause
-	// The request between Begin and Finish. began is zero if there is none.
+	// The request between Begin and ChargeWork. began is zero if there is none.
 	began time.Time
 	bytes int
-	span  Span // of the reader, from Begin to End
-	// slow: the last request outlasted its estimate. A produce request is then measured
-	// even without a quota, so that Usage shows a client that needs one.
+	span  Span // measures the connection's reader from Begin to End
+	// slow: the last request took longer than its estimated work. A produce request is then
+	// measured even without a quota, so that Usage shows a client that needs one.
 	slow bool
 
 	metered atomic.Bool  // a request_percentage applies
@@ -45,11 +45,11 @@ type Client struct {
 	mu        sync.Mutex
 	principal string
 	id        identity
-	rules     *rules // of limits; nil before the first request
+	rules     *rules // the quota snapshot that limits came from; nil before the first request
 	limits    [connections]limit
 	joined    [connections]bool      // the connection has used the limit's account
 	muted     [connections]time.Time // no further request starts before these times
-	held      [connections]time.Time // the present request does not start before these
+	held      [connections]time.Time // by quota kind: the current request does not start before these times
 	history   history
 }
 
@@ -159,7 +159,7 @@ func (c *Client) endSpan() {
 	c.span = Span{}
 }
 
-// addWorkLocked returns the resulting delay. Only the measured part of the work can become a debt.
+// addWorkLocked charges request time and returns the throttle time. Only the measured CPU time can become a debt.
 func (c *Client) addWorkLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
 	c.history.at(now).Work += work
 	c.quotas.with(c.limits[requestTime], now, func(a *account) {
@@ -231,7 +231,7 @@ func (c *Client) Fetch(bytes int) bool {
 
 // Deliver charges records that are sent whatever the quota says, because a share group has
 // locked them. If the account is then in debt, it mutes the connection and returns false.
-// A call with 0 bytes therefore comes before the records are acquired.
+// Call it with 0 bytes to check the quota before acquiring records.
 func (c *Client) Deliver(bytes int) bool {
 	if c == nil {
 		return true
@@ -305,7 +305,7 @@ func (c *Client) muteLocked(k kind, delay time.Duration, now time.Time) {
 	}
 }
 
-// joinLocked holds the connection's first use of an account for the account's arrears.
+// joinLocked delays the connection's first use of an account until the account's debt is repaid.
 func (c *Client) joinLocked(k kind, now time.Time) (wait time.Duration) {
 	if c.limits[k].applies && !c.joined[k] {
 		c.quotas.with(c.limits[k], now, func(a *account) { wait = a.arrears(k) })
@@ -314,8 +314,8 @@ func (c *Client) joinLocked(k kind, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// enterLocked is joinLocked for an account with unbounded debt. If the debt outlasts
-// holdMax, the request fails uncharged, so that its retries do not deepen the debt.
+// enterLocked is joinAccountLocked for an account with unbounded debt. If the debt outlasts
+// initialDelayMax, the request fails uncharged, so that its retries do not deepen the debt.
 func (c *Client) enterLocked(k kind, now time.Time) (time.Time, error) {
 	if c.joinLocked(k, now) <= holdMax {
 		return now, nil
@@ -377,7 +377,7 @@ func (c *Client) resolveLocked(now time.Time) {
 	c.metered.Store(c.limits[requestTime].applies)
 }
 
-// shortenLocked ends the waits for a quota no later than its account now demands.
+// shortenLocked shortens the connection's running delays to what the quota's account now requires.
 func (c *Client) shortenLocked(k kind, now time.Time) {
 	var delay, arrears time.Duration
 	c.quotas.with(c.limits[k], now, func(a *account) { delay, arrears = a.delay(k, 0), a.arrears(k) })

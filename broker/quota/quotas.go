@@ -31,7 +31,7 @@ type Quotas struct {
 	cfg                Config
 	rules              atomic.Pointer[rules]
 	throttled, seconds [len(keys)]prometheus.Counter
-	spans              atomic.Int32 // that hold a thread
+	spans              atomic.Int32 // running CPUSpans, each of which locks an OS thread
 
 	mu       sync.Mutex
 	accounts map[accountKey]*account
@@ -99,7 +99,7 @@ func (q *Quotas) count(k kind, delay time.Duration) {
 	}
 }
 
-// with calls use with the account of a limit, if the limit applies.
+// with runs the callback on a limit's account, if the limit applies.
 func (q *Quotas) with(l limit, now time.Time, use func(*account)) {
 	if !l.applies {
 		return
@@ -136,7 +136,7 @@ func (q *Quotas) accountLocked(key accountKey, now time.Time) *account {
 	return a
 }
 
-// sweepLocked drops the entries that say nothing any more, at most once a slot.
+// sweepLocked drops unused accounts and expired histories, at most once per slotLength.
 func (q *Quotas) sweepLocked(now time.Time) {
 	if now.Sub(q.swept) < slotLength {
 		return

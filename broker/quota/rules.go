@@ -17,7 +17,7 @@ const (
 	connections
 )
 
-// keys are Kafka's names of the kinds.
+// keys are Kafka's configuration keys of the quota kinds.
 var keys = [...]string{
 	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
 }
@@ -39,7 +39,7 @@ func (id identity) short() identity {
 	return identity{cut(id.user), cut(id.clientID)}
 }
 
-// accountKey names an account. The entity's default names stand for a name in owner.
+// accountKey identifies an account. For a default quota, owner has the actual user or client id.
 type accountKey struct {
 	kind   kind
 	entity access.Entity

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Use is kept for slotCount slots. The newest is still filling.
+// Usage is kept in slotCount time slots. The newest is still filling.
 const (
 	slotLength = 10 * time.Second
 	slotCount  = 7
 )
 
-// Use is what a client did.
+// Use counts a client's bytes, requests and request time.
 type Use struct {
 	Produced, Fetched int64 // bytes
 	Requests          int64
@@ -28,9 +28,9 @@ func (u *Use) add(v Use) {
 	u.Work += v.Work
 }
 
-// history is the use of about the last minute.
+// history is a client's usage over about the last minute.
 type history struct {
-	since time.Time // of the first use
+	since time.Time // time of the first use
 	slots [slotCount]struct {
 		number int64
 		use    Use
@@ -74,16 +74,16 @@ func (h *history) total(now time.Time) (sum Use) {
 	return sum
 }
 
-// period is the time that total covers, and at least a second.
+// period returns the time that the history covers, and at least a second.
 func (h *history) period(now time.Time) time.Duration {
 	oldest := time.Unix((slotOf(now)-slotCount+1)*int64(slotLength/time.Second), 0)
 	return max(min(now.Sub(h.since), now.Sub(oldest)), time.Second)
 }
 
-// others stands for the clients that the table of departed clients has no room for.
+// others collects the usage of disconnected clients once their table is full.
 var others = identity{"(others)", "(others)"}
 
-// departLocked moves the connection's history to the table of departed clients.
+// departLocked moves the connection's history to the table of disconnected clients.
 func (c *Client) departLocked(now time.Time) {
 	if c.history.since.IsZero() {
 		return
@@ -110,7 +110,7 @@ func mergeInto(table map[identity]*history, id identity, h *history) {
 type Usage struct {
 	User, ClientID string
 	Connections    int           // open now
-	Period         time.Duration // that Use covers: about a minute, or less for a new client
+	Period         time.Duration // the time that Use covers: about a minute, or less for a new client
 	Use
 }
 

@@ -8,25 +8,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Go has no CPU time per goroutine, but the system has one per thread. So a Span keeps its
-// goroutine on one thread. A waiting Span blocks that thread, which is why their number is
-// bounded. Sockets get only a part, because a client decides how long those wait.
+// Go has no CPU time per goroutine, but the system has one per thread. So a CPUSpan keeps its
+// goroutine on one thread. A waiting CPUSpan blocks that thread, which is why their number is bounded.
+// Socket I/O gets a lower bound, because a client decides how long those wait.
 const (
 	spansMax       = 256
 	socketSpansMax = 64
-	// socketBytesMin is the smallest transfer that is worth a Span.
+	// socketBytesMin is the smallest socket transfer whose CPU time is measured.
 	socketBytesMin = 72 << 10
 )
 
 // Span measures the CPU time of one goroutine, which must also call End. The client's next
-// Finish charges that time. The zero value measures nothing.
+// ChargeWork charges that time. The zero value measures nothing.
 type Span struct {
 	client *Client
 	began  time.Time
-	used   time.Duration // by the thread, at that time
+	used   time.Duration // the thread's CPU time at began
 }
 
-// Work starts a Span if the client has a request_percentage. Any goroutine may call it.
+// Work starts a CPUSpan if the client has a request_percentage. Any goroutine may call it.
 func (c *Client) Work() Span {
 	if c == nil || !c.metered.Load() {
 		return Span{}
@@ -34,7 +34,7 @@ func (c *Client) Work() Span {
 	return c.start(spansMax)
 }
 
-// Transfer is Work for a read or write of the client's socket.
+// Transfer is MeasureWork for a read or write of the client's socket.
 func (c *Client) Transfer(bytes int) Span {
 	if c == nil || bytes < socketBytesMin || !c.metered.Load() {
 		return Span{}
@@ -60,7 +60,7 @@ func (s Span) End() {
 	}
 }
 
-// lap books the time so far, and goes on measuring.
+// lap records the CPU time so far, and goes on measuring.
 func (s *Span) lap() {
 	if s.client == nil {
 		return
@@ -84,7 +84,7 @@ func With(ctx context.Context, c *Client) context.Context {
 }
 
 // Of returns the client of a request's context, or nil. Code that serves the request on
-// another goroutine charges it with Of(ctx).Work().
+// another goroutine charges it with FromContext(ctx).MeasureWork().
 func Of(ctx context.Context) *Client {
 	c, _ := ctx.Value(clientKey{}).(*Client)
 	return c

@@ -14,22 +14,22 @@ import (
 	"strandline/internal/keystore"
 )
 
-// Handler answers requests. api.Handler is the one of the product.
+// Handler answers requests. api.Handler implements it.
 type Handler interface {
-	// Serve writes one response frame to out or returns a Deferred. It does neither if
-	// the request expects no response. q and its buffers are valid until Serve returns.
-	// An error closes the connection.
+	// Serve writes one response frame to out or returns a DeferredResponse. It does neither if
+	// the request expects no response. q and its buffers are valid until Serve returns. An
+	// error closes the connection.
 	Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error)
 }
 
-// Config configures a Server. Zero values take the defaults of Default.
+// Config configures a Server. Zero values take the defaults of DefaultConfig.
 type Config struct {
 	Handler Handler
 	Logger  *slog.Logger
 	Metrics *Metrics
 	// SASL checks the logins of the listeners that ask for one. It may be nil.
 	SASL *sasl.Service
-	// Quotas holds clients to their quotas. Nil: none.
+	// Quotas enforces client quotas. It may be nil.
 	Quotas *quota.Quotas
 
 	// Bind opens a listening socket at host:port. Nil: TCP.
@@ -38,7 +38,7 @@ type Config struct {
 	// its Kafka connections.
 	Share func(name string, l net.Listener) net.Listener
 
-	// Keys holds the stores of the listeners that have TLS. Nil: none has.
+	// Keys holds the key stores of the TLS listeners. It is nil without TLS.
 	Keys *keystore.Set
 
 	// Dirs are the directories of the files that responses are sent from; each
@@ -47,7 +47,7 @@ type Config struct {
 
 	// MaxSockets caps the connections of all listeners, regardless of SetLimits.
 	MaxSockets int
-	// Descriptors lowers that cap while files need the descriptors. Nil: never.
+	// Descriptors lowers MaxSockets while log files need the file descriptors. It may be nil.
 	Descriptors Descriptors
 	// ProtectedListener is exempt from the broker-wide limits of SetLimits.
 	ProtectedListener string

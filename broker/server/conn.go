@@ -37,9 +37,9 @@ var ownReasons = []string{
 // comment says otherwise.
 type conn struct {
 	server  *Server
-	nc      net.Conn // as accepted; any goroutine may close it
+	nc      net.Conn // the accepted socket; any goroutine may close it
 	stream  net.Conn // nc, or TLS over it
-	greeted bool     // bytes have arrived
+	greeted bool     // the client has sent at least one byte
 	ip      string
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -48,10 +48,10 @@ type conn struct {
 	reader  *wire.Reader
 	q       wire.Request // the request that is being started
 	sender  *wire.Sender // used by one goroutine at a time (S3)
-	out     *wire.Out    // answered at once and not yet written
+	out     *wire.Out    // immediate responses that are not written yet
 	queue   queue
 	login   *login        // nil on a listener without SASL
-	paused  time.Duration // how long quotas have delayed q
+	paused  time.Duration // how long quotas have delayed the current request
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -59,7 +59,7 @@ type conn struct {
 	executing atomic.Int32
 	// lastUsed is when the last request arrived, in Unix nanoseconds.
 	lastUsed atomic.Int64
-	// seen and still belong to the reaper.
+	// Only Server.closeIdleLoop uses lastActivity and idleChecks.
 	seen  uint64
 	still int
 
@@ -267,7 +267,7 @@ func (c *conn) flush() error {
 	return c.send(c.out)
 }
 
-// write is the second goroutine: it completes and writes queued responses.
+// write is the connection's writing goroutine. It completes and writes queued responses.
 func (c *conn) write() {
 	for {
 		e, ok := c.queue.head(c.ctx)
@@ -319,7 +319,7 @@ func (c *conn) fail(err error) {
 	c.cancel()
 }
 
-// close ends the connection from outside.
+// close closes the connection and records the reason. Any goroutine may call it.
 func (c *conn) close(reason string) {
 	c.reason.CompareAndSwap(nil, &reason)
 	c.cancel()
@@ -337,8 +337,7 @@ func (c *conn) isDraining() bool {
 	}
 }
 
-// isIdle records one check by the reaper and reports whether the connection has
-// timed out.
+// isIdle records one idle check and reports whether the connection has timed out.
 func (c *conn) isIdle() bool {
 	if n := c.activity.Load(); n != c.seen || c.executing.Load() > 0 {
 		c.seen, c.still = n, 0
@@ -356,7 +355,7 @@ func (c *conn) report(err error) {
 	case err == nil:
 	case isTLS:
 		reason = "tls_" + string(failure.Cause)
-		if failure.Cause != keystore.Closed && !c.isDraining() { // a port check closes at once
+		if failure.Cause != keystore.Closed && !c.isDraining() { // a TCP health check closes at once, which is no failure
 			level = loud
 		}
 	case errors.Is(err, wire.ErrFrameSize):

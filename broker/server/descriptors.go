@@ -5,7 +5,7 @@ import "time"
 const (
 	// spareAfter is how long a connection must be unused before it gives up its descriptor.
 	spareAfter = 2 * time.Second
-	// shareEvery is how often the server looks whether its share of descriptors has changed.
+	// shareEvery is how often the server rechecks how many file descriptors clients may use.
 	shareEvery = time.Second
 )
 

@@ -9,10 +9,10 @@
 //
 // # Goroutines
 //
-// Each listener has a goroutine that accepts. Each connection has a reader, which
-// also writes immediate responses while the queue is empty. The first response
-// that has to wait starts the connection's writer. One reaper closes idle and
-// stalled connections. Server.start starts all of them, and Close waits for them.
+// Each listener has a goroutine that accepts. Each connection has a reader, which also
+// writes immediate responses while the queue is empty. The first response that has to wait
+// starts the connection's writer. One reaper closes idle and stalled connections.
+// Server.spawn starts all of them, and Close waits for them.
 //
 // # Order
 //

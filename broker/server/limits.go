@@ -122,8 +122,8 @@ func (s *Server) closeExcessLocked() {
 	s.closeLeastUsedLocked(len(s.conns)-s.limits.Total.Open, func(c *conn) bool { return c.info.Listener != s.cfg.ProtectedListener })
 }
 
-// closeLeastUsedLocked closes up to excess of the eligible connections. Those that are
-// already closing count.
+// closeLeastUsedLocked closes up to excess of the eligible connections. Connections that
+// are already closing count towards excess.
 func (s *Server) closeLeastUsedLocked(excess int, eligible func(*conn) bool) {
 	if excess <= 0 {
 		return

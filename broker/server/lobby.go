@@ -2,10 +2,10 @@ package server
 
 import "time"
 
-// The share of connections that have not logged in.
+// Limits on unauthenticated connections.
 const (
 	loginTimeout = 10 * time.Second // from the accept, so it includes a TLS handshake
-	lobbyMax     = 1024             // connections of one listener
+	lobbyMax     = 1024             // per listener
 	// lobbyGrace is how long a connection is safe from being closed to make room. Without
 	// it, many real clients that connect at once would push each other out.
 	lobbyGrace = time.Second
@@ -49,7 +49,7 @@ func (s *Server) leaveLocked(c *conn) {
 	}
 }
 
-// admitted takes a connection out of the lobby after its login.
+// admitted removes a connection from the unauthenticated ones after its login.
 func (s *Server) admitted(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,8 +57,8 @@ func (s *Server) admitted(c *conn) {
 	s.room.Broadcast()
 }
 
-// awaitRoomLocked waits once for a change of the room on a listener. Connections without
-// a login cannot keep that room: one of them is closed as soon as its grace is over.
+// awaitRoomLocked waits once for a connection slot on a listener to free up. Unauthenticated
+// connections cannot keep the slots: one is closed as soon as its loginGrace is over.
 func (s *Server) awaitRoomLocked(listener string) {
 	if victim, since := s.victimLocked(listener); victim != nil {
 		if left := lobbyGrace - time.Since(since); left > 0 {
@@ -74,8 +74,8 @@ func (s *Server) awaitRoomLocked(listener string) {
 	s.room.Wait()
 }
 
-// victimLocked returns the oldest connection of the address that has the most in the
-// lobby. It considers other listeners only if the limit in the way is not this one's own.
+// victimLocked returns the oldest unauthenticated connection of the address that has the most. It
+// considers other listeners only if the exhausted limit is not this listener's own.
 func (s *Server) victimLocked(listener string) (victim *conn, since time.Time) {
 	own := !s.listenerHasRoomLocked(listener)
 	type address struct {

@@ -31,7 +31,7 @@ var errNoLogin = errors.New("the client sent a request before its login: this li
 type login struct {
 	*sasl.Session
 	bare  bool // after SaslHandshake v0, tokens are frames without a header
-	large bool // holds one of lobby.large
+	large bool // the connection has taken one of largeFrameSlots
 	early int  // requests before the login
 }
 
@@ -64,7 +64,7 @@ func (c *conn) logIn() error {
 	return nil
 }
 
-// earlyFrame reads a frame within the memory that connections share before a login.
+// earlyFrame reads a frame within the memory limit that unauthenticated connections share.
 func (c *conn) earlyFrame() ([]byte, error) {
 	c.reader.SetBounds(0, min(c.login.Settings().ReceiveBytes, c.server.cfg.MaxRequestBytes))
 	size, err := c.reader.NextSize()
@@ -110,7 +110,7 @@ func (c *conn) guard(q *wire.Request, now time.Time) (taken bool, err error) {
 	case state == sasl.LoggedIn, state == sasl.AwaitsHandshake && q.Key == wire.KeyAPIVersions:
 		return false, nil
 	case state == sasl.Expired:
-		_ = c.flush() // the answers to earlier requests
+		_ = c.flush() // send the responses to earlier requests first
 		c.close(reasonExpired)
 		return true, c.ctx.Err()
 	case q.Key == kmsg.SASLAuthenticate.Int16():
@@ -126,7 +126,7 @@ func (c *conn) saslHandshake(q *wire.Request) error {
 	}
 	var err error
 	if c.login.bare = q.Version == 0; c.login.bare && c.login.Principal() != "" {
-		err = c.login.Fail(c.ctx, sasl.ErrOutOfTurn) // KIP-368 needs version 1
+		err = c.login.Fail(c.ctx, sasl.ErrOutOfTurn) // re-authentication (KIP-368) needs SaslHandshake v1
 	} else {
 		err = c.login.Handshake(c.ctx, req.Mechanism)
 	}
@@ -175,7 +175,7 @@ func (c *conn) answerLogin(q *wire.Request, resp kmsg.Response, failure error) e
 	return nil
 }
 
-// refuse sends what was answered and ends the connection. The audit log has the cause.
+// refuse flushes the pending responses and ends the connection. The audit log has the cause.
 func (c *conn) refuse(cause error) error {
 	_ = c.flush()
 	c.close(reasonLoginFailed)

@@ -96,13 +96,13 @@ func register(reg prometheus.Registerer, c *prometheus.CounterVec) *prometheus.C
 	return c
 }
 
-// DeclareLimit shows a limit with no hits, so that a rate includes its first hit.
+// DeclareLimit exports a limit's counter at zero, so that rate() sees its first hit.
 func (m *Metrics) DeclareLimit(limit string) { m.limits.WithLabelValues(limit) }
 
 // LimitHit counts a hit of a limit.
 func (m *Metrics) LimitHit(limit string) { m.limits.WithLabelValues(limit).Inc() }
 
-// Stats are the bytes of file regions sent.
+// Stats returns the counters of bytes sent from files.
 func (m *Metrics) Stats() *wire.Stats { return &m.stats }
 
 func (m *Metrics) observe(key int16, d time.Duration) {

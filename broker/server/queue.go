@@ -39,11 +39,11 @@ type queue struct {
 	bytes   int
 	fetches int
 	running bool // the writing goroutine exists
-	busy    bool // it is completing the head
+	busy    bool // the writing goroutine is completing the first entry
 	closed  bool
 
-	added   chan struct{} // to the writing goroutine
-	removed chan struct{} // to the reading one
+	added   chan struct{} // wakes the writing goroutine
+	removed chan struct{} // wakes the reading goroutine
 }
 
 func (q *queue) init(maxCount, maxBytes int, limitHit func(string)) {
@@ -67,8 +67,8 @@ func (q *queue) add(e entry) (start bool) {
 	return start
 }
 
-// head waits for an entry and returns it; it stays the head until taken. It
-// returns false when ctx ends.
+// head waits for an entry and returns it; it stays queued until removeHead. It returns
+// false when ctx ends.
 func (q *queue) head(ctx context.Context) (entry, bool) {
 	for {
 		q.mu.Lock()
@@ -116,7 +116,6 @@ func (q *queue) removeHeadLocked() {
 	}
 }
 
-// taken removes the head.
 func (q *queue) taken() {
 	q.mu.Lock()
 	q.removeHeadLocked()

@@ -37,13 +37,13 @@ func (c *conn) awaitQuotas(q *wire.Request) error {
 	})
 }
 
-// send writes responses, at the client's expense.
+// send writes responses, and charges the CPU time to the client's quota.
 func (c *conn) send(out *wire.Out) error {
 	defer c.info.Quota.Transfer(out.Bytes()).End()
 	return c.sender.Send(out)
 }
 
-// pause is the connection's quota.Pause. It first sends the finished responses, which
+// pause is the connection's quota.PauseFunc. It first sends the finished responses, which
 // tell the client its delay.
 func (c *conn) pause(d time.Duration, wake <-chan struct{}) error {
 	if err := c.flush(); err != nil {
@@ -61,7 +61,7 @@ func (c *conn) sleep(d time.Duration, wake <-chan struct{}) error {
 	case <-timer.C:
 	case <-wake:
 	case <-c.server.draining:
-		return os.ErrDeadlineExceeded // as a read does at a stop
+		return os.ErrDeadlineExceeded // the same error that a read gets when the server stops
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}

@@ -62,7 +62,7 @@ type listener struct {
 	net.Listener
 }
 
-// New returns a server that listens nowhere yet.
+// New returns a server without listeners; see Listen.
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg:      cfg.withDefaults(),
@@ -88,7 +88,7 @@ func (s *Server) Add(name string, l net.Listener) {
 	s.listeners = append(s.listeners, &listener{name: name, Listener: l})
 }
 
-// Serve starts to accept. It returns at once.
+// Serve starts to accept connections in the background.
 func (s *Server) Serve() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,8 +106,8 @@ func (s *Server) Serve() error {
 	return nil
 }
 
-// Close stops accepting and lets connections finish their requests in flight. When
-// ctx ends, it aborts the rest. It may be called more than once.
+// Close stops accepting and lets connections finish their requests in flight. When ctx
+// ends, it aborts the remaining connections. It may be called more than once.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	first := !s.closed

@@ -29,7 +29,7 @@ var (
 	ErrConcurrent = errors.New("the previous transaction is still completing")
 	// ErrNotCoordinator: another broker coordinates the transactional id.
 	ErrNotCoordinator = errors.New("not the coordinator of the transactional id")
-	// ErrCoordinatorLoading: this broker is about to coordinate it.
+	// ErrCoordinatorLoading: this broker is about to coordinate the transactional id.
 	ErrCoordinatorLoading = errors.New("the transaction coordinator is loading")
 	// ErrCoordinatorNotAvailable: the coordinator cannot be reached or cannot write.
 	ErrCoordinatorNotAvailable = errors.New("the transaction coordinator is not available")

@@ -25,7 +25,7 @@ func (f Filter) Matches(id string, m Metadata, now time.Time) bool {
 		(f.Pattern == nil || f.Pattern.MatchString(id))
 }
 
-// Listed is one row of a listing.
+// Listed is one transactional id as ListTransactions shows it.
 type Listed struct {
 	ID         string
 	ProducerID cluster.ProducerID

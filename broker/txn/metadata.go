@@ -15,7 +15,7 @@ const Topic = cluster.TransactionsTopic
 // State is the stage of an id's latest transaction. The numbers are Kafka's.
 type State int8
 
-// The states.
+// The states of a transaction.
 const (
 	Empty State = iota
 	Ongoing
@@ -41,7 +41,7 @@ func ParseState(name string) (State, bool) {
 // Completing reports whether the transaction is decided but may lack markers.
 func (s State) Completing() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// Open reports whether the transaction may hold back readers.
+// Open reports whether the transaction may hold back read_committed consumers.
 func (s State) Open() bool { return s == Ongoing || s.Completing() }
 
 // Version2 is the transaction version of KIP-890. Lower ones use the first protocol.
@@ -71,7 +71,7 @@ func comparePartitions(a, b Partition) int {
 
 // Metadata is the state of one transactional id. Methods never modify it.
 type Metadata struct {
-	// Producer is the current instance. In Prepare*, markers carry it.
+	// Producer is the current producer id and epoch. In PrepareCommit and PrepareAbort, the markers carry it.
 	Producer Producer
 	// LastEpoch is the epoch that the current instance had before, which
 	// identifies its retries. It is NoProducerEpoch for a new instance.
@@ -84,7 +84,7 @@ type Metadata struct {
 	Partitions []Partition // sorted
 	Version    int16       // the transaction version of the latest change
 	TimeoutMs  int32
-	StartMs    int64 // of the latest transaction; -1 in Empty
+	StartMs    int64 // start of the latest transaction; -1 in Empty
 	UpdateMs   int64
 }
 

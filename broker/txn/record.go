@@ -49,7 +49,7 @@ func (m Metadata) Value() []byte {
 		State: kmsg.TransactionState(m.State), ClientTransactionVersion: m.Version,
 		TimeoutMillis: m.TimeoutMs, StartTimestamp: m.StartMs, LastUpdateTimestamp: m.UpdateMs,
 	}
-	if m.State != Empty { // Kafka expects null in no other state
+	if m.State != Empty { // Kafka expects a null partition list only in Empty
 		v.Topics = []kmsg.TxnMetadataValueTopic{}
 	}
 	for _, t := range m.Topics() {

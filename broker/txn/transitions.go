@@ -16,7 +16,7 @@ type Env struct {
 	FreshID cluster.ProducerID
 }
 
-// Step is the outcome of a request.
+// Step is the outcome of applying a request to a transactional id.
 type Step struct {
 	// Next is the id's state after the request.
 	Next Metadata
@@ -33,12 +33,12 @@ func (m Metadata) changed(env Env) Step {
 	return Step{Next: m, Changed: true}
 }
 
-// Init starts a new instance of the producer, if p is NoProducer, or gives the
-// current instance a new epoch (KIP-360). An ongoing transaction is aborted
-// first: the step then has ErrConcurrent, and the request must run again.
+// Init starts a new instance of the producer, if p is NoProducer, or gives the current
+// instance a new epoch (KIP-360). An ongoing transaction is aborted first: the result then
+// has ErrConcurrent, and the request must run again.
 func (m Metadata) Init(env Env, p Producer, timeoutMs int32) Step {
 	if !m.Known() {
-		p = NoProducer // its id has expired, so it starts afresh
+		p = NoProducer // the transactional id has expired, so the producer starts afresh
 	}
 	retry := m.State != Ongoing && m.precededBy(p)
 	switch {
@@ -65,7 +65,7 @@ func (m Metadata) Init(env Env, p Producer, timeoutMs int32) Step {
 	return next.changed(env)
 }
 
-// precededBy reports whether p is the current instance before its latest epoch.
+// precededBy reports whether p is the current producer as it was before its latest epoch bump.
 func (m Metadata) precededBy(p Producer) bool {
 	if p.Epoch < 0 || p.Epoch != m.LastEpoch {
 		return false
@@ -95,7 +95,7 @@ func (m Metadata) check(p Producer) error {
 
 // Add adds partitions to the transaction, and begins one if none is ongoing.
 func (m Metadata) Add(env Env, p Producer, version int16, partitions []Partition) Step {
-	if m.State.Completing() { // first, because p may already use NextID
+	if m.State.Completing() { // checked first, because the producer may already use NextID
 		return m.unchanged(ErrConcurrent)
 	}
 	if err := m.check(p); err != nil {
@@ -115,7 +115,7 @@ func sorted(partitions []Partition) []Partition {
 	return slices.Compact(partitions)
 }
 
-// Verify succeeds if p may write to the partitions for which Has is true.
+// Verify succeeds if the producer may write to the transaction's partitions. The caller checks each with Has.
 func (m Metadata) Verify(p Producer) Step {
 	err := m.check(p)
 	if err == nil && m.State.Completing() {
@@ -124,7 +124,7 @@ func (m Metadata) Verify(p Producer) Step {
 	return m.unchanged(err)
 }
 
-// End decides the transaction. A retry succeeds without a change.
+// End commits or aborts the transaction. A retry succeeds without a change.
 func (m Metadata) End(env Env, p Producer, version int16, commit bool) Step {
 	if version >= Version2 {
 		return m.endWithNewEpoch(env, p, commit)
@@ -180,7 +180,7 @@ func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Step {
 func (m Metadata) endAgain(env Env, commit bool) Step {
 	switch {
 	case commit && m.State == CompleteAbort:
-		// The coordinator has aborted it. Clients recover from being fenced, but
+		// The coordinator has aborted the transaction. Clients recover from being fenced, but
 		// treat an invalid state as fatal (KAFKA-20785).
 		return m.unchanged(ErrProducerFenced)
 	case !m.endedWith(commit):
@@ -190,7 +190,7 @@ func (m Metadata) endAgain(env Env, commit bool) Step {
 	case env.FreshID == cluster.NoProducerID:
 		return m.unchanged(ErrNeedProducerID)
 	}
-	return m.rotated(env.FreshID).changed(env) // the timeout took the last epoch
+	return m.rotated(env.FreshID).changed(env) // the timeout's abort used up the last epoch
 }
 
 // Fence aborts an ongoing transaction under a new epoch, so that partitions refuse

@@ -17,9 +17,9 @@ import (
 
 // Limits on a request's waits. After each, the client gets a retriable error.
 const (
-	loadWait   = 500 * time.Millisecond // for a newly led partition to load
-	markerWait = time.Second            // for the previous transaction to complete
-	commitWait = 5 * time.Second        // for the answer, markerWait included
+	loadWait   = 500 * time.Millisecond // wait for a newly led partition to load
+	markerWait = time.Second            // wait for the previous transaction to complete
+	commitWait = 5 * time.Second        // total wait for the result, including markerWait
 )
 
 // transition applies one request to an id's state.
@@ -28,7 +28,7 @@ type transition func(txn.Metadata, txn.Env) txn.Step
 // Phases of a call.
 const (
 	running int32 = iota
-	parked        // waits for the id's markers
+	parked        // the call waits until the previous transaction's markers are written
 	abandoned
 )
 
@@ -38,15 +38,15 @@ type call struct {
 	apply   transition
 	freshID cluster.ProducerID
 	phase   atomic.Int32
-	done    chan txn.Step // cap 1
+	done    chan txn.Step // capacity 1, so the shard never blocks
 }
 
 func newCall(id string, apply transition) *call {
 	return &call{id: id, apply: apply, freshID: cluster.NoProducerID, done: make(chan txn.Step, 1)}
 }
 
-// ask runs a transition on the id's shard and returns the committed state. With
-// an error, it returns txn.Unknown.
+// ask runs a transition on the id's shard and returns the committed state. With an error,
+// it returns txn.UnknownMetadata.
 func (c *Coordinator) ask(ctx context.Context, id string, apply transition) (txn.Metadata, error) {
 	step := c.submit(ctx, newCall(id, apply))
 	if errors.Is(step.Err, txn.ErrNeedProducerID) {
@@ -78,7 +78,7 @@ func (c *Coordinator) submit(ctx context.Context, call *call) txn.Step {
 		return txn.Step{Err: err}
 	}
 	step := call.wait(ctx)
-	// X1. A committed change proves the leadership by itself.
+	// A result without a change needs a leadership check (X1). A committed change proves the leadership.
 	if !step.Changed && !c.cfg.Leads(tp) {
 		return txn.Step{Err: txn.ErrNotCoordinator}
 	}
@@ -95,7 +95,7 @@ func (c *call) wait(ctx context.Context) txn.Step {
 		case <-ctx.Done():
 			return txn.Step{Err: translate(ctx.Err())}
 		case <-time.After(markerWait):
-			if c.phase.CompareAndSwap(parked, abandoned) { // X4
+			if c.phase.CompareAndSwap(parked, abandoned) { // an abandoned call never runs (X4)
 				return txn.Step{Err: txn.ErrConcurrent}
 			}
 		}

@@ -55,8 +55,8 @@ func (s *shard) retry(id string, try func() error) bool {
 	}
 }
 
-// storeComplete appends Complete* and waits for its commit. The parked requests
-// run right behind it, so the next transaction shares its batch and its sync.
+// storeComplete appends CompleteCommit or CompleteAbort and waits for its commit. The requests that
+// waited for it run right behind it, so the next transaction shares its batch and its sync.
 func (s *shard) storeComplete(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
 	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {

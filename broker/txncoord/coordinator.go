@@ -15,7 +15,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// Markers writes a transaction's marker to its partitions; *txnroute.Router is one.
+// Markers writes a transaction's marker to its partitions; *txnroute.Router implements it.
 type Markers interface {
 	// WriteMarkers returns nil once all markers are committed.
 	WriteMarkers(ctx context.Context, m txnroute.Marker, partitions []txn.Partition) error
@@ -25,7 +25,7 @@ type Markers interface {
 const (
 	StepPrepared  = "txn.prepared"  // the decision is committed
 	StepMarked    = "txn.marked"    // all markers are committed
-	StepCompleted = "txn.completed" // Complete* is committed
+	StepCompleted = "txn.completed" // the CompleteCommit or CompleteAbort record is committed
 )
 
 // Config configures a Coordinator.
@@ -41,7 +41,7 @@ type Config struct {
 	Now           func() time.Time   // the wall clock; nil: time.Now
 	Hook          func(step string)  // optional, for tests
 	LimitHit      func(limit string) // optional
-	Logger        *slog.Logger       // nil: none
+	Logger        *slog.Logger       // may be nil
 }
 
 // Coordinator serves the transactional ids of all partitions that this broker

@@ -1,6 +1,6 @@
-// Package txncoord is the transaction coordinator. It runs the rules of
-// package txn on package coordinator, and sends markers through package txnroute.
-// See docs/decisions/0017-transaction-coordinator.md.
+// Package txncoord is the transaction coordinator. It runs the rules of package txn on
+// package coordruntime, and sends markers through package txnroute. See
+// docs/decisions/0017-transaction-coordinator.md.
 //
 // A request reads its id's record from the view and appends the next one. Memory
 // holds only the open transactions, so an idle id costs none.

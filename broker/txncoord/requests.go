@@ -111,7 +111,7 @@ func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn fu
 	return c.whenLoaded(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
 }
 
-// read returns the state under a key.
+// read returns the transactional id's metadata stored under a record key.
 func read(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	e, ok, err := r.Get(key)
 	if err != nil || !ok {

@@ -20,15 +20,15 @@ type shard struct {
 	c         *Coordinator
 	partition int32
 	epoch     cluster.LeaderEpoch
-	ctx       context.Context // ends with Unload
+	ctx       context.Context // cancelled by Unload
 	cancel    context.CancelFunc
 
-	// Only the shard's goroutine uses the rest.
-	open       map[string]openTxn // X3
-	completing int                // of open
+	// Only the shard's goroutine uses the fields below.
+	open       map[string]openTxn // by transactional id; follows the committed records (X3)
+	completing int                // how many open transactions wait for their markers
 	parked     map[string][]*call
-	checkAt    time.Time // of timeouts; zero while no transaction is ongoing
-	sweepAt    time.Time // of expired ids
+	checkAt    time.Time // next check for timeouts; zero while no transaction is ongoing
+	sweepAt    time.Time // next sweep for expired transactional ids
 	sweepFrom  []byte    // the key at which the sweep continues
 }
 
@@ -63,7 +63,7 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	return err
 }
 
-// Unload stops the markers and answers the parked requests.
+// Unload stops writing markers and fails the waiting requests.
 func (s *shard) Unload(err error) {
 	s.cancel()
 	for id := range s.parked {
@@ -90,14 +90,14 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Step {
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {
-			tx.Reserve(txn.GrowthMax) // or the transaction could never end
+			tx.Reserve(txn.GrowthMax) // the larger Prepare* record must fit too, or the transaction could never end
 		}
 	}
 	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.park(c)
 	tx.Then(func(err error) {
 		if err != nil {
 			step = txn.Step{Err: translate(err)}
-			s.failParked(c.id, step.Err) // they may wait for a decision that was not stored
+			s.failParked(c.id, step.Err) // parked calls may wait for a decision that was not stored
 		} else if step.Changed {
 			s.track(now, c.id, step.Next)
 		}
@@ -108,8 +108,8 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Step {
 	return step
 }
 
-// track takes in a committed record. If that begins a transaction, its timeout
-// counts from began.
+// track updates the open transactions from a committed record. If that begins a
+// transaction, its timeout counts from began.
 func (s *shard) track(began time.Time, id string, m txn.Metadata) {
 	o, wasOpen := s.open[id]
 	if wasOpen {
@@ -125,7 +125,7 @@ func (s *shard) track(began time.Time, id string, m txn.Metadata) {
 	s.open[id] = o
 	s.count(o.state, 1)
 	if m.State.Completing() {
-		s.c.completers.Go(func() { s.complete(id, m) }) // X2
+		s.c.completers.Go(func() { s.complete(id, m) }) // markers are sent only once the decision is committed (X2)
 	} else if s.checkAt.IsZero() {
 		s.checkAt = began.Add(s.c.cfg.Transactions.TimeoutCheckEvery)
 	}

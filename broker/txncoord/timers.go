@@ -61,7 +61,7 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 
 func (s *shard) timeOut(now time.Time, tx *coordruntime.Tx, id string, o openTxn) {
 	if s.open[id] != o {
-		return // it has ended since the check
+		return // the transaction has ended since the check
 	}
 	step := s.run(now, tx, newCall(id, txn.Metadata.Fence))
 	if !step.Changed {

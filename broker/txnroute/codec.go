@@ -10,7 +10,7 @@ import (
 	"strandline/internal/varint"
 )
 
-// The kinds of calls. A kind that is not known, gets an empty reply.
+// The kinds of calls between brokers. An unknown kind gets an empty reply.
 const (
 	kindMarkers byte = iota + 1
 	kindVerify
@@ -18,7 +18,7 @@ const (
 
 var (
 	errFailed = errors.New("the broker could not carry out the call")
-	// errPending is no outcome yet: another reply to the call follows.
+	// errPending is an interim result: another reply to the call follows.
 	errPending     = errors.New("the marker is not committed yet")
 	errBusy        = errors.New("the broker is busy with earlier calls")
 	errUnreachable = errors.New("the broker cannot be reached")
@@ -97,7 +97,7 @@ func (c markerCall) appendTo(b []byte) []byte {
 	return b
 }
 
-// partitionBytesMin is the least that a partition takes in a call.
+// partitionBytesMin is the smallest encoded size of a partition in a call.
 const partitionBytesMin = 18
 
 func readMarkerCall(in *varint.Reader) markerCall {
@@ -112,10 +112,10 @@ func readMarkerCall(in *varint.Reader) markerCall {
 	return c
 }
 
-// verifyCall is a Verification with what the caller's image says of it.
+// verifyCall is a Verification with the coordinator epoch and topic ids from the caller's metadata.
 type verifyCall struct {
 	Verification
-	epoch  cluster.LeaderEpoch // of the coordinator
+	epoch  cluster.LeaderEpoch // the coordinator's leader epoch
 	topics []cluster.TopicID   // parallel to Partitions; zero for a topic that is gone
 }
 

@@ -79,29 +79,29 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 type delivery struct {
 	r        *Router
 	marker   Marker
-	answered chan struct{}   // cap 1
+	answered chan struct{}   // capacity 1; signals a reply
 	outdated <-chan struct{} // closed when the image of the last send is outdated
-	caughtUp bool            // a topic that is not in the image was deleted
+	caughtUp bool            // the image has caught up, so a topic missing from it was deleted
 
 	mu      sync.Mutex
 	targets []target
 	fenced  bool
 }
 
-// target is one partition of a delivery.
+// target is one partition that must get the marker.
 type target struct {
 	name txn.Partition
-	// tenure is where the last copy went. The topic id is looked up once, so a new
-	// topic of the same name ends the wait too.
+	// partitionEpoch is where the marker was last sent. The topic id is looked up once, so a
+	// new topic of the same name ends the wait too.
 	tenure
 	last  *parcel // the latest call, or nil; only its reply counts (R2)
 	state error   // why the marker is still missing, or nil
 }
 
-// parcel is one call of a delivery.
+// parcel is one call that carries a marker to the partitions that one broker leads.
 type parcel struct {
 	to      []tenure
-	targets []*target // parallel to to
+	targets []*target // targets[i] belongs to to[i]
 }
 
 func newDelivery(r *Router, m Marker, partitions []txn.Partition) *delivery {
@@ -124,7 +124,7 @@ func (d *delivery) send(ctx context.Context, img *image.Image) {
 	}
 }
 
-// plan sorts the targets that need a copy by their leaders.
+// plan groups the partitions to which the marker must be sent by their leaders.
 func (d *delivery) plan(img *image.Image) map[cluster.BrokerID]*parcel {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,7 +150,7 @@ func (d *delivery) plan(img *image.Image) map[cluster.BrokerID]*parcel {
 	return parcels
 }
 
-// aim updates a target from the image. It returns the broker that needs a copy, or NoBroker.
+// aim updates a target from the image. It returns the broker to send the marker to, or NoBroker.
 func (t *target) aim(img *image.Image, caughtUp bool) cluster.BrokerID {
 	if t.state == nil {
 		return cluster.NoBroker
@@ -174,7 +174,7 @@ func (t *target) aim(img *image.Image, caughtUp bool) cluster.BrokerID {
 	return cluster.NoBroker
 }
 
-// take records a reply.
+// take updates a call's targets from the broker's reply.
 func (d *delivery) take(p *parcel, outcome reply) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -201,8 +201,8 @@ type progress struct {
 	left    int
 	example target
 	fenced  bool
-	unknown bool // one is not in the image
-	refused bool // one needs a retry even if the image stays as it is
+	unknown bool // some target is missing from the metadata image
+	refused bool // some target needs a retry even without a metadata change
 }
 
 func (d *delivery) progress() progress {

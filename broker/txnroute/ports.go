@@ -45,7 +45,7 @@ type Logs interface {
 	AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m Marker) (Ack, error)
 }
 
-// Ack is an append that is not committed yet; *partition.PendingAck is one.
+// Ack is an append that is not committed yet; *partition.PendingAck implements it.
 type Ack interface {
 	Done() <-chan struct{}
 	Err() error

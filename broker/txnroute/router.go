@@ -24,7 +24,7 @@ const (
 	// callsMax bounds the unanswered calls of one stream, and those that a broker
 	// serves. A call above it is refused and tried again.
 	callsMax = 1 << 16
-	// The pause before a retry doubles from pauseMin to pauseMax. A new image ends it.
+	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
 	pauseMin = 2 * time.Millisecond
 	pauseMax = 500 * time.Millisecond
 	// warnEvery is the shortest time between two warnings.
@@ -41,14 +41,14 @@ type Config struct {
 	Logs     Logs
 	Mesh     *peer.Mesh
 	LimitHit func(limit string) // optional
-	Logger   *slog.Logger       // nil: none
+	Logger   *slog.Logger       // may be nil
 }
 
-// Router is one broker's end of the calls. Its methods may be called from several
-// goroutines at once.
+// Router sends and serves one broker's marker and verification calls. Its methods may be
+// called from several goroutines at once.
 type Router struct {
 	cfg         Config
-	ctx         context.Context // ends with Close
+	ctx         context.Context // cancelled by Close
 	cancel      context.CancelFunc
 	unsubscribe func()
 	streams     *ordered.Streams
@@ -65,7 +65,7 @@ type Router struct {
 	newest map[cluster.TopicPartition]cluster.LeaderEpoch
 }
 
-// New returns a router that takes calls from the mesh.
+// New returns a router that serves calls from other brokers.
 func New(cfg Config) *Router {
 	if cfg.LimitHit == nil {
 		cfg.LimitHit = func(string) {}

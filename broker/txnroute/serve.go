@@ -51,7 +51,7 @@ func (r *Router) serveMarkers(ctx context.Context, c markerCall, answer func(rep
 	}
 }
 
-// admit starts the appends of a call if R3 and R4 allow them.
+// admit starts a call's appends, unless they would be out of order (R3) or its coordinator is fenced (R4).
 func (r *Router) admit(ctx context.Context, c markerCall, answer func(reply)) error {
 	_, current := coordinatorOf(r.cfg.Watch.Image(), c.TransactionalID)
 	epoch := cluster.LeaderEpoch(c.CoordinatorEpoch)

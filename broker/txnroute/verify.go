@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// verifyMax bounds the wait for a coordinator's verdict.
+	// verifyMax bounds the wait for a coordinator's reply to a verification.
 	verifyMax = 5 * time.Second
 	// searchMax bounds the retries while a coordinator moves. They spare the client
 	// an error and its back-off.
@@ -71,7 +71,7 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.newest[asked.tp] > asked.epoch { // R4: the successor may have ended the transaction
+	if r.newest[asked.tp] > asked.epoch { // a newer coordinator may have ended the transaction (R4)
 		return all(len(v.Partitions), txn.ErrNotCoordinator)
 	}
 	return outcome

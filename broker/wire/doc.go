@@ -3,10 +3,9 @@
 // shape of a request, and responses made of bytes and file regions. The
 // messages themselves are encoded and decoded by kmsg.
 //
-// Owns: pooled buffers (Buffer), frames read from a stream (Reader), headers
-// (Request), versions (API), bounds on a request's decoding
-// allocations (API.CheckShape), responses (Out) and the way that they reach a socket
-// (Sender, Gate).
+// Owns: pooled buffers (Buffer), frames read from a stream (Reader), headers (Request),
+// versions (API), bounds on a request's decoding allocations (API.CheckShape), responses
+// (Out) and the way that they reach a socket (Sender, DiskReadLimiter).
 //
 // May not touch: topics, partitions, error codes.
 //

@@ -19,17 +19,17 @@ const (
 	headerBytes = 8 // key, version, correlation id
 
 	startAhead = 4 << 10  // read-ahead of a new connection
-	mostAhead  = 68 << 10 // largest frame read together with its successors
+	mostAhead  = 68 << 10 // largest frame that is read through the read-ahead buffer
 	trustBytes = 2<<20 + 64<<10
 )
 
 // RequestBytesMin is the size of the smallest frame that can hold a request.
 const RequestBytesMin = headerBytes
 
-// Reader cuts a stream into frames. Small frames are views of one buffer that is
-// filled with as few reads as possible; a large frame is read straight into a
-// pooled buffer of its own. The memory of a very large one grows with the bytes
-// that have arrived, so that a length alone costs nothing.
+// Reader cuts a stream into frames. Small frames are views of one buffer that is filled
+// with as few reads as possible; a large frame is read straight into a pooled buffer of
+// its own. The memory of a very large one grows with the bytes that have arrived, so that
+// a false length prefix costs little.
 //
 // A Reader is used by one goroutine.
 type Reader struct {
@@ -39,8 +39,8 @@ type Reader struct {
 
 	buf   *Buffer // read-ahead; buf.B has full length
 	r, w  int     // unread part of buf.B
-	ahead int     // how far the next read may go
-	large *Buffer // the frame last returned, where it was a large one
+	ahead int     // current read-ahead limit, in bytes
+	large *Buffer // buffer of the last frame, if it exceeded the read-ahead buffer
 }
 
 // NewReader returns a Reader that refuses frames of more than maxBytes.
@@ -89,7 +89,7 @@ func (f *Reader) Next() ([]byte, error) {
 	return frame, nil
 }
 
-// Buffered tells whether Next would return a whole frame without reading.
+// Buffered reports whether Next would return a whole frame without reading.
 func (f *Reader) Buffered() bool {
 	if f.w-f.r < sizeBytes {
 		return false

@@ -14,12 +14,12 @@ const ColdReadsPerDir = 8
 // holds a thread while it does. Further reads wait for a slot.
 type Gate struct {
 	dirs  []string
-	slots []chan struct{} // one more than dirs: files that are in none of them
+	slots []chan struct{} // a semaphore per directory, and one for files outside all of them
 	full  func()
 }
 
-// NewGate returns a gate with one set of slots per directory. full, if not nil,
-// is called whenever a read has to wait.
+// NewGate returns a limiter with one set of slots per directory. full, if not nil, is
+// called whenever a read has to wait.
 func NewGate(dirs []string, full func()) *Gate {
 	if full == nil {
 		full = func() {}

@@ -10,11 +10,11 @@ type Request struct {
 	Key           int16
 	Version       int16
 	CorrelationID int32
-	// ClientID is a view of the frame; nil where the client sent null.
+	// ClientID points into the frame's buffer. It is nil if the client sent null.
 	ClientID []byte
-	// Body is a view of the frame.
+	// Body points into the frame's buffer.
 	Body []byte
-	// Bytes is the size of the frame, its length excluded.
+	// Bytes is the size of the frame, without its length prefix.
 	Bytes int
 }
 

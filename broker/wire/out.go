@@ -22,7 +22,7 @@ const copyMostBytes = 256 << 10
 // Tier labels where the bytes of a region came from, for Stats.
 type Tier uint8
 
-// Tiers.
+// The storage tiers that a region can come from.
 const (
 	LocalTier Tier = iota
 	RemoteTier
@@ -32,7 +32,7 @@ const (
 // bytes with file regions in between. Handlers append to Buf between Begin and
 // End. An Out is used by one goroutine at a time.
 type Out struct {
-	// Buf holds the encoded bytes; a handler may append to it, no more.
+	// Buf holds the encoded bytes. A handler may only append to it.
 	Buf []byte
 
 	sender  *Sender
@@ -40,10 +40,10 @@ type Out struct {
 	// frame is where the open frame starts in Buf, -1 where none is open;
 	// before is the size of regions placed before it.
 	frame, before int
-	regionBytes   int // of all regions
+	regionBytes   int // total size of regions
 }
 
-// placed is a region to be sent after the first at bytes of Buf.
+// placed is a file region to be sent after Out.Buf[:at].
 type placed struct {
 	at     int
 	region disk.Region
@@ -105,7 +105,7 @@ func (o *Out) Bare(body []byte) {
 	o.Buf = append(binary.BigEndian.AppendUint32(o.Buf, uint32(len(body))), body...)
 }
 
-// Mark is a place in an open frame to come back to.
+// Mark is a position in an unfinished frame, for Rollback.
 type Mark struct{ buf, regions, bytes int }
 
 // Mark returns the present end of the frame.
@@ -123,7 +123,7 @@ func (o *Out) Rollback(m Mark) {
 // Bytes is the size of everything to be written.
 func (o *Out) Bytes() int { return len(o.Buf) + o.regionBytes }
 
-// HasRegions tells whether files are still to be read for this Out.
+// HasRegions reports whether files are still to be read for this Out.
 func (o *Out) HasRegions() bool { return len(o.regions) > 0 }
 
 // Place puts the bytes of a region at the end of Buf and takes over the

@@ -18,7 +18,7 @@ var ErrShortRegion = errors.New("file ended before the region being sent")
 // Path labels how the bytes of a region reached the socket, for Stats.
 type Path uint8
 
-// Paths.
+// The ways in which a region can reach the socket.
 const (
 	SendfilePath Path = iota
 	CopyPath
@@ -42,18 +42,18 @@ const (
 // connection allow it, else by copying. It is used by one goroutine at a time.
 type Sender struct {
 	conn     net.Conn
-	raw      syscall.RawConn // nil: copy
+	raw      syscall.RawConn // nil if sendfile cannot be used
 	gate     *Gate
 	stats    *Stats
 	progress *atomic.Uint64
-	corkOne  bool // cork for a single region too
+	corkOne  bool // set TCP_CORK even for a response with a single region
 
-	// The Out being sent, for step.
+	// The Out being sent and the progress in it, for sendUntilBlocked.
 	out        *Out
 	next       int // region to be sent next
-	sentBytes  int // of Buf
+	sentBytes  int // bytes of out.Buf sent so far
 	sentRegion int64
-	checked    int64 // end of the part of the region known to be resident
+	checked    int64 // the region is known to be in the page cache up to here
 	corked     bool
 	err        error
 	stepFn     func(fd uintptr) bool
@@ -163,8 +163,8 @@ func (s *Sender) copyAll(o *Out) error {
 	return s.write(b[:used])
 }
 
-// readRegion fills b from offset off of the region. A read that may block on the
-// disk takes a gate slot.
+// readRegion fills b from offset off of the region. A read that may block on the disk
+// takes a DiskReadLimiter slot.
 func (s *Sender) readRegion(r disk.Region, b []byte, off int64) error {
 	if !r.Resident && !isResident(r, off, int64(len(b))) {
 		defer s.gate.enter(r)()

@@ -12,8 +12,8 @@ import (
 
 const canSendfile = true
 
-// step runs inside RawConn.Write: it sends as much as the socket takes, and
-// returns false where it has to become writable first.
+// step runs inside RawConn.Write: it sends as much as the socket takes, and returns false
+// if it has to become writable first.
 func (s *Sender) step(fd uintptr) bool {
 	o := s.out
 	if (len(o.regions) > 1 || s.corkOne) && !s.corked {
@@ -42,8 +42,7 @@ func (s *Sender) step(fd uintptr) bool {
 	return true
 }
 
-// sendBytes sends Buf up to end. It returns false where the socket is full or
-// s.err is set.
+// sendBytes sends Buf up to end. It returns false if the socket is full or s.err is set.
 func (s *Sender) sendBytes(fd, end, flags int) bool {
 	for s.sentBytes < end {
 		n, err := unix.SendmsgN(fd, s.out.Buf[s.sentBytes:end], nil, nil, flags|unix.MSG_NOSIGNAL)
@@ -79,7 +78,7 @@ func (s *Sender) sendRegion(fd int, p *placed) bool {
 			s.err = ErrShortRegion
 			return false
 		case errors.Is(err, unix.EIO):
-			// As in readRegion.
+			// This response can no longer carry the error. Record it for the file's next reader.
 			s.err = os.NewSyscallError("sendfile", err)
 			r.Handle.Fail(s.err)
 			return false
@@ -150,8 +149,8 @@ func (s *Sender) sendCopied(fd int, p *placed) bool {
 // noCachestat is set once the kernel has said that it has no cachestat(2).
 var noCachestat atomic.Bool
 
-// isResident tells whether n bytes of the region, from off on, lie in the page
-// cache. Where neither cachestat nor preadv2 can say, they do not.
+// isResident reports whether n bytes of the region, from off on, lie in the page cache. It
+// returns false if neither cachestat nor preadv2 can tell.
 func isResident(r disk.Region, off, n int64) bool {
 	fd, ok := r.Handle.File().Fd()
 	if !ok {

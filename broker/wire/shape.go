@@ -10,7 +10,7 @@ import (
 const (
 	// MaxElements bounds the array elements of a request, all levels together.
 	MaxElements = 1_000_000
-	// MaxTags bounds its tagged fields.
+	// MaxTags bounds the tagged fields of a request.
 	MaxTags = 20_000
 )
 
@@ -18,7 +18,7 @@ const (
 // know how many elements a decoder would make, before it makes them.
 type field struct {
 	kind     fieldKind
-	bytes    int // of fixed
+	bytes    int // size of a fixedField
 	nullable bool
 	min, max int16 // versions that have the field
 	fields   []field
@@ -27,15 +27,15 @@ type field struct {
 type fieldKind uint8
 
 const (
-	fixed   fieldKind = iota
-	text              // string
-	blob              // bytes
-	structs           // array of structs, which end in tags where flexible
-	scalars           // array of single values
-	one               // nullable struct
+	fixed fieldKind = iota
+	text
+	blob
+	structs // in flexible versions, each struct ends in tagged fields
+	scalars
+	one
 )
 
-// Shape is the fields of a request.
+// Shape lists a request's fields, so that CheckShape can bound it before decoding.
 type Shape []field
 
 // ParseShape parses a shape, and panics on a mistake. Words are fields: i8 i16 i32
@@ -122,7 +122,7 @@ type walker struct {
 	cursor
 	version  int16
 	flexible bool
-	left     int // elements that may still come
+	left     int // array elements left before MaxElements
 }
 
 func (w *walker) fields(fields []field, tagged bool) {
@@ -165,7 +165,7 @@ func (w *walker) array(f *field) {
 	}
 }
 
-// length reads a length of either encoding; null is 0.
+// length reads a classic or compact length. It returns 0 for null.
 func (w *walker) length(short bool) int {
 	n := 0
 	switch {

@@ -1,6 +1,6 @@
 package wire
 
-// Keys that code names outside the table of APIs in broker/api.
+// The API keys that are used outside the table of APIs in broker/api.
 const (
 	KeyProduce                 int16 = 0
 	KeyFetch                   int16 = 1
@@ -40,8 +40,8 @@ type API struct {
 // Lowest is the lowest version that is decoded.
 func (a *API) Lowest() int16 { return a.Min - a.Older }
 
-// Advertised is the lowest version that clients are told of, with the older
-// ones or without.
+// Advertised returns the minimum version for ApiVersions. older includes the versions of
+// compat.legacy.clients.
 func (a *API) Advertised(older bool) int16 {
 	if older {
 		return min(a.AdvertisedMin, a.Lowest())
@@ -49,7 +49,7 @@ func (a *API) Advertised(older bool) int16 {
 	return a.AdvertisedMin
 }
 
-// IsFlexible tells whether the version has tagged fields.
+// IsFlexible reports whether the version has tagged fields.
 func (a *API) IsFlexible(version int16) bool { return version >= a.Flexible }
 
 // Fetch is the one API that is served on two paths: to clients and to followers.

@@ -7,20 +7,20 @@ import (
 	"strandline/broker/group"
 )
 
-// Member is a member as it goes from a group of one protocol to one of the other
-// (KIP-848). Slices are shared: not to be changed.
+// Member carries a member through a migration between the classic and KIP-848 protocols.
+// Its slices are shared and read-only.
 type Member struct {
 	MemberID         string
 	InstanceID       string
 	Client           group.Client
 	RebalanceTimeout time.Duration
 	SessionTimeout   time.Duration
-	// Protocols by preference.
+	// Protocols are in order of preference.
 	Protocols  []group.Protocol
 	Assignment []byte
 }
 
-// Metadata are those for a protocol; nil where the member does not have it.
+// Metadata returns the member's metadata for a protocol, or nil if it does not support it.
 func (m Member) Metadata(protocol string) []byte {
 	return (&member{protocols: m.Protocols}).metadata(protocol)
 }
@@ -38,8 +38,8 @@ func (g *Group) Members() []Member {
 	return list
 }
 
-// CheckUpgrade says whether the group can become a KIP-848 one of at most maxSize
-// members: it is empty, or has consumers. The error is ErrGroupIDNotFound.
+// CheckUpgrade reports whether the group can become a KIP-848 one of at most maxSize members: it must
+// be empty or have the consumer protocol type. The error is ErrGroupIDNotFound.
 func (g *Group) CheckUpgrade(maxSize int) error {
 	switch {
 	case g.state == group.Dead:
@@ -69,11 +69,10 @@ func (g *Group) Upgrade(now time.Time) group.Effects {
 	return ev.Effects
 }
 
-// Downgrade is the Stable group of consumers that a KIP-848 group becomes, with
-// its epoch as generation. Once the members have agreed on a protocol, assign
-// returns each member's assignment. The caller appends Record, and Rebalance
-// where the members are to join again. Errors: ErrInconsistentProtocol, those of
-// assign.
+// Downgrade builds the Stable classic group that a KIP-848 group becomes, with its epoch
+// as generation. Once the members have agreed on a protocol, assign returns each member's
+// assignment. The caller appends Record, and calls Rebalance if the members must rejoin.
+// Errors: ErrInconsistentProtocol, those of assign.
 func Downgrade(cfg Config, id string, now time.Time, generation int32, members []Member, assign func(m Member, protocol string) ([]byte, error)) (*Group, error) {
 	g := New(cfg, id, now)
 	for _, o := range members {
@@ -101,7 +100,7 @@ func Downgrade(cfg Config, id string, now time.Time, generation int32, members [
 	return g, nil
 }
 
-// Rebalance has all members join again.
+// Rebalance makes all members rejoin.
 func (g *Group) Rebalance(now time.Time) group.Effects {
 	ev := &event{now: now}
 	if len(g.members) > 0 && g.state != group.Dead {

@@ -20,22 +20,22 @@ type Config struct {
 	Offsets group.OffsetConfig
 }
 
-// newMemberJoinTimeout is how long the join of a new member may wait: it cannot
-// send heartbeats, so that nothing else tells whether it is still there.
+// newMemberJoinTimeout bounds the wait of a new member's join. The member cannot send
+// heartbeats yet, so nothing else detects its death.
 const newMemberJoinTimeout = 5 * time.Minute
 
-// minJoinRetry keeps a group that waits for members with no rebalance timeout
-// from trying all the time.
+// minJoinRetry is the shortest join timer, so that a group with a rebalance timeout of 0
+// does not spin.
 const minJoinRetry = time.Second
 
-// Group is one group.
+// Group is the state machine of one classic group.
 type Group struct {
 	cfg Config
 	id  string
 
 	state    group.State
 	previous group.State
-	// stateTime is since when; zero: the log's record is too old to say.
+	// stateTime is when the group entered its state; zero if its record's version lacks that time.
 	stateTime time.Time
 
 	// protocolType is "" in a group that never had members: a simple one.
@@ -51,16 +51,16 @@ type Group struct {
 	// pending are sessions of clients that were told a member id and have not
 	// joined with it.
 	pending map[string]*session
-	// supporters counts the members that have a protocol.
+	// supporters counts, by protocol name, the members that support it.
 	supporters map[string]int
-	joining    int // members whose join waits
+	joining    int // number of members with a waiting JoinGroup
 	unsynced   int // members that have joined and not synced
 
 	topics      map[string]struct{} // the members' subscriptions
 	topicsKnown bool
 
-	newMember bool // one came during the initial rebalance
-	recorded  bool // the log knows the group
+	newMember bool // a member joined during the initial rebalance delay
+	recorded  bool // the group has a record in the log
 
 	sessions sessions
 	join     joinTimer
@@ -85,19 +85,19 @@ func (g *Group) ID() string { return g.id }
 // State is the state of the group.
 func (g *Group) State() group.State { return g.state }
 
-// Generation counts the rounds of members joining; 0: there was none.
+// Generation returns the generation id, which is 0 before the first rebalance.
 func (g *Group) Generation() int32 { return g.generation }
 
 // Protocol is the protocol of this generation, or "".
 func (g *Group) Protocol() string { return g.protocol }
 
-// Idle: Load would bring back all there is, so that the caller may forget the
-// group. A group that the log does not know is forgotten for good.
+// Idle: reports whether Load could restore the whole state, so that the caller may drop
+// the group from memory. A group without a record is then gone for good.
 func (g *Group) Idle() bool {
 	return g.state == group.Dead || g.state == group.Empty && len(g.pending) == 0
 }
 
-// Parked are the requests that have no answer yet.
+// Parked returns the tokens of the joins and syncs that have no response yet.
 func (g *Group) Parked() []group.Token {
 	var tokens []group.Token
 	for _, m := range g.members {
@@ -131,7 +131,7 @@ func (g *Group) Describe() group.Description {
 	return d
 }
 
-// transition keeps the time as the log does: to the millisecond.
+// transition changes the group's state. It truncates the time to milliseconds, as the log does.
 func (g *Group) transition(now time.Time, to group.State) {
 	g.previous, g.state, g.stateTime = g.state, to, time.UnixMilli(now.UnixMilli())
 }

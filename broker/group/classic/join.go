@@ -6,11 +6,10 @@ import (
 	"strandline/broker/group"
 )
 
-// Join lets a client in, or a member join again. The answer waits until all have
-// joined, and is ErrMemberIDRequired, ErrInvalidSessionTimeout,
-// ErrInconsistentProtocol, ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance,
-// ErrRebalanceInProgress (another join of the member came) or
-// ErrCoordinatorNotAvailable (the group is dead) where that is not to be.
+// Join handles a JoinGroup. The response waits until all members have joined. Errors:
+// ErrMemberIDRequired, ErrInvalidSessionTimeout, ErrInconsistentProtocol, ErrGroupMaxSize,
+// ErrUnknownMember, ErrFencedInstance, ErrRebalanceInProgress (a later join replaced this
+// one), ErrCoordinatorNotAvailable (the group is dead).
 func (g *Group) Join(now time.Time, req group.JoinRequest) group.Effects {
 	ev := &event{now: now}
 	req.Protocols = group.DistinctProtocols(req.Protocols)
@@ -42,8 +41,8 @@ func (g *Group) handleJoin(ev *event, req group.JoinRequest) {
 	}
 }
 
-// hasRoom for the member. While members join, those that have count: so that the
-// last ones lose where the limit was lowered.
+// hasRoom reports whether the member fits group.max.size. During a rebalance only joined
+// members count, so the last to join are refused if the limit was lowered.
 func (g *Group) hasRoom(memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
@@ -56,7 +55,7 @@ func (g *Group) hasRoom(memberID string) bool {
 	}
 }
 
-// turnAway forgets a member or client for which there is no room.
+// turnAway removes a member or pending member that exceeds group.max.size.
 func (g *Group) turnAway(ev *event, memberID string) {
 	if m := g.byID[memberID]; m != nil {
 		g.remove(ev, m)
@@ -76,7 +75,7 @@ func (g *Group) forgetPending(memberID string) bool {
 	return true
 }
 
-// joinNew is for a client without a member id.
+// joinNew handles the join of a client without a member id.
 func (g *Group) joinNew(ev *event, req group.JoinRequest) {
 	id := req.NewMemberID
 	if id == "" || g.byID[id] != nil || g.pending[id] != nil {
@@ -96,7 +95,6 @@ func (g *Group) joinNew(ev *event, req group.JoinRequest) {
 	}
 }
 
-// admit makes the client a member.
 func (g *Group) admit(ev *event, id string, req group.JoinRequest) {
 	m := &member{
 		id: id, instance: req.InstanceID, client: req.Client,
@@ -112,7 +110,7 @@ func (g *Group) admit(ev *event, id string, req group.JoinRequest) {
 	g.rebalance(ev)
 }
 
-// joinAgain is for a client that says it is a member.
+// joinAgain handles the join of a client that has a member id.
 func (g *Group) joinAgain(ev *event, req group.JoinRequest) {
 	m, err := g.check(req.MemberID, req.InstanceID)
 	if err != nil {
@@ -127,16 +125,16 @@ func (g *Group) joinAgain(ev *event, req group.JoinRequest) {
 		g.update(ev, m, req)
 		g.prepare(ev)
 	case g.state == group.Stable && g.leader == m.id:
-		// The leader may know of changes that no member's metadata show.
+		// The leader's join always rebalances: it may know of changes that no member's metadata shows.
 		g.update(ev, m, req)
 		g.prepare(ev)
 	default:
-		// Nothing changes: the answer may just have been lost.
+		// Nothing has changed, so repeat the response, which may have been lost.
 		ev.reply(group.Reply{Token: req.Token, Join: g.joinResponse(m)})
 	}
 }
 
-// joinResponse is how the generation looks to m.
+// joinResponse builds m's JoinGroup response for the current generation.
 func (g *Group) joinResponse(m *member) *group.JoinResponse {
 	r := &group.JoinResponse{
 		MemberID: m.id, Generation: g.generation,

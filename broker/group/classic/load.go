@@ -7,7 +7,7 @@ import (
 	"strandline/broker/group"
 )
 
-// Record is the record of the group as it is, for a Stable or Empty one.
+// Record encodes the group's metadata record. The group must be Stable or Empty.
 func (g *Group) Record() group.Record {
 	m := group.Metadata{
 		ProtocolType: g.protocolType, Generation: g.generation,
@@ -23,10 +23,9 @@ func (g *Group) Record() group.Record {
 	return group.MetadataRecord(g.id, m)
 }
 
-// Load is the group that the records of it make: of those, the last one about the
-// group itself; a simple group where there is none. Members have a whole session
-// before them, and where they are more than the group may have, they are to join
-// again. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
+// Load rebuilds a group from its last metadata record, or returns a simple group if there
+// is none. Members get a full session timeout, and must rejoin if they exceed the size
+// limit. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
 func Load(cfg Config, id string, now time.Time, records []group.Record) (*Group, error) {
 	g := New(cfg, id, now)
 	var value []byte

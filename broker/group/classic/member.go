@@ -16,22 +16,22 @@ type waiting struct {
 
 type member struct {
 	id       string
-	instance string // "": a dynamic member
+	instance string // group.instance.id; "" for a dynamic member
 	client   group.Client
 
 	rebalanceTimeout time.Duration
 	sessionTimeout   time.Duration
-	protocols        []group.Protocol // by preference, each once
+	protocols        []group.Protocol // in order of preference, without duplicates
 	assignment       []byte
 
 	join, sync waiting
-	// isNew until its first join is answered: it cannot send heartbeats before.
+	// isNew is true until the member's first join is answered. It cannot send heartbeats before that.
 	isNew    bool
 	unsynced bool
 	session  *session
 }
 
-// metadata are those for a protocol; nil where the member does not have it.
+// metadata returns the member's metadata for a protocol, or nil if it does not support it.
 func (m *member) metadata(protocol string) []byte {
 	if i := slices.IndexFunc(m.protocols, func(p group.Protocol) bool { return p.Name == protocol }); i >= 0 {
 		return m.protocols[i].Metadata
@@ -46,10 +46,10 @@ func (m *member) same(protocols []group.Protocol) bool {
 	})
 }
 
-// excused from heartbeats: it waits for an answer, and will come again.
+// excused reports whether an established member waits for a join or sync response, so its session must not expire.
 func (m *member) excused() bool { return !m.isNew && (m.join.waits || m.sync.waits) }
 
-// add makes m a member, the leader where there is none.
+// add adds m to the group, as its leader if it has none.
 func (g *Group) add(m *member, protocolType string) {
 	if len(g.members) == 0 {
 		g.protocolType = protocolType
@@ -126,7 +126,7 @@ func (g *Group) answerSync(ev *event, m *member, r group.Reply) bool {
 	return true
 }
 
-// synced: nothing is to be heard of m in this generation any more.
+// synced: stops expecting a SyncGroup from m in this generation.
 func (g *Group) synced(m *member) {
 	if m.unsynced {
 		m.unsynced = false
@@ -154,8 +154,8 @@ func (g *Group) supports(protocolType string, protocols []group.Protocol) bool {
 	})
 }
 
-// vote chooses among the protocols that all members have the one that most
-// prefer; of equals, the one that was voted for first. "" with no members.
+// vote returns the protocol that most members prefer, among those that all support. The
+// first vote breaks a tie. It returns "" for an empty group.
 func (g *Group) vote() string {
 	votes, best := map[string]int{}, 0
 	chosen := ""

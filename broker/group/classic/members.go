@@ -6,10 +6,10 @@ import (
 	"strandline/broker/group"
 )
 
-// Sync gives a member its assignment. The answer waits until the leader has
-// assigned; the leader's own makes the generation durable. Errors:
-// ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
-// ErrInconsistentProtocol, ErrRebalanceInProgress, ErrCoordinatorNotAvailable.
+// Sync gives a member its assignment. The answer waits until the leader has assigned; the
+// leader's sync makes the generation durable. Errors: ErrUnknownMember, ErrFencedInstance,
+// ErrIllegalGeneration, ErrInconsistentProtocol, ErrRebalanceInProgress,
+// ErrCoordinatorNotAvailable.
 func (g *Group) Sync(now time.Time, req group.SyncRequest) group.Effects {
 	ev := &event{now: now}
 	m, err := g.checkSync(req)
@@ -50,10 +50,9 @@ func (g *Group) checkSync(req group.SyncRequest) (*member, error) {
 	return m, nil
 }
 
-// differs: both are said, and are not the same.
 func differs(a, b string) bool { return a != "" && b != "" && a != b }
 
-// assign ends the rebalance.
+// assign stores the leader's assignments and completes the rebalance.
 func (g *Group) assign(ev *event, assignments []group.Assignment) {
 	for _, m := range g.members {
 		m.assignment = nil
@@ -74,9 +73,8 @@ func (g *Group) syncResponse(m *member) *group.SyncResponse {
 	return &group.SyncResponse{ProtocolType: g.protocolType, Protocol: g.protocol, Assignment: m.assignment}
 }
 
-// Heartbeat keeps a member's session. Errors: ErrRebalanceInProgress (join
-// again), ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
-// ErrCoordinatorNotAvailable.
+// Heartbeat renews a member's session. Errors: ErrRebalanceInProgress (join again),
+// ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrCoordinatorNotAvailable.
 func (g *Group) Heartbeat(now time.Time, req group.HeartbeatRequest) group.Effects {
 	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: g.heartbeat(now, req)}}}
 }
@@ -99,9 +97,8 @@ func (g *Group) heartbeat(now time.Time, req group.HeartbeatRequest) error {
 	return nil
 }
 
-// Leave takes members out, at once and with one rebalance for all. Errors of the
-// request: ErrCoordinatorNotAvailable; of a member: ErrUnknownMember,
-// ErrFencedInstance.
+// Leave removes members at once and with one rebalance for all. Errors of the request:
+// ErrCoordinatorNotAvailable; of a member: ErrUnknownMember, ErrFencedInstance.
 func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 	ev := &event{now: now}
 	if g.state == group.Dead {

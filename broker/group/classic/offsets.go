@@ -8,7 +8,7 @@ import (
 
 var _ group.Rules = (*Group)(nil)
 
-// Commit takes offsets, and the member that sends them is heard from.
+// Commit commits offsets, and renews the committing member's session.
 func (g *Group) Commit(now time.Time, req group.CommitRequest) group.Effects {
 	fx := group.CommitOffsets(now, g.cfg.Offsets, g.id, g, req)
 	if m := g.byID[req.MemberID]; m != nil && !req.Transactional && len(fx.Replies) > 0 && fx.Replies[0].Err == nil {
@@ -17,8 +17,7 @@ func (g *Group) Commit(now time.Time, req group.CommitRequest) group.Effects {
 	return fx
 }
 
-// CheckCommit implements group.Rules. A client that is no member may commit
-// while there are none.
+// CheckCommit implements group.OffsetRules. A non-member may commit only while the group is empty.
 func (g *Group) CheckCommit(req group.CommitRequest) error {
 	switch {
 	case g.state == group.Dead:
@@ -41,7 +40,7 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 	return nil
 }
 
-// CheckOffsetDelete implements group.Rules. It refuses while the members'
+// CheckOffsetDelete implements group.OffsetRules. It refuses while the members'
 // subscriptions are unknown.
 func (g *Group) CheckOffsetDelete() error {
 	switch {
@@ -53,7 +52,7 @@ func (g *Group) CheckOffsetDelete() error {
 	return nil
 }
 
-// CheckDelete implements group.Rules.
+// CheckDelete implements group.OffsetRules.
 func (g *Group) CheckDelete() error {
 	switch g.state {
 	case group.Dead:
@@ -64,8 +63,8 @@ func (g *Group) CheckDelete() error {
 	return group.ErrNonEmptyGroup
 }
 
-// Subscribed implements group.Rules: a consumer group whose subscriptions cannot
-// be read may read anything.
+// Subscribed implements group.OffsetRules: if a consumer group's subscriptions cannot be
+// decoded, every topic counts as subscribed.
 func (g *Group) Subscribed(topic string) bool {
 	if !g.topicsKnown {
 		return g.protocolType == group.ConsumerProtocol
@@ -74,10 +73,9 @@ func (g *Group) Subscribed(topic string) bool {
 	return ok
 }
 
-// Expiry implements group.Rules: a group that had members keeps its offsets while
-// they are there and for the retention after (KIP-211). Offsets of topics that a
-// stable consumer group does not read, and those of a simple group, count from
-// their commit.
+// Expiry implements group.OffsetRules: a group that had members keeps its offsets while
+// they are there and for the retention after (KIP-211). Offsets of topics that a stable
+// consumer group does not read, and those of a simple group, count from their commit.
 func (g *Group) Expiry() (group.Expiry, bool) {
 	switch {
 	case g.protocolType == "":

@@ -7,12 +7,12 @@ import (
 	"strandline/broker/group"
 )
 
-// rebalancing may begin in these states.
+// canRebalance reports whether the group's state allows a rebalance to begin.
 func (g *Group) canRebalance() bool {
 	return g.state == group.Stable || g.state == group.CompletingRebalance || g.state == group.Empty
 }
 
-// rebalance begins one, or goes on with the one that runs.
+// rebalance starts a rebalance, or continues the running one.
 func (g *Group) rebalance(ev *event) {
 	if g.canRebalance() {
 		g.prepare(ev)
@@ -21,7 +21,7 @@ func (g *Group) rebalance(ev *event) {
 	}
 }
 
-// prepare asks all members to join again.
+// prepare enters PreparingRebalance, in which all members must rejoin.
 func (g *Group) prepare(ev *event) {
 	if g.state == group.CompletingRebalance {
 		for _, m := range g.members {
@@ -43,7 +43,7 @@ func (g *Group) prepare(ev *event) {
 	}
 }
 
-// rebalanceTimeout is the longest of the members.
+// rebalanceTimeout returns the longest rebalance timeout of the members.
 func (g *Group) rebalanceTimeout() time.Duration {
 	longest := time.Duration(0)
 	for _, m := range g.members {
@@ -62,7 +62,7 @@ func (g *Group) maybeJoined(ev *event) {
 	}
 }
 
-// afterLoss goes on without a member that is gone.
+// afterLoss starts a rebalance, or continues the running one without the removed member.
 func (g *Group) afterLoss(ev *event) {
 	if g.state == group.Stable || g.state == group.CompletingRebalance {
 		g.prepare(ev)
@@ -71,16 +71,16 @@ func (g *Group) afterLoss(ev *event) {
 	}
 }
 
-// joinedAfterLoss ends the phase of joining where all that was missing is gone,
-// an empty group's first one too.
+// joinedAfterLoss ends the join phase if all remaining members have joined, even during
+// the initial delay.
 func (g *Group) joinedAfterLoss(ev *event) {
 	if g.state == group.PreparingRebalance && g.allJoined() {
 		g.joined(ev)
 	}
 }
 
-// joinTimeout ends the phase of joining, or makes the first one of an empty
-// group longer while members still come.
+// joinTimeout ends the join phase, or extends the initial rebalance delay while new
+// members still arrive.
 func (g *Group) joinTimeout(ev *event) {
 	if g.join.initial && g.newMember && g.join.remaining > 0 {
 		g.newMember = false
@@ -91,8 +91,8 @@ func (g *Group) joinTimeout(ev *event) {
 	g.joined(ev)
 }
 
-// joined begins the next generation, of those that have joined: dynamic members
-// that have not are gone, static ones are waited for until they have to sync.
+// joined begins the next generation. Dynamic members that have not rejoined are removed.
+// Static ones stay until their sync deadline.
 func (g *Group) joined(ev *event) {
 	g.join, g.newMember = joinTimer{}, false
 	for _, m := range slices.Clone(g.members) {
@@ -123,7 +123,7 @@ func (g *Group) joined(ev *event) {
 	g.syncBy = ev.now.Add(g.rebalanceTimeout())
 }
 
-// electJoined has a member lead that has joined; the leader stays if it is one.
+// electJoined picks a leader among the members that have rejoined, preferring the current leader.
 func (g *Group) electJoined() bool {
 	if leader := g.byID[g.leader]; leader == nil || leader.join.waits {
 		return leader != nil
@@ -135,7 +135,7 @@ func (g *Group) electJoined() bool {
 	return i >= 0
 }
 
-// endSyncs: no sync is waited for any more.
+// endSyncs: stops waiting for any member's SyncGroup.
 func (g *Group) endSyncs() {
 	g.syncBy = time.Time{}
 	for _, m := range g.members {
@@ -157,8 +157,8 @@ func (g *Group) syncTimeout(ev *event) {
 	g.prepare(ev)
 }
 
-// answerSyncAndHear answers a sync that waits; the session begins anew, since it
-// may have ended meanwhile without effect.
+// answerSyncAndHear answers a waiting sync and restarts the member's session, whose
+// timeout may have passed during the wait.
 func (g *Group) answerSyncAndHear(ev *event, m *member, r group.Reply) {
 	if g.answerSync(ev, m, r) {
 		g.heard(ev.now, m, m.sessionTimeout)
@@ -184,7 +184,7 @@ func (g *Group) learnTopics() {
 	g.topics, g.topicsKnown = topics, true
 }
 
-// persist writes down the group as it is.
+// persist adds the group's metadata record to the event.
 func (g *Group) persist(ev *event) {
 	ev.record(g.Record())
 	g.recorded = true

@@ -7,15 +7,14 @@ import (
 	"strandline/broker/group"
 )
 
-// session is until when a member, or a client that was told its id, is to be
-// heard from.
+// session is the heartbeat deadline of a member or a pending member.
 type session struct {
 	id    string
 	until time.Time
-	place int // in the heap; -1: not there
+	place int // -1 if not in the heap
 }
 
-// sessions has the one that ends first on top.
+// sessions is a min-heap of sessions by deadline.
 type sessions []*session
 
 func (s sessions) Len() int           { return len(s) }
@@ -25,14 +24,14 @@ func (s sessions) Swap(i, j int) {
 	s[i].place, s[j].place = i, j
 }
 
-// Push is for package heap.
+// Push implements heap.Interface.
 func (s *sessions) Push(x any) {
 	e := x.(*session)
 	e.place = len(*s)
 	*s = append(*s, e)
 }
 
-// Pop is for package heap.
+// Pop implements heap.Interface.
 func (s *sessions) Pop() any {
 	last := len(*s) - 1
 	e := (*s)[last]
@@ -41,7 +40,7 @@ func (s *sessions) Pop() any {
 	return e
 }
 
-// extend has it end at until.
+// extend sets a session's deadline.
 func (s *sessions) extend(e *session, until time.Time) {
 	if e.until = until; e.place < 0 {
 		heap.Push(s, e)
@@ -58,14 +57,14 @@ func (s *sessions) cancel(e *session) {
 
 // joinTimer ends the phase in which members join.
 type joinTimer struct {
-	at time.Time // zero: it does not run
+	at time.Time // when the timer fires; zero if it is stopped
 	// initial marks the first rebalance of an empty group. remaining is how far
 	// new members may still extend it, and delay is the last wait.
 	initial          bool
 	delay, remaining time.Duration
 }
 
-// heard starts the member's session afresh.
+// heard restarts the member's session timeout.
 func (g *Group) heard(now time.Time, m *member, timeout time.Duration) {
 	if m.session == nil {
 		m.session = &session{id: m.id, place: -1}
@@ -73,7 +72,7 @@ func (g *Group) heard(now time.Time, m *member, timeout time.Duration) {
 	g.sessions.extend(m.session, now.Add(timeout))
 }
 
-// Deadline is when Tick is due; zero: nothing is. It may move at every event.
+// Deadline returns when Tick is next due, or zero if no timer runs. Any event may change it.
 func (g *Group) Deadline() time.Time {
 	var first time.Time
 	earlier := func(t time.Time) {
@@ -107,7 +106,7 @@ func (g *Group) Tick(now time.Time) group.Effects {
 	return ev.Effects
 }
 
-// expire ends a session.
+// expire handles a session that has timed out.
 func (g *Group) expire(ev *event, s *session) {
 	if g.pending[s.id] == s {
 		delete(g.pending, s.id)

@@ -45,7 +45,7 @@ func newMember(id string) *member {
 	return &member{Member: roster.NewMember(id), memberValue: memberValue{rebalanceTimeout: roster.NoTimeout}}
 }
 
-// count adds n to the group's counts for m's metadata.
+// count adds n to the group's counts of m's topics, regex, assignor and protocols.
 func (g *Group) count(m *member, n int) {
 	for _, topic := range m.topics {
 		g.byName.add(topic, n)
@@ -94,9 +94,9 @@ func (e *event) reply(r group.Reply) group.Effects {
 	return e.fx
 }
 
-// Load makes a group of its records: the latest of each key, in any order.
-// Every member has a whole session from now on. Errors: group.ErrMalformedRecord
-// and group.ErrUnknownRecord, also for records that are not of this group.
+// Load rebuilds a group from its records: the latest of each key, in any order. Every
+// member gets a full session timeout. Errors: group.ErrMalformedRecord and
+// group.ErrUnknownRecord, also for records that are not of this group.
 func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
 	g := New(id)
 	if err := g.Replay(records, decodeValue, g.apply); err != nil {
@@ -113,7 +113,7 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 	return g, nil
 }
 
-// armRebalance gives a member that is to give partitions up its time for it.
+// armRebalance starts the rebalance timeout of a member that must revoke partitions.
 func (g *Group) armRebalance(now time.Time, m *member) {
 	if m.Rebalance = (time.Time{}); m.classic == nil {
 		g.ArmRebalance(now, m)

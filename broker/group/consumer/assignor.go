@@ -20,21 +20,21 @@ const (
 // subscriber is a member as an assignor sees it.
 type subscriber struct {
 	id, instance string
-	// topics that it reads, each with partitions; in order, without duplicates.
+	// topics are the subscribed topics that have partitions, sorted and without duplicates.
 	topics []cluster.TopicID
-	// current is its target so far.
+	// current is the member's previous target assignment.
 	current assignment
 }
 
-// reads tells whether s subscribes to a topic.
+// reads reports whether s subscribes to a topic.
 func (s subscriber) reads(topic cluster.TopicID) bool {
 	_, ok := slices.BinarySearchFunc(s.topics, topic, roster.CompareTopics)
 	return ok
 }
 
-// assign computes the targets of subscribers: one for each of them, in their
-// order. partitions are the partition counts of all topics that they read. The
-// result does not depend on the order of the subscribers.
+// assign computes one target assignment per subscriber, in the same order. partitions are
+// the partition counts of all topics that they read. The result does not depend on the
+// order of the subscribers.
 func assign(assignor string, subscribers []subscriber, partitions map[cluster.TopicID]int32) []assignment {
 	if len(subscribers) == 0 {
 		return nil
@@ -45,11 +45,9 @@ func assign(assignor string, subscribers []subscriber, partitions map[cluster.To
 	return assignUniformly(subscribers, partitions)
 }
 
-// assignRanges cuts each topic into as many ranges as it has subscribers; where
-// they do not come out even, the first ones are longer by one partition. The
-// subscribers of every topic are in the same order, static ones first, so those
-// of topics with as many partitions and the same subscribers read the same
-// partitions of each.
+// assignRanges splits each topic into one range per subscriber. The first ranges get any
+// extra partitions. Subscribers have the same order for every topic, static members first,
+// so topics with equal partition counts and subscribers are co-partitioned.
 func assignRanges(subscribers []subscriber, partitions map[cluster.TopicID]int32) []assignment {
 	order := make([]int, len(subscribers))
 	for i := range order {

@@ -11,12 +11,11 @@ import (
 	"strandline/broker/group/roster"
 )
 
-// Join lets a member of the classic protocol in, or on to its target, while the
-// group has others already: an empty group is to be deleted instead, and a
-// classic one made. It is answered at once; the assignment follows with Sync. No
-// memory of req is kept.
+// Join handles a classic member's JoinGroup. The group must have members: the caller
+// replaces an empty group with a classic one. The join is answered at once; the assignment
+// follows with Sync. It keeps no reference into req.
 //
-// The group may become a classic one by it: see Successor.
+// The join may downgrade the group: see DowngradedGroup.
 //
 // Errors: ErrInconsistentProtocol, ErrInvalidSessionTimeout, ErrGroupMaxSize,
 // ErrMemberIDRequired, ErrUnknownMember, ErrFencedInstance.
@@ -43,8 +42,8 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
-	// A member that was taken out may still believe that it has partitions, which
-	// others have by now: it has to begin again, and give up all.
+	// A removed member may still claim partitions that others own by now. It must revoke them
+	// all and start over.
 	known := e.Members[m.ID] == m
 	if !known && len(said.owned) > 0 || m.Lost(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
@@ -81,8 +80,7 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	return m.joined(), nil
 }
 
-// joined is the answer to a join: the members of the broker's groups have no
-// leader.
+// joined builds a classic member's JoinGroup response. It names no leader, because the broker assigns.
 func (m *member) joined() group.JoinResponse {
 	return group.JoinResponse{
 		MemberID: m.ID, Generation: m.Epoch, ProtocolType: group.ConsumerProtocol, Protocol: m.classic.protocols[0].Name,
@@ -130,8 +128,8 @@ func (e *event) checkJoin(id string, req group.JoinRequest) (embedded, error) {
 	return said, nil
 }
 
-// joiner returns the member that joins, or whose place it takes; one that is not
-// in the group where it is new.
+// joiner returns the member that rejoins, the static member that is replaced, or a new
+// member that is not in the group yet.
 func (e *event) joiner(id string, req group.JoinRequest) (*member, error) {
 	if req.InstanceID == "" {
 		if m := e.Members[id]; m != nil {
@@ -223,7 +221,7 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	return e.reply(group.Reply{Token: req.Token, Err: err})
 }
 
-// waits tells whether others still hold partitions of the member's target.
+// waits reports whether others still hold partitions of the member's target.
 func (e *event) waits(m *member) bool {
 	for topic, partitions := range e.Targets[m.ID] {
 		for _, p := range partitions {
@@ -235,9 +233,9 @@ func (e *event) waits(m *member) bool {
 	return false
 }
 
-// Leave takes members out, whichever protocol they speak, at once and with one
-// new epoch for all. The group may become a classic one by it: see Successor.
-// Errors, of a member: ErrUnknownMember, ErrFencedInstance.
+// Leave removes members of either protocol at once, with one epoch bump for all. That may
+// downgrade the group: see DowngradedGroup. Errors per member: ErrUnknownMember,
+// ErrFencedInstance.
 func (g *Group) Leave(now time.Time, env Env, req group.LeaveRequest) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	resp := &group.LeaveResponse{}

@@ -10,7 +10,7 @@ import (
 // a group with members may make.
 type MigrationPolicy string
 
-// The policies.
+// The values of group.consumer.migration.policy.
 const (
 	Bidirectional     MigrationPolicy = "bidirectional"
 	UpgradeOnly       MigrationPolicy = "upgrade"
@@ -26,7 +26,7 @@ func (p MigrationPolicy) downgrades() bool { return p == Bidirectional || p == D
 type Config struct {
 	// MaxSize is how many members a group may have, at least 1.
 	MaxSize int
-	// SessionTimeout is how long a member may be silent; positive.
+	// SessionTimeout is how long a member may go without a heartbeat; positive.
 	SessionTimeout time.Duration
 	// HeartbeatInterval is sent to members. It is positive.
 	HeartbeatInterval time.Duration
@@ -40,8 +40,7 @@ type Config struct {
 	// at least one of Uniform and Range.
 	Assignors []string
 	Migration MigrationPolicy
-	// Classic holds for members that speak the classic protocol, and for the
-	// group that they may become.
+	// Classic applies to members that use the classic protocol, and to the group after a downgrade.
 	Classic classic.Config
 }
 

@@ -20,10 +20,9 @@ type Description struct {
 // MemberDescription is a member of a Description.
 type MemberDescription struct {
 	MemberID string
-	// InstanceID and RackID are "" where the member has none.
+	// InstanceID and RackID are "" if the member has none.
 	InstanceID, RackID string
-	// Epoch is that of its assignment, or group.LeaveStaticEpoch of a static
-	// member that is away.
+	// Epoch is the member epoch, or group.LeaveStaticEpoch for a static member that has left temporarily.
 	Epoch            int32
 	Client           group.Client
 	SubscribedTopics []string
@@ -31,14 +30,14 @@ type MemberDescription struct {
 	// Assigned is the current assignment, including pending revocations. Target is
 	// the target assignment. Both omit deleted topics.
 	Assigned, Target []NamedPartitions
-	// Classic: the member speaks the classic protocol (version 1 tells).
+	// Classic: says that the member uses the classic protocol. The response has it from version 1.
 	Classic bool
 }
 
 // NamedPartitions are partitions of a topic, in order.
 type NamedPartitions = roster.NamedPartitions
 
-// Describe shows the group.
+// Describe returns the group's description for ConsumerGroupDescribe.
 func (g *Group) Describe(env Env) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Assignor: g.preferred(env.Config)}
 	for _, id := range sortedKeys(g.Members) {

@@ -16,7 +16,7 @@ type embedded struct {
 	version int16
 	topics  []string
 	rack    *string
-	// owned lists its partitions of existing topics. It is never nil.
+	// owned lists the member's owned partitions in existing topics. It is never nil.
 	owned []group.TopicPartitions
 }
 
@@ -76,7 +76,7 @@ func appendAssigned(topics Topics, version int16, a assignment) []byte {
 	return m.AppendTo(nil)
 }
 
-// holdingOf is partitions that were all assigned at an epoch.
+// holdingOf returns the assignment's partitions, each marked as assigned at epoch.
 func holdingOf(a assignment, epoch int32) holding {
 	h := make(holding, len(a))
 	for topic, partitions := range a {
@@ -87,7 +87,7 @@ func holdingOf(a assignment, epoch int32) holding {
 	return h
 }
 
-// overlap finds a place of a that is in seen already, and adds the others.
+// overlap returns a partition of the assignment that is already in seen. It adds the others to seen.
 func overlap(seen map[place]bool, a assignment) (place, bool) {
 	for _, topic := range a.Topics() {
 		for _, p := range a[topic] {

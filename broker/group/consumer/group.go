@@ -10,22 +10,21 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Group is one consumer group. The zero value is not one: see New and Load.
+// Group is one consumer group. The zero value is not usable: see New and Load.
 type Group struct {
 	roster.Roster[*member]
 
 	// State stored in records.
 
 	regexes map[string]regexValue
-	// partitionsRecord: Apache Kafka 4.0 left a record that is to go.
+	// partitionsRecord: says that the log has an obsolete partition metadata record from Apache Kafka 4.0 to delete.
 	partitionsRecord bool
 
 	// State derived from the records.
 
-	// How many members, or regular expressions in the second case, name each.
+	// Reference counts: members by topic name, regexes by matched topic, members by regex, and members by assignor.
 	byName, byRegex, regexMembers, assignors counts
-	// How many members speak the classic protocol, and know each of its
-	// protocols.
+	// The number of classic members, in total and by supported protocol.
 	classicMembers   int
 	classicProtocols counts
 
@@ -45,7 +44,7 @@ func (m *member) instanceID() string  { return text(m.instance) }
 func (m *member) expression() string  { return text(m.regex) }
 func (m *member) speaksClassic() bool { return m.classic != nil }
 
-// counts counts members by something.
+// counts counts members by a key, such as a topic or an assignor.
 type counts map[string]int
 
 func (c counts) add(key string, n int) {
@@ -83,13 +82,13 @@ func (g *Group) topicNames() iter.Seq[string] {
 	}
 }
 
-// Successor is the classic group that this one has become by the last event, whose
-// effects have its records too; else nil. A group with a successor takes no more
+// Successor returns the classic group into which the last event converted this one, or
+// nil. That event's effects include its records. After a downgrade, g takes no more
 // events.
 func (g *Group) Successor() *classic.Group { return g.successor }
 
-// preferred is the assignor that most members ask for; of equals the first in
-// the alphabet, and the default where none asks.
+// preferred returns the assignor that most members ask for, or the default if none asks.
+// Ties are broken alphabetically.
 func (g *Group) preferred(c Config) string {
 	name, most := c.Assignors[0], 0
 	for _, n := range sortedKeys(g.assignors) {
@@ -100,7 +99,7 @@ func (g *Group) preferred(c Config) string {
 	return name
 }
 
-// subscription are the ids of the existing topics that a member reads, in order.
+// subscription returns the sorted ids of the existing topics that a member subscribes to.
 func (g *Group) subscription(topics Topics, m *member) []cluster.TopicID {
 	var ids []cluster.TopicID
 	for _, names := range [][]string{m.topics, g.regexes[m.expression()].topics} {
@@ -114,12 +113,11 @@ func (g *Group) subscription(topics Topics, m *member) []cluster.TopicID {
 	return slices.Compact(ids)
 }
 
-// sharesWith tells whether a member has the subscription of another.
 func (m *member) sharesWith(other *member) bool {
 	return m.expression() == other.expression() && slices.Equal(m.topics, other.topics)
 }
 
-// reads tells whether a member subscribes to a topic that exists.
+// reads reports whether a member subscribes to a topic that exists.
 func (g *Group) reads(topics Topics, m *member, id cluster.TopicID) bool {
 	t, ok := topics.TopicByID(id)
 	if !ok {

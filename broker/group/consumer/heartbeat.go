@@ -12,9 +12,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Heartbeat adds, refreshes or removes a member, and returns its epoch and
-// assignment. A request of version 0 that joins without a member id must have
-// been given one. No memory of req is kept.
+// Heartbeat adds, refreshes or removes a member, and returns its epoch and assignment. A
+// request of version 0 that joins without a member id must have been given one. It keeps
+// no reference into req.
 //
 // Errors: ErrInvalidRequest, ErrUnsupportedAssignor, ErrInvalidRegex,
 // ErrGroupMaxSize, ErrUnknownMember, ErrFencedMemberEpoch (the member gives up
@@ -80,7 +80,7 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.Members[e.Instances[req.InstanceID]] == old {
 		m = e.replace(old, strings.Clone(req.MemberID))
 	}
-	// The expression that the member drops now still counts as recently matched.
+	// Checked first, so that a regex that the member drops now still counts as recently matched.
 	had, mayMatch := m.Assigned, e.mayMatch()
 	m, subscribed := e.describe(m, about)
 	e.retarget()
@@ -125,7 +125,7 @@ func changed(m *member, req group.ConsumerHeartbeatRequest) memberValue {
 	return v
 }
 
-// nameSet is names in order, without duplicates.
+// nameSet returns names sorted and without duplicates.
 func nameSet(names []string) []string {
 	names = slices.Sorted(slices.Values(names))
 	return slices.Compact(names)
@@ -138,7 +138,7 @@ func (v memberValue) equal(w memberValue) bool {
 		slices.Equal(v.topics, w.topics) && v.classic.equal(w.classic)
 }
 
-// clone is v without any memory of a request, which ends with its answer.
+// clone returns a deep copy that shares no memory with the request's buffer.
 func (v memberValue) clone() memberValue {
 	own := func(s *string) *string {
 		if s == nil {
@@ -172,8 +172,7 @@ func (c *classicMember) equal(d *classicMember) bool {
 	})
 }
 
-// replace puts a member of another id in the place of a static one: it has its
-// target and its partitions, and begins anew.
+// replace gives a static member's target and partitions to a new member id.
 func (e *event) replace(old *member, id string) *member {
 	return e.Replace(e.put, old, id, old.memberValue)
 }
@@ -200,16 +199,16 @@ func (e *event) describe(m *member, about memberValue) (_ *member, subscribed bo
 	return m, newNames || newRegex
 }
 
-// bump begins a new epoch: in any case, or if the topics that the group reads
-// have changed since this one began.
+// bump raises the group epoch if always is set, or if the subscribed topics have changed
+// during this epoch.
 func (e *event) bump(always bool) {
 	if e.Bump(e.put, always, e.Topics, e.topicNames()) && e.partitionsRecord {
 		e.put(kindPartitions, "", nil)
 	}
 }
 
-// retarget computes a new target assignment where the group is in a newer epoch
-// and the last one is old enough.
+// retarget computes a new target assignment if the group epoch is ahead of it and the
+// assignment interval has passed.
 func (e *event) retarget() {
 	if !e.TargetDue(e.now, e.Config.AssignmentInterval) {
 		return

@@ -6,8 +6,8 @@ import (
 	"strandline/broker/group"
 )
 
-// leave takes out the member that a heartbeat says is leaving. A static one that
-// will be back keeps its place, and its partitions, until its session ends.
+// leave handles a leaving member's heartbeat. A static member that will return keeps its
+// partitions until its session expires.
 func (e *event) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
 	resp := group.ConsumerHeartbeatResponse{MemberID: req.MemberID, MemberEpoch: req.MemberEpoch}
 	m, err := e.Named(req.MemberID, req.InstanceID, false)
@@ -22,8 +22,7 @@ func (e *event) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbe
 	return resp, nil
 }
 
-// takeOut removes members, and begins a new epoch; or has those that stay be a
-// classic group.
+// takeOut removes members, and then raises the group epoch or downgrades the group to a classic one.
 func (e *event) takeOut(gone ...*member) {
 	if len(gone) == 0 {
 		return
@@ -45,18 +44,16 @@ func (e *event) takeOut(gone ...*member) {
 	}
 }
 
-// Tick takes out members whose time is over: those that were silent for a
-// session, that did not give partitions up in time, or, of the classic protocol,
-// did not join or sync in time. Where they are too many for one batch, another
-// Tick is due at once.
+// Tick removes members that missed a deadline: for a heartbeat, a revocation, or a classic
+// join or sync. If they are too many for one batch, another Tick is due at once.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	g.Expel(now, e.takeOut)
 	return e.fx
 }
 
-// Delete deletes the group's records; the group is of no use afterwards. Its
-// offsets are the caller's. Errors: those of CheckDelete.
+// Delete deletes the group's records; the group is unusable afterwards. The caller deletes
+// its offsets. Errors: those of CheckDelete.
 func (g *Group) Delete() (group.Effects, error) {
 	if err := g.CheckDelete(); err != nil {
 		return group.Effects{}, err

@@ -99,9 +99,8 @@ func (e *event) takeOver(old *classic.Group) error {
 	return nil
 }
 
-// mayDowngrade tells whether the group, without some members, is to become a
-// classic one: there are others, all of them speak the classic protocol, and the
-// policy allows it.
+// mayDowngrade reports whether the group becomes a classic one once the members in gone
+// have left: members remain, all use the classic protocol, and the policy allows it.
 func (e *event) mayDowngrade(gone []*member) bool {
 	size, speakers := len(e.Members)-len(gone), e.classicMembers
 	for _, m := range gone {

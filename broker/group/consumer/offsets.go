@@ -6,18 +6,16 @@ import (
 	"strandline/broker/group"
 )
 
-// A Group's offsets follow its rules.
 var _ group.Rules = (*Group)(nil)
 
-// Commit takes offsets.
+// Commit validates an offset commit and returns its records and reply.
 func (g *Group) Commit(now time.Time, env Env, req group.CommitRequest) group.Effects {
 	return group.CommitOffsets(now, env.Config.Classic.Offsets, g.ID(), g, req)
 }
 
-// CheckCommit says whether the group takes a commit. A member whose epoch has
-// moved on may still commit for partitions that it had at the epoch it sends, as
-// far as it has them without a break (KIP-1251). Partitions are known by their
-// topic ids.
+// CheckCommit reports whether the group accepts a commit. A member whose epoch has moved
+// on may still commit for partitions that it had at the epoch it sends, if it has owned
+// them ever since (KIP-1251). Partitions are known by their topic ids.
 //
 // Errors: ErrUnknownMember; ErrUnsupportedVersion, to a KIP-848 member whose client
 // knows no member epochs; ErrStaleMemberEpoch, to a member of the classic protocol
@@ -26,8 +24,8 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 	return g.CheckCommitOf(req, g.speaksClassic(req.MemberID))
 }
 
-// CheckFetch says whether the member of that id and epoch may read offsets; ""
-// and a negative epoch is a client that is no member. Errors: as CheckCommit.
+// CheckFetch reports whether the member of that id and epoch may read offsets; "" and a
+// negative epoch is a non-member. Errors: as CheckCommit.
 func (g *Group) CheckFetch(memberID string, memberEpoch int32) error {
 	return g.CheckFetchOf(memberID, memberEpoch, g.speaksClassic(memberID))
 }
@@ -41,8 +39,8 @@ func (g *Group) speaksClassic(memberID string) bool {
 // refused separately.
 func (g *Group) CheckOffsetDelete() error { return nil }
 
-// Subscribed tells whether a member reads the topic.
+// Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.byName[topic] > 0 || g.byRegex[topic] > 0 }
 
-// Expiry says that an offset's time begins with its commit.
+// Expiry makes each offset's retention count from its commit.
 func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }

@@ -13,8 +13,8 @@ import (
 // kind is the type of a record.
 type kind = group.RecordType
 
-// The records of a group. Those of kindPartitions were written by Apache Kafka
-// 4.0; here they are only deleted (KIP-1101).
+// The record types of a consumer group. Only Apache Kafka 4.0 wrote kindPartitions; this
+// package just deletes it (KIP-1101).
 const (
 	kindGroup        = group.ConsumerGroupMetadataRecord
 	kindPartitions   = group.ConsumerPartitionMetadataRecord
@@ -42,7 +42,7 @@ type (
 type memberValue struct {
 	instance, rack       *string
 	clientID, clientHost string
-	// topics are in order, without duplicates.
+	// topics are sorted, without duplicates.
 	topics           []string
 	regex            *string
 	rebalanceTimeout time.Duration
@@ -58,14 +58,14 @@ type classicMember struct {
 
 // regexValue holds the topics that a regular expression matched.
 type regexValue struct {
-	// topics are in order, without duplicates.
+	// topics are sorted, without duplicates.
 	topics []string
-	// version is that of Topics at the time.
+	// version is Topics.Version at the time of the match.
 	version int64
 	at      time.Time
 }
 
-// partitionsValue stands for a record whose content is of no use any more.
+// partitionsValue stands for Kafka 4.0's obsolete partition metadata record, whose content is ignored.
 type partitionsValue struct{}
 
 func (v memberValue) Encode() []byte {
@@ -78,8 +78,7 @@ func (v memberValue) Encode() []byte {
 	b = kbin.AppendCompactNullableString(b, v.regex)
 	b = kbin.AppendInt32(b, roster.ToMillis(v.rebalanceTimeout))
 	b = kbin.AppendCompactNullableString(b, v.assignor)
-	// Apache Kafka takes a field that is not there for an empty struct, so that
-	// null has to be said.
+	// Apache Kafka reads an absent field as an empty struct, so null must be written explicitly.
 	if v.classic == nil {
 		return roster.AppendTag(b, []byte{0})
 	}
@@ -157,7 +156,7 @@ func readRegex(r *roster.Reader) value {
 	return v
 }
 
-// nullable is nil for "".
+// nullable returns nil for the empty string.
 func nullable(s string) *string {
 	if s == "" {
 		return nil
@@ -165,7 +164,6 @@ func nullable(s string) *string {
 	return &s
 }
 
-// text is "" for nil.
 func text(s *string) string {
 	if s == nil {
 		return ""

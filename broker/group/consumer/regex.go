@@ -15,25 +15,25 @@ import (
 // group to the next, however often topics are created.
 const regexRefreshMin = 10 * time.Second
 
-// expressionShown is how much of an expression an error repeats, in characters.
+// expressionShown bounds the characters of a regex that an error message quotes.
 const expressionShown = 200
 
-// checkRegex refuses an expression that is none. Those that a member has already
-// were looked at before.
+// checkRegex refuses an invalid regular expression. It skips those already in use, which
+// were checked before.
 func (e *event) checkRegex(expression string) error {
 	if expression == "" || e.regexMembers[expression] > 0 {
 		return nil
 	}
 	if _, err := Compile(expression); err != nil {
 		if bad := (*syntax.Error)(nil); errors.As(err, &bad) {
-			err = errors.New(string(bad.Code)) // it repeats the expression
+			err = errors.New(string(bad.Code)) // the original error quotes the whole expression
 		}
 		return fmt.Errorf("%w: %.*q: %v", group.ErrInvalidRegex, expressionShown, expression, err)
 	}
 	return nil
 }
 
-// mayMatch reports whether the group's last matching is old enough for another.
+// mayMatch reports whether regexRefreshMin has passed since the group's regexes were last matched.
 func (e *event) mayMatch() bool {
 	for _, v := range e.regexes {
 		// A time in the future means that the clock was set back.

@@ -26,7 +26,7 @@ var errLargeExpression = fmt.Errorf("it has more than %d instructions", expressi
 
 // Compile makes a regular expression of bounded size that matches whole names.
 func Compile(expression string) (*regexp.Regexp, error) {
-	// On its own first: "a)(b" is none.
+	// Parse before anchoring: the invalid "a)(b" would be valid inside parentheses.
 	parsed, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func Compile(expression string) (*regexp.Regexp, error) {
 // instruction.
 const rangesPerInstruction = 32
 
-// instructions is about how many an expression compiles to.
+// instructions estimates how many instructions a regex compiles to.
 func instructions(re *syntax.Regexp) int {
 	n := 1
 	switch re.Op {

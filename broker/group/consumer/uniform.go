@@ -8,28 +8,26 @@ import (
 	"strandline/internal/cluster"
 )
 
-// balancePasses bounds how often all topics are gone through to even out loads
-// that depend on each other. Each pass but the last moves a partition; a few are
-// usual.
+// balancePasses bounds the balancing passes over all topics. Each pass but the last moves
+// a partition; a few are usual.
 const balancePasses = 64
 
-// place is a partition.
 type place struct {
 	topic     cluster.TopicID
 	partition int32
 }
 
-// uniform is one run of the uniform assignor. Subscribers are meant by their
-// place in the order of ids.
+// uniform holds the state of one uniform assignment. It refers to subscribers by their
+// index in id order.
 type uniform struct {
 	subscribers []subscriber
 	partitions  map[cluster.TopicID]int32
 	topics      []cluster.TopicID
-	// readers of each topic, in order.
+	// readers has the sorted subscriber indexes of each topic.
 	readers map[cluster.TopicID][]int
-	// owner holds each partition's subscriber, or none if it is unassigned.
+	// owner holds each partition's subscriber, or noSubscriber if it is unassigned.
 	owner map[cluster.TopicID][]int
-	// load is how many partitions each has, holds how many of each topic.
+	// load counts each subscriber's partitions in total, and holds counts them by topic.
 	load  []int
 	holds []map[cluster.TopicID]int
 }
@@ -87,7 +85,7 @@ func newUniform(subscribers []subscriber, order []int, partitions map[cluster.To
 	return u
 }
 
-// alike tells whether all subscribers read the same topics.
+// alike reports whether all subscribers read the same topics.
 func (u *uniform) alike() bool {
 	for _, topic := range u.topics {
 		if len(u.readers[topic]) != len(u.subscribers) {
@@ -97,7 +95,7 @@ func (u *uniform) alike() bool {
 	return true
 }
 
-// give makes i the owner of a partition.
+// give makes subscriber i the owner of a partition.
 func (u *uniform) give(at place, i int) {
 	if from := u.owner[at.topic][at.partition]; from != none {
 		u.load[from]--
@@ -108,7 +106,7 @@ func (u *uniform) give(at place, i int) {
 	u.holds[i][at.topic]++
 }
 
-// held calls visit with the partitions that i has so far and may keep.
+// held calls visit with the partitions that subscriber i already has and may keep.
 func (u *uniform) held(i int, visit func(place)) {
 	s := u.subscribers[i]
 	for _, topic := range s.current.Topics() {
@@ -130,9 +128,9 @@ func (u *uniform) keep() {
 	}
 }
 
-// fillQuotas serves subscribers of the same topics: the quotas are known
-// beforehand. If they are uneven, subscribers that already have more partitions
-// get the larger ones.
+// fillQuotas assigns partitions when all subscriptions are equal, so each member's quota
+// is known. If the quotas are uneven, subscribers that already have more partitions get
+// the larger ones.
 func (u *uniform) fillQuotas() {
 	total := 0
 	for _, topic := range u.topics {
@@ -175,11 +173,11 @@ func (u *uniform) fillQuotas() {
 	}
 }
 
-// byDemand are the topics with the most partitions for each of their
-// subscribers first: the others leave more choice.
+// byDemand sorts the topics by partitions per subscriber, highest first, because the
+// others leave more choice.
 func (u *uniform) byDemand() []cluster.TopicID {
 	return slices.SortedFunc(slices.Values(u.topics), func(a, b cluster.TopicID) int {
-		// Crosswise, as the fractions are compared without dividing.
+		// Cross-multiply to compare the fractions without dividing.
 		more := cmp.Compare(int64(u.partitions[b])*int64(len(u.readers[a])), int64(u.partitions[a])*int64(len(u.readers[b])))
 		return cmp.Or(more, cmp.Compare(len(u.readers[a]), len(u.readers[b])), roster.CompareTopics(a, b))
 	})
@@ -218,9 +216,9 @@ func (u *uniform) balance() {
 	}
 }
 
-// chain evens out loads that no single move can: where a has two more than c, but
-// only b reads a topic of each, b takes over from a and c from b. Afterwards no
-// loads could be closer together.
+// chain evens out partition counts that no single move can. If A has two more than C, and
+// only B shares a topic with each, B takes one from A and C one from B. The result is as
+// even as possible.
 func (u *uniform) chain() {
 	done := make([]bool, len(u.subscribers))
 	for {
@@ -245,15 +243,14 @@ func (u *uniform) chain() {
 	}
 }
 
-// hop is how a search came to a subscriber: from takes over less, the subscriber
-// gets a partition of topic.
+// hop is one edge of a path of moves: a subscriber gets a partition of topic from the subscriber from.
 type hop struct {
 	from  int
 	topic cluster.TopicID
 }
 
-// chainFrom looks for the nearest subscriber that has two less than from, along
-// partitions that one has and the next one reads, and moves one along each.
+// chainFrom finds the shortest path of moves to a subscriber with two partitions fewer
+// than from, and moves one partition along each step.
 func (u *uniform) chainFrom(from int, done []bool, seen map[cluster.TopicID]bool) bool {
 	if done[from] {
 		return false
@@ -284,7 +281,7 @@ func (u *uniform) chainFrom(from int, done []bool, seen map[cluster.TopicID]bool
 	return false
 }
 
-// shift moves a partition along each hop from one subscriber to another.
+// shift moves a partition along each step of the path from one subscriber to another.
 func (u *uniform) shift(from, to int, came map[int]hop) {
 	for to != from {
 		h := came[to]
@@ -293,7 +290,7 @@ func (u *uniform) shift(from, to int, came map[int]hop) {
 	}
 }
 
-// spare is the partition of a topic that an owner would rather give away.
+// spare picks which of an owner's partitions of a topic to give away.
 func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
 	var found int32
 	for p, i := range u.owner[topic] {
@@ -324,8 +321,8 @@ func (u *uniform) restore() {
 	}
 }
 
-// balanceTopic moves partitions of a topic while an owner has at least two more
-// than another subscriber; those that an owner had before go last.
+// balanceTopic moves partitions of a topic while an owner has at least two more than
+// another subscriber; partitions that it owned before are moved last.
 func (u *uniform) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (moved bool) {
 	least.reset(u.readers[topic])
 	most.reset(u.readers[topic])
@@ -368,13 +365,12 @@ func (u *uniform) heap(sign int) *loadHeap {
 	return &loadHeap{load: u.load, sign: sign, at: slices.Repeat([]int{none}, len(u.subscribers))}
 }
 
-// loadHeap is a heap of subscribers by their load; of equals, the first in order
-// is on top.
+// loadHeap is a heap of subscribers by partition count. The lower index wins a tie.
 type loadHeap struct {
 	load []int
 	sign int
 	list []int
-	// at is where each is in list, or none.
+	// at has each subscriber's position in list, or -1.
 	at []int
 }
 
@@ -382,7 +378,7 @@ func (h *loadHeap) reset(list []int) {
 	for _, i := range h.list {
 		h.at[i] = none
 	}
-	// A list in order is a heap.
+	// A sorted list is a valid heap.
 	h.list = append(h.list[:0], list...)
 	slices.SortFunc(h.list, func(a, b int) int { return cmp.Or(h.sign*cmp.Compare(h.load[a], h.load[b]), cmp.Compare(a, b)) })
 	for at, i := range h.list {
@@ -403,7 +399,7 @@ func (h *loadHeap) pop() {
 	}
 }
 
-// fix brings i to its place after its load has changed.
+// fix restores the heap order after subscriber i's partition count has changed.
 func (h *loadHeap) fix(i int) {
 	at := h.at[i]
 	if at == none {

@@ -7,7 +7,7 @@ import (
 	"strandline/broker/group"
 )
 
-// Claim is what a heartbeat says about its sender.
+// Claim holds the ids, epoch and owned partitions that a heartbeat reports.
 type Claim struct {
 	MemberID, InstanceID string
 	Epoch                int32
@@ -17,7 +17,7 @@ type Claim struct {
 
 // Sender returns the member that a heartbeat is from. For a join it returns the member
 // that the sender replaces, or a new one that is not in the group yet. A join replaces a
-// static member that is away, or for which yields, if not nil, is true.
+// static member that has left temporarily, or for which replaceable, if not nil, is true.
 //
 // Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance, ErrUnreleasedInstance,
 // ErrFencedMemberEpoch.
@@ -48,8 +48,8 @@ func (r *Roster[M]) Sender(c Claim, maxSize int, yields func(M) bool) (M, error)
 }
 
 // Named returns the member that a request names by its id and, where it is static, its
-// instance id. With anyID, an id of "" stands for whichever it has. Errors:
-// ErrUnknownMember, ErrFencedInstance.
+// instance id. With anyID, an id of "" matches any member id. Errors: ErrUnknownMember,
+// ErrFencedInstance.
 func (r *Roster[M]) Named(memberID, instanceID string, anyID bool) (M, error) {
 	var none M
 	m, ok := r.Members[memberID]
@@ -67,7 +67,7 @@ func (r *Roster[M]) Named(memberID, instanceID string, anyID bool) (M, error) {
 	return m, nil
 }
 
-// FencedInstance is the error for a member that uses the instance id of the member by.
+// FencedInstance returns the error for a member whose instance id now belongs to another member, by.
 func FencedInstance(memberID, instanceID, by string) error {
 	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, by)
 }
@@ -104,10 +104,10 @@ func ownsOnly(owned []group.TopicPartitions, assigned Holding) bool {
 	return true
 }
 
-// CheckCommitOf says whether the group takes a commit. A member that is in a later epoch
-// may still commit for partitions that it has had since the epoch it sends (KIP-1251).
-// Partitions are known by their topic ids. classic says that the member speaks the
-// classic protocol.
+// CheckCommitOf reports whether the group accepts a commit. A member that is in a later
+// epoch may still commit for partitions that it has had since the epoch it sends
+// (KIP-1251). Partitions are known by their topic ids. classic says that the member speaks
+// the classic protocol.
 //
 // Errors: ErrUnknownMember; ErrUnsupportedVersion, to a client that knows no member
 // epochs; ErrStaleMemberEpoch, or ErrIllegalGeneration if classic.
@@ -146,8 +146,8 @@ func (r *Roster[M]) CheckCommitOf(req group.CommitRequest, classic bool) error {
 	return nil
 }
 
-// CheckFetchOf says whether the member of that id and epoch may read offsets; "" and a
-// negative epoch is a client that is no member. Errors: as CheckCommitOf.
+// CheckFetchOf reports whether the member of that id and epoch may read offsets; "" and a
+// negative epoch is a non-member. Errors: as CheckCommitOf.
 func (r *Roster[M]) CheckFetchOf(memberID string, memberEpoch int32, classic bool) error {
 	if memberID == "" && memberEpoch < 0 {
 		return nil

@@ -8,15 +8,15 @@ import (
 	"strandline/broker/group"
 )
 
-// Member is the part of a member that all kinds have.
+// Member is the member state that consumer, share and Streams groups have in common.
 type Member struct {
 	ID string
 	Current
 
-	// Session, Join and Sync are deadlines; zero: none. The kind sets them to a
-	// result of Arm. Only the classic protocol has Join and Sync.
+	// Session, Join and Sync are deadlines; zero: none. Set them to a result of ArmDeadline.
+	// Only the classic protocol has Join and Sync.
 	Session, Join, Sync time.Time
-	// Rebalance is when it must have left rebalanceEpoch.
+	// Rebalance is the deadline for the member to revoke its partitions and leave rebalanceEpoch.
 	Rebalance      time.Time
 	rebalanceEpoch int32
 
@@ -58,7 +58,7 @@ func (m *Member) deadlines() []time.Time {
 	return slices.DeleteFunc(d, time.Time.IsZero)
 }
 
-// Deadline is when Expel is wanted, at the latest; zero: not at all.
+// Deadline returns when ExpireMembers must next run, or zero if no member has a deadline.
 func (r *Roster[M]) Deadline() time.Time { return r.next }
 
 // Arm makes sure that Deadline is no later than t, and returns t.
@@ -69,7 +69,7 @@ func (r *Roster[M]) Arm(t time.Time) time.Time {
 	return t
 }
 
-// ArmRebalance gives a member that is to give partitions up its time for it.
+// ArmRebalance starts the rebalance timeout of a member that must revoke partitions.
 func (r *Roster[M]) ArmRebalance(now time.Time, of M) {
 	m := of.member()
 	m.Rebalance = time.Time{}
@@ -78,11 +78,10 @@ func (r *Roster[M]) ArmRebalance(now time.Time, of M) {
 	}
 }
 
-// ExpelMax bounds the members that one Expel takes out, so that their records fit
-// one batch.
+// ExpelMax bounds the members that one ExpireMembers removes, so that their records fit one batch.
 const ExpelMax = 256
 
-// Expel gives the members that have missed a deadline to takeOut, in order, and then
+// Expel gives the members that have missed a deadline to remove, in order, and then
 // computes Deadline again from the members' deadlines.
 func (r *Roster[M]) Expel(now time.Time, takeOut func(gone ...M)) {
 	if r.next.IsZero() || now.Before(r.next) {

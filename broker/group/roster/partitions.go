@@ -13,7 +13,7 @@ import (
 // without any has no entry. It is immutable once it is a member's target.
 type Assignment map[cluster.TopicID][]int32
 
-// Topics are the topics, in order.
+// Topics returns the sorted topic ids.
 func (a Assignment) Topics() []cluster.TopicID { return SortedTopics(a) }
 
 // Has reports whether the partition is in a.
@@ -33,7 +33,7 @@ func (a Assignment) Normalize() {
 	}
 }
 
-// List is a copy of a, in the order of its topics.
+// List returns a copy of the assignment, sorted by topic id.
 func (a Assignment) List() []group.TopicPartitions {
 	list := make([]group.TopicPartitions, 0, len(a))
 	for _, topic := range a.Topics() {
@@ -42,11 +42,11 @@ func (a Assignment) List() []group.TopicPartitions {
 	return list
 }
 
-// Holding is partitions that a member has, each with the epoch at which it was
-// assigned; a topic without any has no entry. Not changed once it is a member's.
+// Holding maps a member's partitions to the epochs at which they were assigned. Topics
+// without partitions have no entry. It is immutable once a member has it.
 type Holding map[cluster.TopicID]map[int32]int32
 
-// Topics are the topics, in order.
+// Topics returns the sorted topic ids.
 func (h Holding) Topics() []cluster.TopicID { return SortedTopics(h) }
 
 // Partitions are the partitions of a topic, in order.
@@ -80,7 +80,7 @@ func (h Holding) Has(topic cluster.TopicID, partition int32) bool {
 // Equal reports whether both have the same partitions and epochs.
 func (h Holding) Equal(other Holding) bool { return maps.EqualFunc(h, other, maps.Equal) }
 
-// Assignment is h without its epochs.
+// Assignment returns the partitions without their epochs.
 func (h Holding) Assignment() Assignment {
 	a := make(Assignment, len(h))
 	for topic := range h {

@@ -5,28 +5,27 @@ import (
 	"strandline/internal/cluster"
 )
 
-// MemberState is where a member is on the way to its target. The numbers are
-// those of the records.
+// MemberState is a member's reconciliation state. The numbers are stored in records.
 type MemberState int8
 
 const (
-	// Stable: it has all it may have at its epoch.
+	// Stable: the member has all partitions of its epoch's target.
 	Stable MemberState = 0
-	// Unrevoked: it has yet to say that it gave partitions up.
+	// Unrevoked: the member has yet to confirm that it revoked partitions.
 	Unrevoked MemberState = 1
-	// Unreleased: others have yet to give up partitions of its target.
+	// Unreleased: other members have yet to revoke partitions of this member's target.
 	Unreleased MemberState = 2
-	// Unknown: written by a later version.
+	// Unknown: the state was written by a later release.
 	Unknown MemberState = 127
 )
 
-// Step leads a member towards a target.
+// Step holds the inputs for moving one member a step towards its target assignment.
 type Step struct {
 	Target Assignment
 	Epoch  int32
-	// Reads tells whether the member subscribes to a topic that exists.
+	// Reads reports whether the member subscribes to a topic that exists.
 	Reads func(cluster.TopicID) bool
-	// Free tells whether no other member holds a partition.
+	// Free reports whether no other member holds a partition.
 	Free func(cluster.TopicID, int32) bool
 	// Owned lists the partitions that the member reports, or is nil if it sent no
 	// list.
@@ -35,8 +34,8 @@ type Step struct {
 	Prune bool
 }
 
-// From returns where the member is next. One in an unknown state has nothing: see
-// Lost.
+// From returns the member's assignment after one step. A member in an unknown state owns
+// nothing: see MustRejoin.
 func (s Step) From(c Current) Current {
 	switch {
 	case c.State == Unreleased,
@@ -58,7 +57,7 @@ func (c Current) Lost(owned []group.TopicPartitions) bool {
 	return c.State == Unknown && (owned == nil || len(owned) > 0)
 }
 
-// Owns tells whether the member still has any of the partitions, or may have.
+// Owns reports whether the member still has any of the partitions, or may have.
 func (s Step) Owns(partitions Holding) bool {
 	if s.Owned == nil {
 		return true

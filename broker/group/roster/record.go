@@ -28,10 +28,10 @@ type Target struct {
 	At    time.Time
 }
 
-// TargetMember is the target of a member.
+// TargetMember is the record value with one member's target assignment.
 type TargetMember struct{ Partitions Assignment }
 
-// Current is where a member is on the way to its target.
+// Current is a member's epoch, reconciliation state, and assigned and revoking partitions.
 type Current struct {
 	Epoch, Previous    int32
 	State              MemberState
@@ -132,8 +132,8 @@ func (r *Reader) Current() Current {
 	return v
 }
 
-// Holding reads partitions with the epochs that they were assigned at; those
-// without one, as Apache Kafka wrote them before 4.3, have the member's.
+// Holding reads partitions with the epochs that they were assigned at; those without one,
+// as Apache Kafka wrote them before 4.3, get memberEpoch.
 func (r *Reader) Holding(memberEpoch int32) Holding {
 	h := Holding{}
 	for range r.Array() {
@@ -200,8 +200,7 @@ func (r *Reader) nullableArray() int {
 	return int(n)
 }
 
-// Tags reads tagged fields; zero gets the content of tag 0, the others are
-// passed over.
+// Tags reads tagged fields. It passes tag 0 to the callback and skips the others.
 func (r *Reader) Tags(zero func(*Reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
@@ -214,7 +213,7 @@ func (r *Reader) Tags(zero func(*Reader)) {
 	}
 }
 
-// AppendTag appends the tagged fields: tag 0 with that content, or none.
+// AppendTag appends a tagged field section with zero as the content of tag 0, or an empty section for nil.
 func AppendTag(b, zero []byte) []byte {
 	if zero == nil {
 		return append(b, 0)
@@ -261,7 +260,7 @@ func AppendHolding(b []byte, h Holding) []byte {
 // NoTimeout is the rebalance timeout of a member that has sent none.
 const NoTimeout = -time.Millisecond
 
-// ToMillis is d as a record keeps it.
+// ToMillis converts a duration to the milliseconds that records store.
 func ToMillis(d time.Duration) int32 {
 	if d < 0 {
 		return -1
@@ -269,7 +268,7 @@ func ToMillis(d time.Duration) int32 {
 	return int32(min(d.Milliseconds(), 1<<31-1))
 }
 
-// InMillis is t as a record keeps it.
+// InMillis truncates a time to the precision that records store.
 func InMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
 
 // FromMillis is the inverse of ToMillis.

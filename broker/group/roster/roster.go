@@ -19,7 +19,7 @@ const (
 	NoEpoch = -1
 )
 
-// Types are a kind's types of the common records.
+// Types are the types under which one kind of group stores the common records.
 type Types struct{ Group, Member, Target, TargetMember, Current group.RecordType }
 
 // Put appends a record and applies it. name is a member id, or "". A nil v is a tombstone.
@@ -35,7 +35,7 @@ type Roster[M Embedder] struct {
 	// State stored in records.
 
 	Epoch int32
-	// Hash is that of the topics when the epoch began.
+	// Hash is the hash of the subscribed topics' metadata when the epoch began.
 	Hash    uint64
 	Target  Target
 	Members map[string]M
@@ -69,7 +69,7 @@ func New[M Embedder](id string, types Types, newMember func(id string) M) Roster
 // ID is the group's id.
 func (r *Roster[M]) ID() string { return r.id }
 
-// Empty tells whether the group has no members.
+// Empty reports whether the group has no members.
 func (r *Roster[M]) Empty() bool { return len(r.Members) == 0 }
 
 // MemberIDs are the ids of the members, in order.
@@ -123,8 +123,8 @@ func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType,
 	return nil
 }
 
-// Apply applies the values of this package, and the tombstones of Types. It ignores
-// other records. For a member's own record, the kind calls Member and Identify.
+// Apply applies this package's record values and their tombstones, and ignores other records. For a
+// member's metadata record, the group calls Member and SetMemberInfo itself.
 func (r *Roster[M]) Apply(k group.RecordType, name string, v Value) {
 	switch v := v.(type) {
 	case Epoch:
@@ -166,8 +166,7 @@ func (r *Roster[M]) Member(id string) M {
 	return m
 }
 
-// Identify notes a member's instance id, or "", and the time that it has to give
-// partitions up.
+// Identify records a member's instance id, or "", and its rebalance timeout.
 func (r *Roster[M]) Identify(of M, instanceID string, rebalanceTimeout time.Duration) {
 	m := of.member()
 	if r.Instances[m.instance] == m.ID {
@@ -205,8 +204,8 @@ func (r *Roster[M]) move(m *Member, to Current) {
 	}
 }
 
-// Bump begins a new epoch: always, or if the named topics have changed since this one
-// began. It reports whether it compared them.
+// Bump raises the group epoch if always is set, or if the named topics have changed during
+// this epoch. It reports whether it compared the topics.
 func (r *Roster[M]) Bump(put Put, always bool, topics Topics, names iter.Seq[string]) bool {
 	if !always && r.checked == topics.Version() {
 		return false
@@ -236,12 +235,12 @@ func (r *Roster[M]) SetTargets(put Put, now time.Time, ids []string, targets []A
 }
 
 // Reconcile moves a member towards its target, and reports whether it moved. The caller
-// then calls ArmRebalance. owned and reads are those of Step. subscribed says that the
+// then calls ArmRebalance. owned and reads are as in Reconciler. subscribed says that the
 // member's subscription has changed.
 func (r *Roster[M]) Reconcile(put Put, of M, owned []group.TopicPartitions, subscribed bool, reads func(cluster.TopicID) bool) bool {
 	m := of.member()
-	// While the target is that of an older epoch, it may hold topics that the
-	// member has left since.
+	// While the target is that of an older epoch, it may hold topics that the member has since
+	// unsubscribed from.
 	prune := subscribed || r.Target.Epoch < r.Epoch
 	if m.Reached(r.Target.Epoch) && !prune {
 		return false
@@ -260,8 +259,8 @@ func (r *Roster[M]) Reconcile(put Put, of M, owned []group.TopicPartitions, subs
 	return true
 }
 
-// Replace puts a member of another id in the place of a static one: it has the old one's
-// target and partitions, and begins anew. about is the value of its own record.
+// Replace gives a static member's target and partitions to a new member id. about is the
+// new member's metadata record.
 func (r *Roster[M]) Replace(put Put, old M, id string, about Value) M {
 	current, target := old.member().Current, r.Targets[old.member().ID]
 	r.Forget(put, old)
@@ -279,8 +278,7 @@ func (r *Roster[M]) Forget(put Put, m M) {
 	}
 }
 
-// CheckDelete says whether the group may be deleted: ErrNonEmptyGroup while it
-// has members.
+// CheckDelete reports whether the group may be deleted: ErrNonEmptyGroup while it has members.
 func (r *Roster[M]) CheckDelete() error {
 	if !r.Empty() {
 		return group.ErrNonEmptyGroup
@@ -289,7 +287,7 @@ func (r *Roster[M]) CheckDelete() error {
 }
 
 // Bury deletes the records of the members and of the target assignment, and stops the
-// timers. The kind then deletes its own records, and that of Types.Group last.
+// timers. The caller then deletes its own records, and that of RecordTypes.Group last.
 func (r *Roster[M]) Bury(put Put) {
 	ids := r.MemberIDs()
 	for _, id := range ids {

@@ -19,7 +19,7 @@ type Topic struct {
 	// brokers are in none. The assignors do not use them, but a change of them
 	// makes a new epoch.
 	Racks [][]string
-	// Partitions is their count.
+	// Partitions is the topic's partition count.
 	Partitions int32
 }
 
@@ -75,9 +75,8 @@ func (m *memo) TopicByID(id cluster.TopicID) (Topic, bool) {
 	return f.Topic, f.ok
 }
 
-// HashTopics sums up the topics of those names, as far as they exist (KIP-1101).
-// It is Apache Kafka's hash, so that a log of its coordinator gives no reason to
-// rebalance.
+// HashTopics hashes the metadata of the named topics that exist (KIP-1101). It matches
+// Apache Kafka's hash, so loading a log that Kafka wrote causes no rebalance.
 func HashTopics(topics Topics, names iter.Seq[string]) uint64 {
 	var b []byte
 	for _, name := range slices.Sorted(names) {
@@ -91,7 +90,7 @@ func HashTopics(topics Topics, names iter.Seq[string]) uint64 {
 	return xxh3.Hash(b)
 }
 
-// HashTopic is the share of one topic in HashTopics.
+// HashTopic hashes one topic's metadata for HashTopics.
 func HashTopic(t Topic) uint64 {
 	b := []byte{0}
 	b = binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(t.ID[:8]))
@@ -112,7 +111,7 @@ func HashTopic(t Topic) uint64 {
 	return xxh3.Hash(b)
 }
 
-// appendChars appends UTF-16 and how many units it is.
+// appendChars appends s as UTF-16, and also returns the number of code units.
 func appendChars(b []byte, s string) ([]byte, uint32) {
 	units := utf16.Encode([]rune(s))
 	for _, u := range units {

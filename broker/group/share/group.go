@@ -27,7 +27,7 @@ type Env struct {
 	Topics roster.Topics
 }
 
-// Group is one share group. The zero value is not one: see New and Load.
+// Group is one share group. The zero value is not usable: see New and Load.
 type Group struct {
 	roster.Roster[*member]
 	// readers counts the subscribers of each topic name.
@@ -45,8 +45,8 @@ func New(id string) *Group {
 	return &Group{Roster: roster.New(id, types, newMember), readers: map[string]int{}}
 }
 
-// Load makes a group of its records: the latest of each key, in any order. Every member
-// has a whole session from now on. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
+// Load rebuilds a group from its records: the latest of each key, in any order. Every member gets a
+// full session timeout. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
 func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
 	g := New(id)
 	if err := g.Replay(records, decodeValue, g.apply); err != nil {
@@ -117,7 +117,7 @@ func (g *Group) Subscription(memberID string) []string {
 	return nil
 }
 
-// Tick takes out the members that were silent for a session.
+// Tick removes the members whose sessions have expired.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	g.Expel(now, e.takeOut)
@@ -135,8 +135,8 @@ func (e *event) takeOut(gone ...*member) {
 	}
 }
 
-// Delete deletes the group's records; the group is of no use afterwards. Its queues are
-// the caller's. Errors: those of CheckDelete.
+// Delete deletes the group's records; the group is unusable afterwards. The caller deletes
+// its queues. Errors: those of CheckDelete.
 func (g *Group) Delete(time.Time) (group.Effects, error) {
 	if err := g.CheckDelete(); err != nil {
 		return group.Effects{}, err
@@ -152,12 +152,12 @@ var _ group.Rules = (*Group)(nil)
 // CheckCommit refuses every commit with ErrGroupIDNotFound: a share group has no offsets.
 func (g *Group) CheckCommit(group.CommitRequest) error { return g.CheckOffsetDelete() }
 
-// CheckOffsetDelete refuses as CheckCommit does.
+// CheckOffsetDelete always returns ErrGroupIDNotFound: a share group has no offsets.
 func (g *Group) CheckOffsetDelete() error {
 	return fmt.Errorf("%w: %q is a share group, which has no committed offsets", group.ErrGroupIDNotFound, g.ID())
 }
 
-// Subscribed tells whether a member reads the topic.
+// Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.readers[topic] > 0 }
 
 // Expiry says that nothing expires.
@@ -182,7 +182,7 @@ type MemberDescription struct {
 	Assigned []roster.NamedPartitions
 }
 
-// Describe shows the group.
+// Describe returns the group's description for ShareGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch}
 	topics = roster.Remember(topics)

@@ -128,9 +128,9 @@ func (e *event) reconcile(m *member) bool {
 // Assignor is the name of the only assignor.
 const Assignor = "simple"
 
-// assign computes the targets of the members ids (S1, S2). For each topic it pairs
-// subscribers and partitions round robin, until each has one of the other. A topic begins
-// where the previous one ended, so that the spare partitions go to different members.
+// assign computes the target assignments of the given members (S1, S2). For each topic it pairs
+// subscribers and partitions round robin, until each has one of the other. A topic begins where the
+// previous one ended, so that the spare partitions go to different members.
 func (e *event) assign(ids []string) []roster.Assignment {
 	targets := make([]roster.Assignment, len(ids))
 	subscribers := map[string][]roster.Assignment{}

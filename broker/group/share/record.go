@@ -18,11 +18,11 @@ var types = roster.Types{
 type memberValue struct {
 	rack   string // "": none
 	client group.Client
-	// topics are in order, without duplicates.
+	// topics are sorted, without duplicates.
 	topics []string
 }
 
-// clone is v without any memory of a request.
+// clone returns a deep copy that shares no memory with the request's buffer.
 func (v memberValue) clone() memberValue {
 	own := memberValue{rack: strings.Clone(v.rack), client: group.Client{ID: strings.Clone(v.client.ID), Host: strings.Clone(v.client.Host)}}
 	for _, topic := range v.topics {
@@ -66,7 +66,7 @@ func (v epochValue) Encode() []byte {
 func (v currentValue) Encode() []byte {
 	b := kbin.AppendInt32(kbin.AppendInt16(nil, roster.ValueVersion), v.Epoch)
 	b = kbin.AppendInt8(kbin.AppendInt32(b, v.Previous), int8(v.State))
-	// The rest has the schema of a target, after its version.
+	// The remaining fields are encoded like a target assignment without its version.
 	return append(b, roster.TargetMember{Partitions: v.Assigned.Assignment()}.Encode()[2:]...)
 }
 
@@ -83,7 +83,7 @@ func decodeValue(k group.RecordType, b []byte) (roster.Value, error) {
 		case types.Current:
 			defer r.Tags(nil)
 			v := roster.Current{Epoch: r.Int32(), Previous: r.Int32()}
-			r.Int8() // a share member has one state
+			r.Int8() // skip the state: a share member has only one
 			v.Assigned = r.Holding(v.Epoch)
 			return v
 		case types.Member:

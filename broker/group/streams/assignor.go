@@ -31,10 +31,10 @@ type TaskOffset struct {
 // candidate is a member as the assignor sees it.
 type candidate struct {
 	process string
-	// zones are its values of the tags that standbys are spread over.
+	// zones are the member's values of the client tags that standbys are spread over.
 	zones    []Pair
 	previous Assignment
-	// offsets name the tasks of which it has state on disk.
+	// offsets lists the tasks for which the member has state on disk.
 	offsets []TaskOffset
 }
 
@@ -45,36 +45,36 @@ type workload struct {
 	stateful    bool
 }
 
-// seat is a candidate and what it has been given so far.
+// seat is a member with the tasks that the assignor has given it so far.
 type seat struct {
 	candidate
 	Assignment
 	host *host
-	// had and has count its previous and new active tasks by subtopology.
+	// had and has count the member's previous and new active tasks by subtopology.
 	had, has map[string]int
 }
 
 func (s *seat) load() int { return len(s.Active) + len(s.Standby) }
 
-// host is a process. Its members share one state directory.
+// host is a Streams process during an assignment. Its members share one state directory.
 type host struct {
 	seats []*seat
 	tasks int
 }
 
-// lighter orders seats by their load, and then by their process's load per member.
+// lighter orders members by task count, and then by their process's tasks per member.
 func lighter(a, b *seat) int {
 	return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.host.tasks*len(b.host.seats), b.host.tasks*len(a.host.seats)))
 }
 
-// copyOf is a task's state at a member.
+// copyOf is one member's local copy of a task's state.
 type copyOf struct {
 	seat    *seat
 	running bool
 	offset  int64
 }
 
-// plan is an assignment in the making.
+// plan is the assignor's working state.
 type plan struct {
 	seats []*seat
 	// owner is the previous owner of each active task.
@@ -83,8 +83,8 @@ type plan struct {
 	copies map[Task][]copyOf
 }
 
-// assign returns the target of each candidate (S3). Within S3, a task stays with its owner, or
-// else goes to a process that has its state.
+// assign returns a balanced target assignment for each member (S3). As far as balance
+// allows, a task stays with its owner, or else goes to a process that has its state.
 func assign(candidates []candidate, work []workload, standbys int) []Assignment {
 	if len(candidates) == 0 {
 		return nil
@@ -145,7 +145,7 @@ func first(a, b bool) int {
 	return 1
 }
 
-// best returns the first in order of the seats that pass ok; nil if none does.
+// best returns the member that sorts first among those that pass ok, or nil.
 func best(seats []*seat, ok func(*seat) bool, order func(a, b *seat) int) (found *seat) {
 	for _, s := range seats {
 		if ok(s) && (found == nil || order(s, found) < 0) {
@@ -155,7 +155,7 @@ func best(seats []*seat, ok func(*seat) bool, order func(a, b *seat) int) (found
 	return found
 }
 
-// warm returns a seat that passes ok in a process with state of t; nil if there is none.
+// warm returns a member that passes ok and whose process has local state of the task, or nil.
 func (p *plan) warm(t Task, ok func(*seat) bool) *seat {
 	for _, c := range p.copies[t] {
 		if ok(c.seat) {
@@ -249,7 +249,7 @@ func (p *plan) addStandbys(work []workload, standbys int) {
 	elsewhere := func(t Task, s *seat) bool {
 		return !slices.ContainsFunc(holders[t], func(h *seat) bool { return h.host == s.host })
 	}
-	// shared counts the zones that s has in common with the holders of t.
+	// shared counts the zone tags that a member has in common with the task's holders.
 	shared := func(t Task, s *seat) (n int) {
 		for _, zone := range s.zones {
 			if slices.ContainsFunc(holders[t], func(h *seat) bool { return slices.Contains(h.zones, zone) }) {

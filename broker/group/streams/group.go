@@ -19,7 +19,7 @@ type Env struct {
 	Topics roster.Topics
 }
 
-// Group is one Streams group. The zero value is not one: see New and Load.
+// Group is one Streams group. The zero value is not usable: see New and Load.
 type Group struct {
 	roster.Roster[*member]
 
@@ -32,19 +32,19 @@ type Group struct {
 	// State derived from the records and the topics.
 
 	names names
-	// inputs has the active tasks' id of each topic that the topology reads.
+	// inputs maps each input topic to the roster id of the active tasks that read it.
 	inputs map[string]topicID
-	// layout and topicsHash are those of the topics' version sized; -1: none yet.
+	// layout and topicsHash were computed at the Topics.Version in layoutVersion, which is -1 before that.
 	layout     layout
 	topicsHash uint64
 	sized      int64
-	// endpoints is nil if it has to be computed again, with endpointEpoch.
+	// endpoints is a cache. If it is nil, it and endpointEpoch must be recomputed.
 	endpoints     []EndpointPartitions
 	endpointEpoch int32
 
 	// State that is lost on unload.
 
-	// delayed is the end of the initial delay.
+	// delayed is when the initial rebalance delay ends.
 	delayed time.Time
 	// shutdownBy is the member that asked all to stop, or "".
 	shutdownBy string
@@ -65,8 +65,8 @@ func New(id string) *Group {
 	})}
 }
 
-// Load makes a group of its records: the latest of each key, in any order. Every member has
-// a whole session from now on. Errors: group.ErrMalformedRecord and group.ErrUnknownRecord.
+// Load rebuilds a group from its records: the latest of each key, in any order. Every member gets a
+// full session timeout. Errors: group.ErrMalformedRecord and group.ErrUnknownRecord.
 func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
 	g := New(id)
 	if err := g.Replay(records, g.names.decode, g.apply); err != nil {
@@ -121,13 +121,13 @@ type event struct {
 	records []group.Record
 }
 
-// put implements roster.Put.
+// put appends a record and applies it; see roster.PutRecord.
 func (e *event) put(k group.RecordType, name string, v roster.Value) {
 	e.records = append(e.records, e.Record(k, name, e.names.stored(v)))
 	e.apply(k, name, v)
 }
 
-// size brings the layout up to date with the topics.
+// size recomputes the topology's task and partition counts if the topics have changed.
 func (g *Group) size(topics roster.Topics) {
 	if g.sized == topics.Version() {
 		return
@@ -143,8 +143,8 @@ func (g *Group) size(topics roster.Topics) {
 	g.sized = topics.Version()
 }
 
-// bump begins a new epoch: always, or if the topics or the assignor's settings have changed
-// since this one began. The stored hash covers both.
+// bump raises the group epoch if always is set, or if the topics or the assignor's
+// settings have changed during this epoch. The stored hash covers both.
 func (e *event) bump(always bool) {
 	e.size(e.Topics)
 	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, notValidated}
@@ -156,7 +156,7 @@ func (e *event) bump(always bool) {
 	}
 }
 
-// hashOf hashes values without pointers by their text.
+// hashOf hashes the printed form of values, which must not contain pointers.
 func hashOf(values ...any) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(fmt.Append(nil, values...))
@@ -176,7 +176,7 @@ func (g *Group) Listed() group.Listed {
 	return group.Listed{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Streams}
 }
 
-// Describe shows the group.
+// Describe returns the group's description for StreamsGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Topology: *g.topology}
 	if g.size(topics); g.layout.problem == nil {
@@ -197,7 +197,7 @@ func (g *Group) Describe(topics roster.Topics) Description {
 	return d
 }
 
-// Tick takes out members that were silent for a session, or did not give tasks up in time.
+// Tick removes members whose sessions have expired, or that did not revoke tasks in time.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	g.Expel(now, e.takeOut)
@@ -216,8 +216,8 @@ func (e *event) takeOut(gone ...*member) {
 	}
 }
 
-// Delete deletes the group's records; the group is of no use afterwards. Its offsets are the
-// caller's. Errors: those of CheckDelete.
+// Delete deletes the group's records; the group is unusable afterwards. The caller deletes
+// its offsets. Errors: those of CheckDelete.
 func (g *Group) Delete() (group.Effects, error) {
 	if err := g.CheckDelete(); err != nil {
 		return group.Effects{}, err
@@ -229,11 +229,10 @@ func (g *Group) Delete() (group.Effects, error) {
 	return group.Effects{Records: e.records}, nil
 }
 
-// A Group's offsets follow its rules.
 var _ group.Rules = (*Group)(nil)
 
-// CheckCommit says whether the group takes a commit. A member in a later epoch may still commit
-// for the inputs of its active tasks; see roster.Roster.CheckCommitOf.
+// CheckCommit reports whether the group accepts a commit. A member in a later epoch may
+// still commit for the inputs of its active tasks; see roster.Roster.CheckCommitOf.
 func (g *Group) CheckCommit(req group.CommitRequest) error {
 	if m := g.Members[req.MemberID]; m != nil && req.Generation < m.Epoch {
 		req.Partitions = slices.Clone(req.Partitions)
@@ -247,8 +246,8 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 // CheckOffsetDelete always allows the request. Offsets of topics in use are refused separately.
 func (g *Group) CheckOffsetDelete() error { return nil }
 
-// Subscribed tells whether the group has members, and its topology reads the topic.
+// Subscribed reports whether the group has members, and its topology reads the topic.
 func (g *Group) Subscribed(topic string) bool { return !g.Empty() && !g.inputs[topic].IsZero() }
 
-// Expiry says that an offset's time begins with its commit.
+// Expiry makes each offset's retention count from its commit.
 func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }

@@ -13,15 +13,15 @@ import (
 	"strandline/broker/group/roster"
 )
 
-// memberBytesMax bounds a member's id together with its own record.
+// memberBytesMax bounds the size of a member's id plus its metadata record.
 const memberBytesMax = math.MaxInt16
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", group.ErrInvalidRequest, fmt.Sprintf(format, args...))
 }
 
-// Check runs the checks that do not depend on the group, so they can run beside its shard.
-// Errors: group.ErrInvalidRequest, ErrInvalidTopology.
+// Check runs the checks that do not depend on the group, so they can run outside the
+// shard's goroutine. Errors: group.ErrInvalidRequest, ErrInvalidTopology.
 func (req Request) Check() error {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	long := func(t Task) bool { return len(t.Subtopology) > idBytesMax }
@@ -61,7 +61,7 @@ func (g *Group) Heartbeat(now time.Time, env Env, req Request) (Response, []grou
 	return resp, e.records, err
 }
 
-// leave takes a member out. A static one that will be back keeps its tasks until its session ends.
+// leave removes a member. A static member that will return keeps its tasks until its session expires.
 func (e *event) leave(req Request) (Response, error) {
 	m, err := e.Named(req.MemberID, text(req.InstanceID), false)
 	if err != nil {
@@ -174,9 +174,9 @@ func changed(v memberValue, req Request) memberValue {
 	return v
 }
 
-// describe records what a member says about itself, which about encodes. It begins a new epoch
-// if the target assignment depends on what changed. old may be a static member that the
-// sender replaces.
+// describe records a member's metadata, encoded in about. It begins a new epoch if the
+// target assignment depends on what changed. old may be a static member that the sender
+// replaces.
 func (e *event) describe(old *member, req Request, about []byte) *member {
 	m, was, isNew := old, old.memberValue, e.Members[old.ID] == nil
 	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew || !bytes.Equal(about, was.Encode()) {
@@ -198,7 +198,7 @@ func (e *event) describe(old *member, req Request, about []byte) *member {
 	return m
 }
 
-// known copies the offsets of the topology's subtopologies. A state directory may have others.
+// known copies the task offsets that belong to the topology. A member's state directory may have others.
 func (g *Group) known(offsets []TaskOffset) (kept []TaskOffset) {
 	for _, o := range offsets {
 		if id, ok := g.names.ids[o.Subtopology]; ok && len(kept) < tasksMax {
@@ -260,7 +260,7 @@ func (g *Group) inputsOf(topics roster.Topics, m *member, r role) (list []Partit
 		}
 		for _, name := range s.Inputs() {
 			t, _ := topics.Topic(name)
-			if n, _ := slices.BinarySearch(tasks, t.Partitions); n > 0 { // an input may be narrower than its subtopology
+			if n, _ := slices.BinarySearch(tasks, t.Partitions); n > 0 { // an input topic may have fewer partitions than its subtopology has tasks
 				list = append(list, Partitions{name, tasks[:n]})
 			}
 		}

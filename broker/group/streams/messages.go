@@ -13,11 +13,11 @@ type Request struct {
 	// InstanceID makes the member a static one.
 	InstanceID  *string
 	MemberEpoch int32
-	// EndpointEpoch is that of the member's last Response.
+	// EndpointEpoch echoes the endpoint epoch of the member's last Response.
 	EndpointEpoch int32
 	Client        group.Client
 	RackID        *string
-	// RebalanceTimeout is how long the member may take to give tasks up; negative: not changed.
+	// RebalanceTimeout is how long the member may take to revoke tasks; negative: not changed.
 	RebalanceTimeout time.Duration
 	// Topology comes with each join, and only then.
 	Topology *Topology
@@ -26,7 +26,7 @@ type Request struct {
 	ProcessID *string
 	Endpoint  *Endpoint
 	Tags      []Pair
-	// Offsets tell how much state the member has, and EndOffsets how much there is.
+	// Offsets are the changelog offsets of the member's local state, and EndOffsets the changelogs' ends.
 	Offsets, EndOffsets []TaskOffset
 	// Shutdown asks all members to stop.
 	Shutdown bool
@@ -47,9 +47,9 @@ type Response struct {
 	// Assignment is nil if it has not changed.
 	Assignment    *Assignment
 	EndpointEpoch int32
-	// Endpoints is nil if the member has those of EndpointEpoch.
+	// Endpoints is nil if the member's list of endpoints is up to date.
 	Endpoints []EndpointPartitions
-	// Missing are the internal topics that the caller is to create. They are not to be changed.
+	// Missing are the internal topics that the caller is to create. They must not be changed.
 	Missing []InternalTopic
 }
 
@@ -74,7 +74,7 @@ type Status struct {
 // StatusCode is the number of a Status in the protocol.
 type StatusCode int8
 
-// The statuses.
+// The status codes of StreamsGroupHeartbeat.
 const (
 	StaleTopology StatusCode = iota
 	MissingSourceTopics
@@ -85,11 +85,11 @@ const (
 	MissingClientTags
 )
 
-// Description is a group as StreamsGroupDescribe shows it. Its slices are not to be changed.
+// Description is a group as StreamsGroupDescribe shows it. Its slices must not be changed.
 type Description struct {
 	State                  group.State
 	Epoch, AssignmentEpoch int32
-	// Topology has the partition counts of the internal topics while the topics are right.
+	// Topology has the partition counts of the internal topics unless topics are missing or wrongly partitioned.
 	Topology Topology
 	// Members are in the order of their ids.
 	Members []MemberDescription

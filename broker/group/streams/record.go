@@ -18,13 +18,13 @@ var types = roster.Types{
 // notValidated stands for the topology's epoch while the topics are missing or wrong.
 const notValidated = -1
 
-// groupValue is the group's epoch, and the epoch of the topology if the topics were right then.
+// groupValue is the group's record: its epoch, and the topology epoch that was validated against the topics.
 type groupValue struct {
 	epoch     roster.Epoch
 	validated int32
 }
 
-// memberValue is what a member has said about itself.
+// memberValue is a member's metadata, as sent in its heartbeats.
 type memberValue struct {
 	instance, rack   *string
 	client           group.Client
@@ -38,7 +38,7 @@ type memberValue struct {
 // encoded is a value of package roster in the schema of Streams groups.
 type encoded []byte
 
-// Encode implements roster.Value.
+// Encode implements roster.RecordValue.
 func (v encoded) Encode() []byte { return v }
 
 func version() []byte { return kbin.AppendInt16(nil, roster.ValueVersion) }
@@ -73,7 +73,7 @@ func appendPair(b []byte, p Pair) []byte {
 
 func readPair(r *roster.Reader) Pair { return Pair{r.CompactString(), r.CompactString()} }
 
-// Encode implements roster.Value.
+// Encode implements roster.RecordValue.
 func (v groupValue) Encode() []byte {
 	b := kbin.AppendInt64(kbin.AppendInt32(version(), v.epoch.Epoch), int64(v.epoch.Hash))
 	return roster.AppendTag(b, kbin.AppendInt32(nil, v.validated))
@@ -85,7 +85,7 @@ func readGroup(r *roster.Reader) groupValue {
 	return v
 }
 
-// Encode implements roster.Value.
+// Encode implements roster.RecordValue.
 func (v memberValue) Encode() []byte {
 	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(version(), v.instance), v.rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
@@ -121,7 +121,7 @@ func (t Topology) Encode() []byte {
 		return appendStructs(b, t.Configs, appendPair)
 	}
 	copartition := func(b []byte, c Copartition) []byte {
-		for _, indexes := range [][]int16{c.Sources, nil, c.Repartitions} { // the second has patterns
+		for _, indexes := range [][]int16{c.Sources, nil, c.Repartitions} { // the second list is for source topic patterns, and stays empty
 			b = kbin.AppendCompactArrayLen(b, len(indexes))
 			for _, i := range indexes {
 				b = kbin.AppendInt16(b, i)
@@ -190,7 +190,7 @@ func (n *names) readTasks(r *roster.Reader) roster.Holding {
 	return h
 }
 
-// stored returns v as it is to be encoded.
+// stored returns v with the encoding of a Streams group.
 func (n *names) stored(v roster.Value) roster.Value {
 	switch v := v.(type) {
 	case roster.TargetMember:

@@ -10,10 +10,10 @@ import (
 	"strandline/internal/cluster"
 )
 
-// topicID stands for a subtopology in one role, as package roster sees it.
+// topicID is a synthetic topic id for a subtopology's active or standby tasks, since package roster knows only topics.
 type topicID = cluster.TopicID
 
-// role is the first byte of a topicID. The zero id is that of no subtopology.
+// role is active or standby. It is the first byte of a topicID, so the zero id names no subtopology.
 type role byte
 
 const (
@@ -28,7 +28,7 @@ func (r role) of(id topicID) topicID {
 	return id
 }
 
-// names numbers the subtopologies that a group's records name.
+// names maps subtopology names to synthetic topic ids, and back.
 type names struct {
 	ids  map[string]topicID
 	list []string
@@ -63,7 +63,7 @@ func (n *names) partitions(a Assignment) roster.Assignment {
 	return out
 }
 
-// tasks is the inverse of partitions.
+// tasks converts the roster's partitions back to tasks.
 func (n *names) tasks(a roster.Assignment) (out Assignment) {
 	for id, partitions := range a {
 		list := &out.Active
@@ -94,7 +94,7 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
 			siblings = append(siblings, other)
 		}
 	}
-	free := func(id topicID, p int32) bool { // S1
+	free := func(id topicID, p int32) bool { // at most one member of a process may hold a task (S1)
 		if by := e.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
 			return false
 		}
@@ -118,8 +118,8 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
 	e.ArmRebalance(e.now, m)
 }
 
-// changeRoles returns c's assignment with both halves of each change of role (S2). A standby
-// ends as its active task is granted, and begins as its active task is revoked.
+// changeRoles returns c's assignment with each switch between active and standby made in one step
+// (S2). A standby ends as its active task is granted, and begins as its active task is revoked.
 func changeRoles(c roster.Current, target roster.Assignment) roster.Holding {
 	out := roster.Holding{}
 	for id, partitions := range c.Assigned {
@@ -153,7 +153,7 @@ func (e *event) retarget() {
 	candidates, targets := make([]candidate, len(ids)), make([]roster.Assignment, len(ids))
 	for i, id := range ids {
 		m := e.Members[id]
-		var zones []Pair // one for each key, however often the member repeats it
+		var zones []Pair // one entry per tag key, even if the member repeats the key
 		for _, key := range e.Config.ZoneTags {
 			if at := slices.IndexFunc(m.tags, func(tag Pair) bool { return tag.Key == key }); at >= 0 {
 				zones = append(zones, m.tags[at])

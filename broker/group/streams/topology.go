@@ -34,7 +34,7 @@ type Subtopology struct {
 	// Sources are the inputs that the user creates, and Repartitions those that the broker creates.
 	Sources      []string
 	Repartitions []InternalTopic
-	// Sinks are the repartition topics that it writes.
+	// Sinks are the repartition topics that the subtopology writes.
 	Sinks        []string
 	Changelogs   []InternalTopic
 	Copartitions []Copartition
@@ -118,8 +118,8 @@ func (t Topology) check() error {
 	return nil
 }
 
-// checkRepeats refuses what would multiply the work for each task. Kafka Streams sends neither.
-// It is apart from check, because a stored topology must load.
+// checkRepeats refuses long ids and repeated inputs, which multiply the work for each task. Kafka Streams sends
+// none. It is separate from check, because a stored topology must still load.
 func (t Topology) checkRepeats() error {
 	read := map[string]bool{}
 	for _, s := range t.Subtopologies {
@@ -161,7 +161,7 @@ func (s Subtopology) check() error {
 	return nil
 }
 
-// layout is a topology sized by the cluster's topics.
+// layout holds a topology's task and partition counts, derived from the cluster's topics.
 type layout struct {
 	// problem says why the group is not ready; nil if it is.
 	problem *Status
@@ -185,8 +185,8 @@ func notReady(code StatusCode, format string, args ...any) layout {
 	return layout{problem: &Status{code, fmt.Sprintf(format, args...)}}
 }
 
-// size lays out a topology that passed check. existing returns a topic's partition
-// count, or 0 if it is missing.
+// size computes the task and partition counts of a topology that passed check. existing
+// returns a topic's partition count, or 0 if it is missing.
 func (t Topology) size(existing func(topic string) int32) layout {
 	if err := t.checkRepeats(); err != nil {
 		return notReady(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
@@ -309,7 +309,7 @@ func (s Subtopology) copartition(c Copartition, count func(topic string) int32, 
 	return ""
 }
 
-// summary names the first few topics.
+// summary lists the first few names, for a message.
 func summary(names []string) string {
 	const shown = 3
 	names = slices.Compact(slices.Sorted(slices.Values(names)))

@@ -18,7 +18,7 @@ type Caller struct {
 	Principal string // may be empty for a failed login
 	Remote    string // host:port
 	Listener  string
-	Node      bool // it connected as a node
+	Node      bool // the caller connected as a cluster node
 }
 
 // Each event has its own budget of lines in a window, so that a flood of one event
@@ -27,7 +27,7 @@ const (
 	window    = time.Minute
 	linesMax  = 600
 	changeMax = 60_000
-	// textMax bounds a text that a client chose.
+	// textMax bounds the length of a client-supplied string in a log line.
 	textMax = 512
 )
 
@@ -37,7 +37,7 @@ type Log struct {
 	login, loginFailed, change, verify, denied, wouldDeny event
 }
 
-// event is one kind of line with its budget.
+// event is one kind of audit line, with its rate limit.
 type event struct {
 	nodeMessage   string // in place of message if the caller is a node
 	name, message string
@@ -46,13 +46,13 @@ type event struct {
 	count         prometheus.Counter
 
 	mu         sync.Mutex
-	began      time.Time // of the window
+	began      time.Time // start of the current rate window
 	lines      int
 	seen       map[repeat]struct{}
-	suppressed int // since the last line
+	suppressed int // events not logged since the last line
 }
 
-// repeat identifies events that are logged once in a window. The zero value is never a repeat.
+// repeat identifies equal events, which are logged once per rate window. The zero value is never deduplicated.
 type repeat struct {
 	principal, host, what, name string
 	node                        bool
@@ -160,7 +160,7 @@ func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
 	l.logger.LogAttrs(context.Background(), e.level, message, attrs...)
 }
 
-// admit reports whether an event gets a line, and how many got none since the last line.
+// admit reports whether an event may be logged, and how many were suppressed since the last line.
 func (e *event) admit(now time.Time, r repeat) (suppressed int, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -57,7 +57,7 @@ func (a *Authorizer) rules() *Rules {
 	return a.built.Load()
 }
 
-// Decide answers a question by the latest ACLs, also in report-only mode.
+// Decide evaluates an access check against the latest ACLs, even in report-only mode.
 func (a *Authorizer) Decide(q Question) Decision {
 	if !a.loaded.Load() && !slices.Contains(a.settings.SuperUsers, q.Principal) {
 		return Decision{Ground: Loading}
@@ -83,13 +83,13 @@ func (r Rights) question(op access.Operation, resource access.ResourceType, name
 	return Question{Principal: r.Principal, Host: r.Host(), Operation: op, Resource: resource, Name: name}
 }
 
-// Has reports whether the caller holds a right, whatever the mode. It tests the first
-// of two alternatives, so that report-only mode still reports the second.
+// Has reports whether the caller holds a right, ignoring report-only mode. If either of two rights
+// suffices, use it for the first, so that a denial of the second is still reported.
 func (r Rights) Has(op access.Operation, resource access.ResourceType, name string) bool {
 	return r.Authorizer == nil || r.Authorizer.Decide(r.question(op, resource, name)).Allowed
 }
 
-// HasSome is Has for at least one name.
+// HasSome reports whether the caller holds a right on at least one resource of a type.
 func (r Rights) HasSome(op access.Operation, resource access.ResourceType) bool {
 	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.question(op, resource, ""))
 }
@@ -99,7 +99,7 @@ func (r Rights) Shows(op access.Operation, resource access.ResourceType, name st
 	return r.Authorizer.ReportOnly() || r.Has(op, resource, name)
 }
 
-// ShowsAll is Shows for every possible name.
+// ShowsAll reports whether a list may include every resource of a type.
 func (r Rights) ShowsAll(op access.Operation, resource access.ResourceType) bool {
 	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.question(op, resource, ""))
 }

@@ -6,11 +6,11 @@
 //
 // May not touch: requests, the metadata log, or how a principal was established.
 //
-// Goroutines: none. Everything but a Memo may be used by several.
+// Goroutines: none. Everything but a TopicCache may be used by several.
 //
 // Invariants:
 //
-//	Z1  Until Authorizer.Loaded is called, only super users have a right. An image that
+//	Z1  Until Authorizer.MarkLoaded is called, only super users have a right. An image that
 //	    lags may lack a Deny, or the ACL that closes a resource.
 //	Z2  Only Rights.May records a denial. Filtering a list is no denial.
 package authorizer

@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// memoMax bounds the topics in a Memo.
+// memoMax bounds the topics in a TopicCache.
 const memoMax = 4096
 
 // Memo remembers the topics on which one connection has a right, until the ACLs change.
@@ -17,7 +17,7 @@ type Memo struct {
 	topics    map[string]uint32 // a bit for each operation
 }
 
-// May is Rights.May on a topic.
+// May is Rights.May on a topic, with allowed operations cached.
 func (m *Memo) May(r Rights, op access.Operation, topic string) bool {
 	if r.Authorizer == nil {
 		return true

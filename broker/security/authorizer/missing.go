@@ -21,11 +21,11 @@ type Missing struct {
 	Dropped int64 `json:"dropped"`
 }
 
-// MissingRight is one question that was denied.
+// MissingRight is a denied access check, with the number of its denials.
 type MissingRight struct {
 	Question
 	Count int64 `json:"count"`
-	// Deny is the ACL that denies it, if any. An Allow would not help then.
+	// Deny is the ACL that explicitly denies the access, if any. An Allow would not help then.
 	Deny *access.ACL `json:"deny,omitempty"`
 }
 
@@ -38,7 +38,7 @@ type missing struct {
 }
 
 func (m *missing) add(q Question) {
-	// A client chooses these names, and an ACL made from them would cover all others.
+	// A client chooses these names, and an ACL suggested from them would act as a wildcard.
 	if q.Name == access.Wildcard || q.Name == "" || q.Principal == anyUser {
 		return
 	}
@@ -55,7 +55,7 @@ func (m *missing) add(q Question) {
 		m.dropped++
 		return
 	}
-	q.Name = strings.Clone(q.Name) // it may be a view of a request's frame
+	q.Name = strings.Clone(q.Name) // the name may point into a request's buffer
 	m.counts[q] = new(int64(1))
 	m.byPrincipal[q.Principal]++
 }

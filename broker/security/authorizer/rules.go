@@ -12,7 +12,7 @@ import (
 // anyUser is the principal of an ACL that applies to all principals.
 const anyUser = "User:*"
 
-// unnamed is a name, or the end of one, that no ACL has.
+// unnamed is a resource name, or a suffix for one, that appears in no ACL.
 const unnamed = "\x00"
 
 // Settings are the static inputs of a decision.
@@ -21,7 +21,7 @@ type Settings struct {
 	AllowIfNoACL bool
 }
 
-// Question asks whether a principal may do one thing.
+// Question is an access check: may a principal do an operation on a resource?
 type Question struct {
 	Principal string              `json:"principal"`
 	Host      netip.Addr          `json:"host"` // the zero value matches only ACLs for every host
@@ -30,23 +30,23 @@ type Question struct {
 	Name      string              `json:"name"`
 }
 
-// Ground is the kind of rule that decided.
+// Ground is the kind of rule that allowed or denied an access.
 type Ground string
 
-// The grounds of a Decision.
+// The kinds of rules behind a Decision.
 const (
 	SuperUser Ground = "super-user"
 	ByACL     Ground = "acl"
 	Open      Ground = "open"     // no ACL covers the resource, and that allows everything
-	NoAllow   Ground = "no-allow" // the default
-	Loading   Ground = "loading"  // see Z1
+	NoAllow   Ground = "no-allow" // denied by default: no ACL allows the access
+	Loading   Ground = "loading"  // denied because the ACLs are not loaded yet (Z1)
 )
 
-// Decision answers a Question.
+// Decision is the result of an access check.
 type Decision struct {
 	Allowed bool
 	Ground  Ground
-	ACL     access.ACL // if the ground is ByACL
+	ACL     access.ACL // the deciding ACL, if Ground is ByACL
 }
 
 // Reason names the deciding rule.
@@ -64,7 +64,7 @@ func (d Decision) Reason() string {
 	return "no ACL allows it"
 }
 
-// Rules decides by one state of the ACLs. It is immutable.
+// Rules evaluates access checks against one snapshot of the ACLs. It is immutable.
 type Rules struct {
 	Settings
 	tables access.Tables
@@ -73,7 +73,7 @@ type Rules struct {
 	prefixes map[access.ResourceType][]int
 }
 
-// NewRules reads every ACL once.
+// NewRules indexes a snapshot of the ACLs, reading each once.
 func NewRules(s Settings, acls access.Table[access.ACL]) *Rules {
 	r := &Rules{Settings: s, tables: access.Tables{ACLs: acls}, prefixes: map[access.ResourceType][]int{}}
 	for a := range acls.All() {
@@ -87,7 +87,7 @@ func NewRules(s Settings, acls access.Table[access.ACL]) *Rules {
 	return r
 }
 
-// Decide answers a question. Super users beat every ACL, and a Deny beats an Allow.
+// Decide evaluates an access check. Super users beat every ACL, and a Deny beats an Allow.
 func (r *Rules) Decide(q Question) Decision {
 	if slices.Contains(r.SuperUsers, q.Principal) {
 		return Decision{Allowed: true, Ground: SuperUser}
@@ -141,7 +141,7 @@ func (r *Rules) covered(q Question) bool {
 	return false
 }
 
-// AllowsSome reports whether the question has a name for which it is allowed. As in
+// AllowsSome reports whether the access is allowed for at least one resource name. As in
 // Kafka, it tries the name of each of the principal's ACLs, and one that has no ACL.
 func (r *Rules) AllowsSome(q Question) bool {
 	if q.Name = unnamed; r.Decide(q).Allowed {
@@ -161,8 +161,8 @@ func (r *Rules) AllowsSome(q Question) bool {
 	return false
 }
 
-// AllowsAll reports whether the question is allowed for every name. Any principal's ACL can
-// close a name, so it tries the name of each ACL, and one that has no ACL.
+// AllowsAll reports whether the access is allowed for every resource name. Any principal's
+// ACL can restrict a name, so it tries the name of each ACL, and one that has no ACL.
 func (r *Rules) AllowsAll(q Question) bool {
 	q.Name = unnamed
 	if d := r.Decide(q); !d.Allowed || d.Ground == SuperUser {

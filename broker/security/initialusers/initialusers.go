@@ -27,7 +27,7 @@ type Metadata interface {
 
 // File is the file of initial users.
 type File struct {
-	Name string // "": there is none
+	Name string // the path, or "" if no file is configured
 	// Read returns the passwords by user.
 	Read func(name string) (map[string]string, error)
 }

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// Share lets other nodes in on a listener, if it is one for them. It returns the listener
-// of the remaining connections.
+// Share passes other nodes' connections on a listener to the mesh, if the listener accepts
+// nodes. It returns a listener of the remaining connections.
 func (a *Auth) Share(mesh *peer.Mesh, name string, l net.Listener) net.Listener {
 	if !a.takesNodes(name) {
 		return l
@@ -32,8 +32,8 @@ func (a *Auth) takesNodes(listener string) bool {
 	return b.IsNodeListener(listener) || b.MayCluster() && b.Nodes.Transition != config.TransitionNone && a.inTransition(listener)
 }
 
-// inTransition reports whether a client listener takes nodes during a transition. One that
-// admits anonymous callers does so only if the node listeners admit them too.
+// inTransition reports whether a client listener accepts nodes during node.security.transition. One
+// that admits anonymous callers does so only if the node listeners admit them too.
 func (a *Auth) inTransition(listener string) bool {
 	b := a.cfg.Broker
 	return b.Authenticates(listener) || b.Nodes.AcceptsPlaintext() || !b.Authenticates(b.InterBrokerListener)
@@ -91,7 +91,7 @@ func (a *Auth) ownPrincipal(listener string) func(context.Context) string {
 	}
 }
 
-// logInToSelf runs both sides of this node's login. Only that tells a token's principal.
+// logInToSelf runs both sides of this node's login. That is the only way to learn an OAuth token's principal.
 func (a *Auth) logInToSelf(ctx context.Context, listener string) string {
 	login := a.credentials[listener].Login
 	exchange, err := a.cfg.Logins.AcceptNode(listener, login.Name())

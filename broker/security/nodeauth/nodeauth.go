@@ -19,11 +19,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// Logins is the port to SASL.
+// Logins is the interface to the SASL service.
 type Logins interface {
-	// AcceptNode starts the server's side of a login, as another node.
+	// AcceptNode starts the server's side of another node's login.
 	AcceptNode(listener, mechanism string) (peer.Exchange, error)
-	// WatchNode is peer.Guard.Watch for a listener.
+	// WatchNode calls revoke if the user that a node logged in as is deleted; see peer.Guard.Watch.
 	WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error)
 	// NodeLogin returns this node's own login.
 	NodeLogin(listener, mechanism string) (franzsasl.Mechanism, error)
@@ -38,7 +38,7 @@ type Config struct {
 	Logins Logins
 	// Audit gets the logins of other nodes. It may be nil.
 	Audit *audit.Log
-	// Image returns nil while the node has none.
+	// Image returns the metadata image, or nil while the node has none.
 	Image  func() *image.Image
 	Logger *slog.Logger
 }
@@ -74,8 +74,8 @@ func New(cfg Config) (*Auth, error) {
 	return a, nil
 }
 
-// credentialsOf returns usable credentials even with an error: their login then fails with it.
-// A node that is alone never needs them.
+// credentialsOf returns this node's credentials for a listener. With an error it still returns
+// credentials, whose login fails with that error. A node outside a cluster never uses them.
 func (a *Auth) credentialsOf(listener string) (creds peer.Credentials, err error) {
 	b := a.cfg.Broker
 	if store := a.cfg.Keys(listener); store != nil {
@@ -160,7 +160,7 @@ func (a *Auth) listenerOf(to peer.Endpoint) string {
 	if _, listens := b.ControllerListener(); !listens {
 		for _, node := range img.Nodes() {
 			if node.Address == to.Address && !slices.Contains(node.Roles, config.RoleController) {
-				return b.InterBrokerListener // a broker like this one, which has not registered yet
+				return b.InterBrokerListener // assume that an unregistered broker is configured like this one
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 const (
 	stream = "client"
-	// openingMax bounds the two frames that open a stream.
+	// openingMax bounds the exchange of the two frames that open a stream.
 	openingMax = 5 * time.Second
 )
 
@@ -27,7 +27,7 @@ const (
 type Client struct {
 	Principal string         `json:"principal"`
 	Remote    netip.AddrPort `json:"remote"`
-	Listener  string         `json:"listener"` // the one that accepts its credentials
+	Listener  string         `json:"listener"` // the listener that accepts the client's credentials
 }
 
 type verdict struct {
@@ -39,7 +39,7 @@ type Config struct {
 	Broker *config.Broker
 	Mesh   *peer.Mesh
 	Image  func() *image.Image
-	// Adopt is server.Server's.
+	// Adopt serves a connection under a given principal; see server.Server.Adopt.
 	Adopt func(nc net.Conn, listener, principal string, remote netip.AddrPort) error
 }
 
@@ -50,7 +50,7 @@ type Relay struct {
 	distrust  error
 }
 
-// New starts to take the clients that other nodes relay.
+// New returns a Relay that accepts the clients that other nodes relay.
 func New(cfg Config) *Relay {
 	r := &Relay{cfg: cfg, distrust: Distrust(cfg.Broker)}
 	for _, l := range cfg.Broker.AdvertisedListeners {
@@ -60,9 +60,9 @@ func New(cfg Config) *Relay {
 	return r
 }
 
-// Distrust returns why a broker cannot believe the principals that nodes name, or nil. It
-// believes them if nodes are authenticated, or if a program that poses as a node gains no
-// right by naming one.
+// Distrust returns an error if a broker cannot trust the principals that other nodes
+// relay. It trusts them if nodes are authenticated, or if posing as a node would gain no
+// right.
 func Distrust(b *config.Broker) error {
 	switch {
 	case !b.MayCluster() || !b.Authorizer || slices.Contains(b.SuperUsers, peer.Anonymous):
@@ -153,7 +153,7 @@ func (r *Relay) accept(nc net.Conn, _ peer.Identity) {
 		_ = nc.Close()
 		return
 	}
-	// The verdict precedes Adopt, after which only the server may write. A full server
+	// The handshake reply precedes Adopt, after which only the server may write. A full server
 	// hangs up, as it does on a client.
 	if peer.Send(nc, verdict{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
 		_ = nc.Close()

@@ -66,7 +66,7 @@ func Tokens(m jaas.Module, tokenURL string) (func() (string, error), error) {
 	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client))
 	return func() (string, error) {
 		token, err := tokens.Token()
-		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text quotes the answer
+		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // the error's text would quote the provider's response
 			return "", fmt.Errorf("the token endpoint answered with status %d", refused.Response.StatusCode)
 		}
 		if err != nil {

@@ -23,7 +23,7 @@ import (
 const (
 	providerTimeout = 5 * time.Second
 	keysBytesMax    = 1 << 20
-	// unknownKeyEvery limits the reads that tokens with unknown key ids cause.
+	// unknownKeyEvery limits how often tokens with unknown key ids cause a JWKS download.
 	unknownKeyEvery = 10 * time.Second
 )
 
@@ -36,7 +36,7 @@ type keySet struct {
 
 	mu      sync.Mutex
 	keys    jwk.Set
-	reading chan struct{} // closed when the read that is due ends; nil if none is due
+	reading chan struct{} // closed when the pending download ends; nil if none is pending
 }
 
 func newKeySet(cfg config.OAuth, client *http.Client) *keySet {
@@ -46,7 +46,7 @@ func newKeySet(cfg config.OAuth, client *http.Client) *keySet {
 	}
 }
 
-// with returns the keys. If they lack the id, it first waits for a read, if one is allowed.
+// with returns the signing keys. If they lack the key id, it first waits for a download, if the rate limit allows one.
 func (k *keySet) with(ctx context.Context, id string) jwk.Set {
 	k.mu.Lock()
 	keys := k.keys
@@ -54,7 +54,7 @@ func (k *keySet) with(ctx context.Context, id string) jwk.Set {
 	known = known || id == "" && keys.Len() > 0
 	if !known && k.reading == nil && k.limiter.Allow() {
 		k.reading = make(chan struct{})
-		k.wake <- struct{}{} // follow empties it whenever it clears reading
+		k.wake <- struct{}{} // never blocks: refreshLoop empties wake whenever it clears reading
 	}
 	reading := k.reading
 	k.mu.Unlock()
@@ -70,14 +70,14 @@ func (k *keySet) with(ctx context.Context, id string) jwk.Set {
 	return k.keys
 }
 
-// follow reads the keys until ctx ends, and reports each result.
+// follow downloads the signing keys repeatedly until ctx ends, and reports each result.
 func (k *keySet) follow(ctx context.Context, report func(error)) {
 	for failures := 0; ; {
 		text, err := k.download(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		keys := k.keys // only this goroutine writes them
+		keys := k.keys // no lock needed: only this goroutine writes k.keys
 		if err == nil {
 			keys, err = nextKeys(keys, text)
 		}
@@ -108,7 +108,7 @@ func (k *keySet) follow(ctx context.Context, report func(error)) {
 	}
 }
 
-// errNoKeys is how a provider revokes all its keys.
+// errNoKeys reports an empty key set, which is how a provider revokes all its keys.
 var errNoKeys = errors.New("the key set is empty")
 
 // nextKeys returns the keys to use after an answer of the provider, also with an error.
@@ -121,7 +121,7 @@ func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
 	case err != nil:
 		return old, errors.New("the answer is not a JSON Web Key Set")
 	case set.Keys == nil:
-		set.Keys = []json.RawMessage{answer} // it may be a single key
+		set.Keys = []json.RawMessage{answer} // the response may be a single key instead of a set
 	case len(set.Keys) == 0:
 		return jwk.NewSet(), errNoKeys
 	}

@@ -20,8 +20,8 @@ const (
 // moduleOf names the login module of each mechanism.
 var moduleOf = map[string]string{config.Plain: plainModule, config.SCRAM256: scramModule, config.SCRAM512: scramModule, config.OAuthBearer: oauthModule}
 
-// loginModule finds a mechanism's JAAS options: in its key, or else in the file. The
-// options are empty if neither has any.
+// loginModule finds a mechanism's JAAS options: in its sasl.jaas.config, or else in the
+// JAAS file. The options are empty if neither has any.
 func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Module, error) {
 	var modules []jaas.Module
 	var err error

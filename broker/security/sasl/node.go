@@ -44,8 +44,8 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 	}, nil
 }
 
-// WatchNode calls revoke if the user of a node's completed login is deleted, until stop. revoke
-// must not block. stop is nil for a login that does not rest on the metadata.
+// WatchNode calls revoke if the user of a node's completed login is deleted, until stop.
+// revoke must not block. stop is nil for a login whose user is not stored in the metadata.
 func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error) {
 	user := strings.TrimPrefix(principal, "User:")
 	kind, scram := access.ParseMechanism(mechanism)

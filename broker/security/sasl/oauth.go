@@ -81,7 +81,7 @@ func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []
 	}
 	token, err := jwt.Parse(compact, jwt.WithValidate(false),
 		jwt.WithKeySet(set, jws.WithInferAlgorithmFromKey(true), jws.WithRequireKid(header.KeyID != ""), jws.WithMultipleKeysPerKeyID(true)))
-	if err != nil { // its text may quote the token
+	if err != nil { // the error's text may quote the token
 		return identity{}, openError("the token is not signed by a key of the provider")
 	}
 	id, err := checkClaims(cfg, token, time.Now())

@@ -14,7 +14,7 @@ import (
 // Login is a password or a token that was accepted without a connection.
 type Login struct {
 	Principal string
-	Listener  string // the one that accepts it
+	Listener  string // the listener that accepts the credentials
 	// Current reports whether the user still has that password, or the token is still valid.
 	Current func() bool
 }
@@ -42,7 +42,7 @@ func (s *Service) conclude(ctx context.Context, caller audit.Caller, login Login
 	}
 }
 
-// findLogin returns the first success, or else the failure that says most.
+// findLogin tries a password on each listener. It returns the first success, or else the most informative failure.
 func (s *Service) findLogin(ctx context.Context, listeners []string, user, password string) (login Login, mechanism string, cause error) {
 	cause = ErrMechanism
 	before := s.users() // read first, so a change during the exchange ends the login
@@ -67,7 +67,7 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 	return login, mechanism, cause
 }
 
-// converse runs both sides of an exchange.
+// converse runs the client's and the server's side of a SASL exchange in memory.
 func converse(ctx context.Context, m *mechanism, user, password string) (id identity, err error) {
 	client, err := Client(m.name, jaas.Module{Options: map[string]string{"username": user, "password": password}}, "")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // plainServer checks RFC 4616 logins against the JAAS options user_NAME.
 func plainServer(m *mechanism) (func(bool) step, error) {
-	digests := map[string][sha256.Size]byte{} // of equal length, unlike passwords
+	digests := map[string][sha256.Size]byte{} // digests have equal lengths, so comparisons take constant time
 	for option, password := range m.module.Options {
 		if user, ok := strings.CutPrefix(option, "user_"); ok {
 			digests[user] = sha256.Sum256([]byte(password))

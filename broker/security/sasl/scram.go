@@ -48,7 +48,7 @@ func (s *Service) scramServer(m *mechanism) func(bool) step {
 			c, id := s.find(users, user, kind)
 			if node && own.user != "" {
 				like, _ := s.find(users, own.user, kind)
-				if static := own.credential(like); user == own.user { // made for every user, to take the same time
+				if static := own.credential(like); user == own.user { // computed for every user, so that timing reveals nothing
 					return static, identity{user: user}
 				}
 			}
@@ -104,7 +104,7 @@ func (x *scram) final(message string) (string, error) {
 		mac.Write([]byte(x.transcript + signed))
 		return mac.Sum(nil)
 	}
-	subtle.XORBytes(proof, proof, sign(x.credential.StoredKey)) // leaves the client's key
+	subtle.XORBytes(proof, proof, sign(x.credential.StoredKey)) // proof now holds ClientKey
 	stored := hash()
 	stored.Write(proof)
 	switch same := hmac.Equal(stored.Sum(nil), x.credential.StoredKey); {

@@ -34,7 +34,7 @@ type Service struct {
 	listeners map[string]map[string]*mechanism // by listener and mechanism name
 	source    atomic.Pointer[func() Users]
 	decoys    atomic.Pointer[decoys]
-	secret    string // the seed of decoys while the metadata offers none
+	secret    string // seeds the fake credentials of unknown users while the metadata has no seed
 	logins    *prometheus.CounterVec
 	keyReads  *prometheus.CounterVec
 
@@ -45,7 +45,7 @@ type Service struct {
 	watched map[*watched]struct{}
 }
 
-// mechanism is one mechanism on one listener.
+// mechanism is one SASL mechanism as configured on one listener.
 type mechanism struct {
 	config.SASLMechanism
 	name   string
@@ -62,7 +62,7 @@ func (m *mechanism) ownUser() string {
 	return m.module.Options["username"]
 }
 
-// identity is a user, as far as an exchange has established it.
+// identity is the user that a SASL exchange has claimed or proven so far.
 type identity struct {
 	user    string
 	proven  bool
@@ -89,8 +89,8 @@ var (
 	errActsAs    = errors.New("the authorization id is not the user's name")
 )
 
-// New reads the JAAS settings. An error is one of the configuration. New does not
-// wait for an OAuth provider.
+// New reads the JAAS settings. Any error is a configuration error. New does not wait for
+// an OAuth provider.
 func New(cfg Config) (*Service, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -20,7 +20,7 @@ var (
 // State is what a Session expects next.
 type State int8
 
-// States.
+// The states of a Session.
 const (
 	AwaitsHandshake State = iota
 	AwaitsToken
@@ -37,7 +37,7 @@ type Session struct {
 	unwatch func() // nil unless the user is in the metadata
 
 	state     State
-	mechanism *mechanism // of the first handshake
+	mechanism *mechanism // chosen by the first handshake
 	next      step
 	principal string
 	expires   time.Time // zero: never
@@ -75,7 +75,7 @@ func (s *Session) State(now time.Time) State {
 	return s.state
 }
 
-// Expires reports whether the login has an end. Only then may the client authenticate again.
+// Expires reports whether the session has an expiry time. Only then may the client authenticate again.
 func (s *Session) Expires() bool { return !s.expires.IsZero() }
 
 // Handshake begins a login or a re-authentication.
@@ -142,7 +142,7 @@ func (s *Session) Fail(ctx context.Context, cause error) error {
 	return cause
 }
 
-// forClient hides whether the user exists.
+// forClient returns the error to send to the client, which hides whether the user exists.
 func (s *Session) forClient(cause error) error {
 	if _, open := errors.AsType[openError](cause); open {
 		return fmt.Errorf("%w: %w", ErrRefused, cause)

@@ -8,10 +8,10 @@ import (
 	"strandline/metadata/access"
 )
 
-// Users is what one state of the metadata holds for SCRAM.
+// Users is a snapshot of the SCRAM users in the metadata.
 type Users struct {
 	access.Tables
-	// DecoySeed is empty until a controller has stored one.
+	// DecoySeed seeds the fake credentials of unknown users. It is empty until a controller has stored one.
 	DecoySeed, ClusterID string
 }
 
@@ -25,7 +25,7 @@ func (s *Service) users() Users {
 	return Users{}
 }
 
-// decoys keeps the decoys of one state, because making them reads every credential.
+// decoys keeps the fake credentials for unknown users, because deriving them reads every real credential.
 type decoys struct {
 	access.Decoys
 	seed  string
@@ -36,7 +36,7 @@ type decoys struct {
 func (s *Service) find(users Users, user string, kind access.Mechanism) (access.Credential, identity) {
 	seed := users.DecoySeed
 	if seed == "" && users.Credentials.Len() == 0 {
-		seed = users.ClusterID // it is public, but there is no user to hide
+		seed = users.ClusterID // the cluster id is public, but there is no user to hide
 	}
 	seed = cmp.Or(seed, s.secret)
 	d := s.decoys.Load()
@@ -44,7 +44,7 @@ func (s *Service) find(users Users, user string, kind access.Mechanism) (access.
 		d = &decoys{access.NewDecoys(seed, users.Credentials), seed, users.Credentials}
 		s.decoys.Store(d)
 	}
-	decoy := d.Credential(user, kind) // made for every user, to take the same time
+	decoy := d.Credential(user, kind) // computed for every user, so that timing reveals nothing
 	if c, ok := users.Credential(user, kind); ok {
 		return c, identity{user: user, stored: kind}
 	}
@@ -59,8 +59,8 @@ type ownLogin struct {
 	last access.Credential
 }
 
-// credential returns the login with the salt and the iterations that a client is shown for
-// that name. Other values would give the name away.
+// credential derives the node's credential with the salt and iterations that clients are
+// shown for that name. Other values would reveal that the user exists.
 func (o *ownLogin) credential(like access.Credential) access.Credential {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -86,14 +86,14 @@ func (s *Service) UsersChanged() {
 	}
 }
 
-// watched is a connection of a user in the metadata.
+// watched is a connection to close if its SCRAM user is deleted.
 type watched struct {
 	id     identity
 	revoke func()
 }
 
-// watch subjects a connection to UsersChanged, until stop. It fails if the user was deleted
-// during the exchange.
+// watch calls revoke if the user is deleted, until stop is called. It fails if the user
+// was deleted during the exchange.
 func (s *Service) watch(id identity, revoke func()) (stop func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
