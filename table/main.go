@@ -60,7 +60,7 @@ func explain(err error) string {
 
 // newRoot puts the commands below `strandline table`, which is how people call them.
 func newRoot() *cobra.Command {
-	table := usage.ParentOf(&cobra.Command{
+	table := usage.AsCommandGroup(&cobra.Command{
 		Use:     "table",
 		Short:   "Copy topics into Apache Iceberg tables, which DuckDB, Spark or Trino query",
 		Version: fmt.Sprintf("%s (commit %s)", cmp.Or(version, "dev"), cmp.Or(commit, "unknown")),
@@ -68,13 +68,13 @@ func newRoot() *cobra.Command {
   strandline table status orders --warehouse s3://lake/tables`,
 	})
 	table.SetVersionTemplate("strandline-table {{.Version}}\n")
-	c, where := &client.Flags{Version: version}, new(place)
+	c, where := &client.Flags{Version: version}, new(warehouseFlags)
 	c.AddTo(table)
 	where.addTo(table)
 	table.AddCommand(newRun(c, where), newStatus(c, where))
 	root := &cobra.Command{Use: "strandline", SilenceUsage: true, SilenceErrors: true}
 	root.SetErr(output.Stderr)
-	root.SetFlagErrorFunc(usage.ExplainFlag)
+	root.SetFlagErrorFunc(usage.ExplainFlagError)
 	root.AddCommand(table)
 	return root
 }
@@ -86,7 +86,7 @@ func topicArgs(cmd *cobra.Command, topics []string) error {
 	}
 	for i, topic := range topics {
 		if !topicName.MatchString(topic) || topic == "." || topic == ".." {
-			return usage.Errorf("%s cannot have a table; want a topic's name of at most %d characters, and a blank between two names", output.Shown(topic), objstore.MaxComponentBytes)
+			return usage.Errorf("%s cannot have a table; want a topic's name of at most %d characters, and a blank between two names", output.SafeName(topic), objstore.MaxComponentBytes)
 		}
 		if slices.Contains(topics[:i], topic) {
 			return usage.Errorf("the topic %s is given twice", topic)

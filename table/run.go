@@ -38,7 +38,7 @@ type runFlags struct {
 	noMaintenance   bool
 }
 
-func newRun(c *client.Flags, where *place) *cobra.Command {
+func newRun(c *client.Flags, where *warehouseFlags) *cobra.Command {
 	r := &runFlags{Config: copier.Config{Flags: c}}
 	cmd := &cobra.Command{
 		Use:   "run TOPIC...",
@@ -49,7 +49,7 @@ A new table starts at the beginning of the topic. The table holds the position, 
 run continues there. The command waits through outages; with --exit-at-end, for --timeout.`,
 		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
   strandline table run orders clicks --warehouse s3://lake/tables --interval 1m`,
-		Args: cobra.MatchAll(topicArgs, where.nameArgs),
+		Args: cobra.MatchAll(topicArgs, where.checkNames),
 		RunE: func(cmd *cobra.Command, topics []string) error { return r.run(cmd.Context(), where, topics) },
 	}
 	f := cmd.Flags()
@@ -62,12 +62,12 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	f.BoolVar(&r.AcceptGap, "accept-gap", false, "go on where the topic does not continue the table, and record the gap in the table")
 	f.BoolVar(&r.noMaintenance, "no-maintenance", false, "leave merging, expiry and the deletion of files to the catalog or another engine")
 	f.StringVar(&r.metrics, "metrics", "", "serve Prometheus metrics at this `HOST:PORT`, under /metrics")
-	usage.OneValue(f, "schema")
+	usage.RejectConflictingRepeats(f, "schema")
 	c.AddRegistryFlag(cmd)
 	return cmd
 }
 
-func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
+func (r *runFlags) prepare(ctx context.Context, where *warehouseFlags) (err error) {
 	switch {
 	case r.Interval <= 0:
 		return usage.Errorf("--interval %s: want a time above zero, as in 1m", r.Interval)
@@ -81,7 +81,7 @@ func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
 	}
 	if r.schema != "" {
 		if r.Plain, err = readSchema(r.schema); err != nil {
-			return usage.Errorf("--schema %s: %w", output.ShellWord(r.schema), err)
+			return usage.Errorf("--schema %s: %w", output.ShellQuote(r.schema), err)
 		}
 	}
 	registry, err := r.Flags.Registry()
@@ -95,18 +95,18 @@ func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
 	return err
 }
 
-func readSchema(name string) (copier.Plain, error) {
+func readSchema(name string) (copier.PlainSchema, error) {
 	text, err := textfile.Read(name)
 	if errors.Is(err, os.ErrNotExist) {
 		err = fmt.Errorf("%w; want a file with a JSON Schema, not a subject. Records with a registered schema need no --schema", err)
 	}
 	if err != nil {
-		return copier.Plain{}, err
+		return copier.PlainSchema{}, err
 	}
-	return copier.ParsePlain(text)
+	return copier.ParsePlainSchema(text)
 }
 
-func (r *runFlags) run(ctx context.Context, where *place, topics []string) error {
+func (r *runFlags) run(ctx context.Context, where *warehouseFlags, topics []string) error {
 	if err := r.prepare(ctx, where); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (r *runFlags) report(topics []string, stats []*copier.Stats, failures []err
 			err = &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")} // the reason is printed already
 		} else if location != nil {
 			rows, bad := s.Rows.Load(), s.Bad.Load()
-			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s", topics[i], output.Counted(rows, "row"), bad, *location)
+			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s", topics[i], output.Pluralize(rows, "row"), bad, *location)
 			err = cmp.Or(err, r.Flags.Print(map[string]any{"topic": topics[i], "location": *location, "rows_added": rows, "bad_records_added": bad}, line))
 		}
 	}

@@ -22,18 +22,18 @@ import (
 
 // status is one line of `table status -o json`.
 type status struct {
-	Topic        string            `json:"topic"`
-	Location     string            `json:"location"`
-	Metadata     string            `json:"metadata"`
-	Rows         int64             `json:"rows"`
-	BadRecords   int64             `json:"bad_records"`
-	Lag          output.Known      `json:"lag"`
-	Files        int64             `json:"files"`
-	Bytes        int64             `json:"bytes"`
-	Snapshots    int               `json:"snapshots"`
-	LastCommit   time.Time         `json:"last_commit,omitzero"`
-	Offsets      []int64           `json:"next_offsets"`
-	SparkRefuses []columns.Refusal `json:"spark_refuses,omitempty"`
+	Topic        string                 `json:"topic"`
+	Location     string                 `json:"location"`
+	Metadata     string                 `json:"metadata"`
+	Rows         int64                  `json:"rows"`
+	BadRecords   int64                  `json:"bad_records"`
+	Lag          output.OptionalInt     `json:"lag"`
+	Files        int64                  `json:"files"`
+	Bytes        int64                  `json:"bytes"`
+	Snapshots    int                    `json:"snapshots"`
+	LastCommit   time.Time              `json:"last_commit,omitzero"`
+	Offsets      []int64                `json:"next_offsets"`
+	SparkRefuses []columns.SparkRefusal `json:"spark_refuses,omitempty"`
 	// Stopped says why a writer cannot go on, as far as the ends of the log show it.
 	Stopped string      `json:"stopped,omitempty"`
 	Warning string      `json:"warning,omitempty"`
@@ -44,12 +44,12 @@ type status struct {
 	keys string
 }
 
-func newStatus(c *client.Flags, where *place) *cobra.Command {
+func newStatus(c *client.Flags, where *warehouseFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status TOPIC...",
 		Short:   "Show a table's rows, lag, bad records and files, and a query for DuckDB",
 		Example: "  strandline table status orders --warehouse s3://lake/tables",
-		Args:    cobra.MatchAll(topicArgs, where.nameArgs),
+		Args:    cobra.MatchAll(topicArgs, where.checkNames),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			w, err := where.open(cmd.Context(), c, true)
 			if err != nil {
@@ -63,7 +63,7 @@ func newStatus(c *client.Flags, where *place) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if err := s.compare(cmd.Context(), c, position); err != nil {
+				if err := s.compareWithTopic(cmd.Context(), c, position); err != nil {
 					c.Notef("warning: the lag of %s is unknown: %s", topic, client.Explain(err))
 				}
 				if err := c.Print(s, strings.Repeat("\n", min(i, 1))+s.String()); err != nil {
@@ -75,7 +75,7 @@ func newStatus(c *client.Flags, where *place) *cobra.Command {
 	}
 }
 
-func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
+func (p *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
 	table := w.Table(topic)
 	defer table.Close()
 	err := table.Load(ctx)
@@ -101,16 +101,16 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 	if w.Catalog != nil {
 		scanned = s.Metadata
 	}
-	s.Query = "SELECT * FROM iceberg_scan(" + sqlText(strings.TrimPrefix(scanned, "file://")) + ") LIMIT 10;"
+	s.Query = "SELECT * FROM iceberg_scan(" + quoteSQL(strings.TrimPrefix(scanned, "file://")) + ") LIMIT 10;"
 	if strings.HasPrefix(s.Location, "s3") {
-		s.keys, s.Secret = p.secret()
+		s.keys, s.Secret = p.duckDBSecret()
 	}
 	return s, table.Position(), err
 }
 
-// secret lets DuckDB reach the bucket with the credentials of its own environment.
+// duckDBSecret lets DuckDB reach the bucket with the credentials of its own environment.
 // Without a provider, httpfs reads the keys from variables and needs no aws extension.
-func (p *place) secret() (comment, statement string) {
+func (p *warehouseFlags) duckDBSecret() (comment, statement string) {
 	options := "TYPE s3"
 	comment = "-- DuckDB takes its keys from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Set them before it starts."
 	if p.store.AccessKeyID == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
@@ -118,21 +118,21 @@ func (p *place) secret() (comment, statement string) {
 		comment = "-- DuckDB needs its aws extension, and takes its keys from the AWS variables, profile or role."
 	}
 	if p.store.Region != "" {
-		options += ", REGION " + sqlText(p.store.Region)
+		options += ", REGION " + quoteSQL(p.store.Region)
 	}
 	if endpoint, err := url.Parse(p.store.Endpoint); err == nil && endpoint.Host != "" {
-		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", sqlText(endpoint.Host), endpoint.Scheme == "https")
+		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", quoteSQL(endpoint.Host), endpoint.Scheme == "https")
 	}
 	return comment, "CREATE OR REPLACE SECRET (" + options + ");"
 }
 
-func sqlText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+func quoteSQL(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
 // compareWithTopic fills in the table's lag, and any reason why a writer cannot continue.
-func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Position) error {
+func (s *status) compareWithTopic(ctx context.Context, c *client.Flags, position rules.Position) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		topic := source.Topic{Conn: conn, Name: s.Topic}
-		log, err := topic.Log(ctx)
+		log, err := topic.State(ctx)
 		if err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Po
 			s.Stopped = gaps.Error()
 		}
 		if log.TopicID == position.TopicID {
-			s.Lag = output.KnownTo(position.Lag(log.Ends))
+			s.Lag = output.IntOf(position.Lag(log.Ends))
 		}
 		// A login that may not read the topic's settings still gets the lag.
 		if cleanup, _ := topic.Cleanup(ctx); cleanup.Compacted {

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// Everything is the filter that matches every ACL.
-var Everything = access.Filter{
+// MatchAll is the filter that matches every ACL.
+var MatchAll = access.Filter{
 	ACL:     access.ACL{Resource: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation, Permission: access.AnyPermission},
 	AnyName: true, AnyPrincipal: true, AnyHost: true,
 }
@@ -42,8 +42,8 @@ type Row struct {
 	Host       string `json:"host"`
 }
 
-// Sorted orders ACLs by principal and resource, and drops duplicates.
-func Sorted(acls []access.ACL) []access.ACL {
+// SortUnique orders ACLs by principal and resource, and drops duplicates.
+func SortUnique(acls []access.ACL) []access.ACL {
 	return slices.Compact(slices.SortedFunc(slices.Values(acls), func(a, b access.ACL) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name),
 			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
@@ -51,7 +51,7 @@ func Sorted(acls []access.ACL) []access.ACL {
 }
 
 func RowsOf(acls []access.ACL) (rows []Row) {
-	for _, a := range Sorted(acls) {
+	for _, a := range SortUnique(acls) {
 		rows = append(rows, *RowOf(&a))
 	}
 	return rows
@@ -67,7 +67,7 @@ func RowOf(a *access.ACL) *Row {
 // List returns all ACLs.
 func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
 	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		found, err := Describe(ctx, conn, Everything)
+		found, err := Describe(ctx, conn, MatchAll)
 		rows = RowsOf(found)
 		return err
 	})
@@ -92,5 +92,5 @@ func Describe(ctx context.Context, conn *client.Connection, filter access.Filter
 			})
 		}
 	}
-	return found, client.Answered(resp.ErrorCode, resp.ErrorMessage)
+	return found, client.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

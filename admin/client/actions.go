@@ -13,25 +13,25 @@ import (
 	"strandline/broker/api"
 )
 
-// Act asks one broker to run the admin action at path, and decodes the result into into.
-func (conn *Connection) Act(ctx context.Context, broker kmsg.Requestor, path string, into any) error {
+// RequestAction asks one broker to run the admin action at path, and decodes the result into into.
+func (conn *Connection) RequestAction(ctx context.Context, broker kmsg.Requestor, path string, into any) error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType, req.Topics = api.Action, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	req.ElectionType, req.Topics = api.ActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err
 	}
-	var page report.Page
+	var response report.StatusResponse
 	switch err := kerr.ErrorForCode(resp.ErrorCode); {
 	case err != nil && !errors.Is(err, kerr.InvalidRequest):
 		return err
-	case json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page) != nil:
+	case json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response) != nil:
 		return errors.New("the broker does not know this command; upgrade it")
-	case page.Status == http.StatusServiceUnavailable:
-		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: page.Error}
-	case page.Status != http.StatusOK:
-		return errors.New(page.Error)
+	case response.Status == http.StatusServiceUnavailable:
+		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: response.Error}
+	case response.Status != http.StatusOK:
+		return errors.New(response.Error)
 	}
-	return json.Unmarshal(page.Body, into)
+	return json.Unmarshal(response.Body, into)
 }

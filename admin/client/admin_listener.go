@@ -21,7 +21,7 @@ import (
 	"strandline/admin/usage"
 )
 
-const AdminRemedy = "give its URL with --admin or " + AdminEnv
+const AdminURLHint = "give its URL with --admin or " + AdminEnv
 
 var ErrNoAdminListener = errors.New("has no admin listener")
 
@@ -33,7 +33,7 @@ func IsAdminURL(address string) bool {
 
 // FindAdminListener sets c.Admin to the address that the broker reports, unless the user
 // gave one.
-func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
+func (c *Flags) FindAdminListener(ctx context.Context, adm *kadm.Client) error {
 	meta, err := adm.BrokerMetadata(ctx)
 	if err != nil || c.Admin != "" {
 		return err
@@ -58,7 +58,7 @@ func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
 		}
 	}
 	_, local := c.cluster.local.Load(address(broker))
-	if c.Admin, err = chooseAdmin(listeners, broker.Host, local); err != nil {
+	if c.Admin, err = chooseAdminListener(listeners, broker.Host, local); err != nil {
 		return &ExplainedError{Err: fmt.Errorf("the broker at %s %w", address(broker), err)}
 	}
 	return nil
@@ -66,7 +66,7 @@ func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
 
 // chooseAdminListener picks the entry of a broker's admin.listeners that this machine can
 // reach. local says that the broker runs on this machine.
-func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
+func chooseAdminListener(listeners, brokerHost string, local bool) (string, error) {
 	why := fmt.Errorf("%w; this command needs a Strandline broker with admin.listeners set", ErrNoAdminListener)
 	for listener := range strings.SplitSeq(listeners, ",") {
 		u, err := url.Parse(strings.TrimSpace(listener))
@@ -75,11 +75,11 @@ func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
 		}
 		switch ip := net.ParseIP(u.Hostname()); {
 		case u.Port() == "0":
-			why = errors.New("does not report the port of its admin listener; " + AdminRemedy)
+			why = errors.New("does not report the port of its admin listener; " + AdminURLHint)
 		case u.Hostname() == "" || ip.IsUnspecified():
 			return u.Scheme + "://" + net.JoinHostPort(brokerHost, u.Port()), nil
 		case !local && (ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")):
-			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, AdminRemedy)
+			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, AdminURLHint)
 		default:
 			return u.Scheme + "://" + u.Host, nil
 		}
@@ -89,13 +89,13 @@ func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
 
 // adminURLSelectsCluster reports whether the admin address outranks the bootstrap address,
 // and so names the cluster itself.
-func (c *Flags) adminNamesCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
+func (c *Flags) adminURLSelectsCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
 
 // verifyAdminCluster keeps a command from acting on the default cluster when the user has
 // named another one by its admin listener.
-func (conn *Connection) confirmAdmin(ctx context.Context) error {
+func (conn *Connection) verifyAdminCluster(ctx context.Context) error {
 	c := conn.Flags
-	if !c.adminNamesCluster() || c.adminConfirmed.Load() {
+	if !c.adminURLSelectsCluster() || c.adminConfirmed.Load() {
 		return nil
 	}
 	if err := conn.Ping(ctx); err != nil { // learns the cluster id
@@ -111,10 +111,10 @@ func (conn *Connection) confirmAdmin(ctx context.Context) error {
 
 // prepareAdmin finds the admin listener and the cluster id to expect from it.
 func (c *Flags) prepareAdmin(ctx context.Context) error {
-	if c.Admin != "" && (c.cluster.id() != "" || c.adminNamesCluster()) {
+	if c.Admin != "" && (c.cluster.id() != "" || c.adminURLSelectsCluster()) {
 		return nil
 	}
-	err := c.WithAdmin(ctx, c.FindAdmin)
+	err := c.WithAdmin(ctx, c.FindAdminListener)
 	if c.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
 		c.Notef("warning: %s does not answer; showing the cluster at --admin %s", c.Bootstrap, c.Admin)
 		return nil
@@ -124,13 +124,13 @@ func (c *Flags) prepareAdmin(ctx context.Context) error {
 
 // checkClusterID rejects an answer from the admin listener of another cluster. Older
 // brokers send no id, so they are trusted only at an address that the user chose.
-func (c *Flags) checkCluster(id string) error {
+func (c *Flags) checkClusterID(id string) error {
 	switch want := c.cluster.id(); {
 	case want == "", id == want:
 		return nil
 	case id != "":
 		return &ExplainedError{Err: fmt.Errorf("the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
-			c.Admin, output.Shown(id), c.Bootstrap, output.Shown(want), AdminEnv)}
+			c.Admin, output.SafeName(id), c.Bootstrap, output.SafeName(want), AdminEnv)}
 	case c.adminFrom < c.bootstrapFrom:
 		return &ExplainedError{Err: fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", c.Admin, c.Bootstrap)}
 	}
@@ -140,7 +140,7 @@ func (c *Flags) checkCluster(id string) error {
 // GetFromAdmin reads one status response from the admin listener.
 func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 	if c.security.dial != nil {
-		return ErrNoPage
+		return ErrStatusUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -153,7 +153,7 @@ func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 		return usage.Errorf("--admin %s: %w", c.Admin, err)
 	}
 	var body []byte
-	resp, err := c.AskAdmin(req)
+	resp, err := c.DoAdminRequest(req)
 	if err == nil {
 		defer resp.Body.Close()
 		body, err = io.ReadAll(io.LimitReader(resp.Body, 256<<20))
@@ -162,13 +162,13 @@ func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 	case errors.As(err, new(*ExplainedError)):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.Admin, AdminRemedy)}
+		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.Admin, AdminURLHint)}
 	case err != nil:
-		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", c.Admin, AdminRemedy, err)}
+		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", c.Admin, AdminURLHint, err)}
 	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
 		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
 	}
-	if err := c.checkCluster(resp.Header.Get(report.ClusterIDHeader)); err != nil {
+	if err := c.checkClusterID(resp.Header.Get(report.ClusterIDHeader)); err != nil {
 		return err
 	}
 	c.Stale = resp.Header.Get(report.StaleHeader) != ""

@@ -24,8 +24,8 @@ const (
 	CommandConfigEnv = "STRANDLINE_COMMAND_CONFIG"
 )
 
-// Discards reports whether a command can destroy records, offsets, rights or a node's membership.
-func Discards(cmd *cobra.Command) bool {
+// IsDestructive reports whether a command can destroy records, offsets, rights or a node's membership.
+func IsDestructive(cmd *cobra.Command) bool {
 	switch cmd.Name() {
 	case "delete", "trim", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget", "remove-voter":
 		return true
@@ -33,11 +33,11 @@ func Discards(cmd *cobra.Command) bool {
 	return false
 }
 
-// source says where a setting came from. A higher value takes precedence.
-type source int
+// settingSource says where a setting came from. A higher value takes precedence.
+type settingSource int
 
 const (
-	FromDefault source = iota
+	FromDefault settingSource = iota
 	fromEnv
 	fromFile
 	fromFlag
@@ -56,15 +56,15 @@ type Flags struct {
 
 	// The fields below are set by resolve.
 	Seeds                    []string
-	bootstrapFrom, adminFrom source
+	bootstrapFrom, adminFrom settingSource
 	fileOptions              []kgo.Opt
-	security                 security
+	security                 securityConfig
 	fileOf                   map[string]string // the --command-config file that each key came from
 	settings                 map[string]string // the merged keys of the --command-config files
 	Stderr                   io.Writer
 
 	cluster        clusterIdentity
-	brokers        brokerBook
+	brokers        brokerTracker
 	adminConfirmed atomic.Bool // the admin listener is known to be in the bootstrap server's cluster
 	Stale          bool        // no controller confirmed the latest status response
 }
@@ -77,7 +77,7 @@ func (c *Flags) AddTo(cmd *cobra.Command) {
 	c.AddCommandConfig(cmd)
 	f.StringVarP(&c.Output, "output", "o", "text", "output format: text or json")
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
-	usage.OneValue(f, "bootstrap-server", "admin")
+	usage.RejectConflictingRepeats(f, "bootstrap-server", "admin")
 	usage.CompleteWith(cmd, "output", "text", "json")
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return c.resolve(cmd) }
 }
@@ -104,28 +104,28 @@ func (c *Flags) resolve(cmd *cobra.Command) error {
 		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", c.Timeout)
 	}
 	if c.adminFrom != FromDefault && !IsAdminURL(c.Admin) {
-		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[source]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
+		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
 	}
 	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
 		if c.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
 			return usage.Errorf("%s is set, but the variable is called %s; rename it or give -b", misspelled, BootstrapEnv)
 		}
 	}
-	if c.bootstrapFrom == FromDefault && c.adminFrom == FromDefault && Discards(cmd) {
-		if err := cmp.Or(refuseEmpty(BootstrapEnv), refuseEmpty(AdminEnv), refuseEmpty(CommandConfigEnv)); err != nil {
+	if c.bootstrapFrom == FromDefault && c.adminFrom == FromDefault && IsDestructive(cmd) {
+		if err := cmp.Or(rejectEmptyEnv(BootstrapEnv), rejectEmptyEnv(AdminEnv), rejectEmptyEnv(CommandConfigEnv)); err != nil {
 			return err
 		}
 	}
 	if c.Seeds = parseSeeds(c.Bootstrap, c.security.protocol()); c.Seeds == nil {
 		file := cmp.Or(c.fileOf["bootstrap.servers"], c.fileOf["metadata.broker.list"])
-		name := map[source]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
-		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellWord(c.Bootstrap), c.security.protocol())
+		name := map[settingSource]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
+		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellQuote(c.Bootstrap), c.security.protocol())
 	}
 	return nil
 }
 
 // FlagOrEnv sets value from an environment variable unless the flag was given.
-func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source {
+func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) settingSource {
 	switch env := strings.TrimSpace(os.Getenv(variable)); {
 	case cmd.Flags().Changed(flag):
 		return fromFlag
@@ -138,7 +138,7 @@ func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source 
 
 // rejectEmptyEnv rejects a variable that is set to nothing. That is usually an unset
 // variable of a script, which did not mean the default address.
-func refuseEmpty(variable string) error {
+func rejectEmptyEnv(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
 		return usage.Errorf("%s is set but empty; give it a value, give -b, or unset it to use the default", variable)
 	}
@@ -164,7 +164,7 @@ func (c *Flags) JSON() bool { return c.Output == "json" }
 
 // Notef prints one line on standard error.
 func (c *Flags) Notef(format string, args ...any) {
-	fmt.Fprintln(c.Stderr, "strandline:", output.Line(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(c.Stderr, "strandline:", output.EscapeLine(fmt.Sprintf(format, args...)))
 }
 
 func (c *Flags) Print(v any, line string) error {

@@ -12,14 +12,14 @@ func TestAdminAddressOfARemoteBroker(t *testing.T) {
 	for listeners, want := range map[string]string{
 		"http://0.0.0.0:7": "http://far:7", "http://[::]:7": "http://far:7", "http://:7": "http://far:7", "http://localhost:7,http://other:8/": "http://other:8",
 	} {
-		got, err := chooseAdmin(listeners, "far", false)
+		got, err := chooseAdminListener(listeners, "far", false)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
 	for listeners, want := range map[string]string{
 		"": "no admin listener", "http://localhost:7": "loopback only", "http://[::1]:7": "loopback only", "http://far:0": "does not report the port",
 	} {
-		_, err := chooseAdmin(listeners, "far", false)
+		_, err := chooseAdminListener(listeners, "far", false)
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -21,39 +21,39 @@ import (
 )
 
 // keySetter applies the value of one key of a --command-config file.
-type clientKey func(c *Flags, cmd *cobra.Command, value string) error
+type keySetter func(c *Flags, cmd *cobra.Command, value string) error
 
 // keySetters are the Kafka client settings that take effect.
-var clientKeys = map[string]clientKey{
+var keySetters = map[string]keySetter{
 	"bootstrap.servers":       setBootstrap,
 	"metadata.broker.list":    setBootstrap, // librdkafka's alias of bootstrap.servers
-	"client.id":               textKey(kgo.ClientID),
-	"client.rack":             textKey(kgo.Rack),
+	"client.id":               textSetter(kgo.ClientID),
+	"client.rack":             textSetter(kgo.Rack),
 	"default.api.timeout.ms":  setTimeout,
-	"request.timeout.ms":      millisKey(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
-	"connections.max.idle.ms": millisKey(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
-	"metadata.max.age.ms":     millisKey(time.Second, time.Hour, kgo.MetadataMaxAge),
+	"request.timeout.ms":      millisSetter(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
+	"connections.max.idle.ms": millisSetter(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
+	"metadata.max.age.ms":     millisSetter(time.Second, time.Hour, kgo.MetadataMaxAge),
 
-	"acks":                flagKey("acks", "all", "-1", "1", "0"),
-	"compression.type":    flagKey("compression", CodecNames...),
-	"compression.codec":   flagKey("compression", CodecNames...),
-	"delivery.timeout.ms": onlyFor("produce", setTimeout),
-	"linger.ms":           millisKey(0, time.Minute, kgo.ProducerLinger),
-	"enable.idempotence": choiceKey([]string{"true", "false"}, func(c *Flags, value string) {
+	"acks":                flagSetter("acks", "all", "-1", "1", "0"),
+	"compression.type":    flagSetter("compression", CodecNames...),
+	"compression.codec":   flagSetter("compression", CodecNames...),
+	"delivery.timeout.ms": onlyForCommand("produce", setTimeout),
+	"linger.ms":           millisSetter(0, time.Minute, kgo.ProducerLinger),
+	"enable.idempotence": choiceSetter([]string{"true", "false"}, func(c *Flags, value string) {
 		if value == "false" {
 			c.fileOptions = append(c.fileOptions, kgo.DisableIdempotentWrite())
 		}
 	}),
 
-	"group.id":                  onlyFor("consume", setGroup),
-	"auto.offset.reset":         flagKey("offset", slices.Concat(earliestWords, latestWords)...),
-	"fetch.max.bytes":           bytesKey(1, kgo.FetchMaxBytes),
-	"fetch.min.bytes":           bytesKey(0, kgo.FetchMinBytes),
-	"max.partition.fetch.bytes": bytesKey(1, kgo.FetchMaxPartitionBytes),
-	"fetch.max.wait.ms":         millisKey(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
-	"session.timeout.ms":        onlyFor("consume", millisKey(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
-	"heartbeat.interval.ms":     onlyFor("consume", millisKey(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
-	"isolation.level":           flagKey("isolation-level", ReadUncommitted, ReadCommitted),
+	"group.id":                  onlyForCommand("consume", setGroup),
+	"auto.offset.reset":         flagSetter("offset", slices.Concat(earliestWords, latestWords)...),
+	"fetch.max.bytes":           bytesSetter(1, kgo.FetchMaxBytes),
+	"fetch.min.bytes":           bytesSetter(0, kgo.FetchMinBytes),
+	"max.partition.fetch.bytes": bytesSetter(1, kgo.FetchMaxPartitionBytes),
+	"fetch.max.wait.ms":         millisSetter(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
+	"session.timeout.ms":        onlyForCommand("consume", millisSetter(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
+	"heartbeat.interval.ms":     onlyForCommand("consume", millisSetter(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
+	"isolation.level":           flagSetter("isolation-level", ReadUncommitted, ReadCommitted),
 }
 
 // ineffectiveKeys are the Kafka client settings that no command uses.
@@ -72,16 +72,16 @@ var ineffectiveKeys = strings.Fields(`
 // An unknown key is normally a warning. It is an error if ignoring it could send
 // data in the clear, or to another cluster.
 var (
-	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
-	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
+	securityKeyPattern = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
+	addressKeyPattern  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
 	// tuningKeyPattern matches the security settings that decide nothing about trust or identity.
-	tuningKey = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
+	tuningKeyPattern = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
 	// hostPortPattern matches host:port.
-	addressValue = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
+	hostPortPattern = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
 )
 
-func badFile(name string, err error) error {
-	return usage.Errorf("--command-config %s: %w", output.ShellWord(name), err)
+func commandConfigError(name string, err error) error {
+	return usage.Errorf("--command-config %s: %w", output.ShellQuote(name), err)
 }
 
 // mergeCommandConfigs reads the --command-config files and sets c.fileOf. A key of a
@@ -96,10 +96,10 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 	for _, name := range names {
 		values, repeated, err := configfile.ReadClient(name)
 		if err == nil {
-			err = configfile.Expand(values, os.Environ())
+			err = configfile.ExpandPlaceholders(values, os.Environ())
 		}
 		if err != nil {
-			return nil, badFile(name, err)
+			return nil, commandConfigError(name, err)
 		}
 		delete(values, "config.providers")
 		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
@@ -112,7 +112,7 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			value := values[key]
 			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
-				return nil, badFile(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", output.Shown(key)))
+				return nil, commandConfigError(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", output.SafeName(key)))
 			}
 			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && c.bootstrapFrom < fromFile {
 				c.Notef("warning: %s: bootstrap.servers overrides that of %s", name, c.fileOf[key])
@@ -152,25 +152,25 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	ineffective := map[string][]string{} // the keys without effect, by file name
 	// Sorted order lets delivery.timeout.ms override default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		switch apply := clientKeys[key]; {
-		case registryKey.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // Flags.Registry reads these keys later
-		case unusedKey(key, values):
-			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.Shown(key))
+		switch apply := keySetters[key]; {
+		case registryKeyPattern.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // Flags.Registry reads these keys later
+		case isUnusedKey(key, values):
+			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.SafeName(key))
 		case slices.Contains(securityKeys, key):
 			if values["security.protocol"] == "" && key != "admin.token" {
-				return badFile(c.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(protocols, ", ")))
+				return commandConfigError(c.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(protocols, ", ")))
 			}
 		case apply != nil:
 			if err := apply(c, cmd, values[key]); err != nil {
-				return badFile(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.Shown(values[key]), err))
+				return commandConfigError(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.SafeName(values[key]), err))
 			}
 		default:
 			unknown = append(unknown, key)
 		}
 	}
 	for _, key := range unknown {
-		if refused := c.unknownKey(key, values[key]); refused != nil {
-			err = errors.Join(err, badFile(c.fileOf[key], refused))
+		if refused := c.reportUnknownKey(key, values[key]); refused != nil {
+			err = errors.Join(err, commandConfigError(c.fileOf[key], refused))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ineffective)) {
@@ -183,7 +183,7 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 }
 
 // isUnusedKey reports whether a known key has no effect, given the other values.
-func unusedKey(key string, values map[string]string) bool {
+func isUnusedKey(key string, values map[string]string) bool {
 	switch {
 	case key == "group.id": // consume always commits when it is in a group
 		return strings.EqualFold(values["enable.auto.commit"], "false")
@@ -193,28 +193,28 @@ func unusedKey(key string, values map[string]string) bool {
 	case strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."):
 		protocol, family := strings.ToLower(values["security.protocol"]), key[:strings.IndexByte(key, '.')]
 		if protocol != "" && strings.Contains(protocol, family) {
-			return tuningKey.MatchString(key) || values[key] == "" && !slices.Contains(securityKeys, key)
+			return tuningKeyPattern.MatchString(key) || values[key] == "" && !slices.Contains(securityKeys, key)
 		}
 		return protocol != "" || values[key] == ""
 	}
-	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKey.MatchString(key)
+	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKeyPattern.MatchString(key)
 }
 
 // reportUnknownKey warns about a key or rejects it. It never prints the value, which may
 // be a password.
-func (c *Flags) unknownKey(key, value string) error {
-	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(clientKeys)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
+func (c *Flags) reportUnknownKey(key, value string) error {
+	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(keySetters)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
 	hint := ""
 	if near != "" {
 		hint = " (did you mean " + near + "?)"
 	}
 	switch {
-	case securityKey.MatchString(key), near == "security.protocol":
-		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.Shown(key), hint)
-	case c.bootstrapFrom < fromFile && (addressKey.MatchString(key) || addressValue.MatchString(value) || near == "bootstrap.servers"):
-		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.Shown(key), hint)
+	case securityKeyPattern.MatchString(key), near == "security.protocol":
+		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.SafeName(key), hint)
+	case c.bootstrapFrom < fromFile && (addressKeyPattern.MatchString(key) || hostPortPattern.MatchString(value) || near == "bootstrap.servers"):
+		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.SafeName(key), hint)
 	}
-	c.Notef("warning: %s: unknown key %s%s is ignored", c.fileOf[key], output.Shown(key), hint)
+	c.Notef("warning: %s: unknown key %s%s is ignored", c.fileOf[key], output.SafeName(key), hint)
 	return nil
 }
 
@@ -245,20 +245,20 @@ func setGroup(c *Flags, cmd *cobra.Command, value string) error {
 		return nil
 	}
 	if value != "" && !cmd.Flags().Changed("group") {
-		c.Notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.fileOf["group.id"], output.Shown(value))
+		c.Notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.fileOf["group.id"], output.SafeName(value))
 	}
-	return setDefault(cmd, "group", value)
+	return setFlagDefault(cmd, "group", value)
 }
 
 // setFlagDefault sets a flag if the command has it and the user did not give it.
-func setDefault(cmd *cobra.Command, flag, value string) error {
+func setFlagDefault(cmd *cobra.Command, flag, value string) error {
 	if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed {
 		return f.Value.Set(value)
 	}
 	return nil
 }
 
-func onlyFor(command string, apply clientKey) clientKey {
+func onlyForCommand(command string, apply keySetter) keySetter {
 	return func(c *Flags, cmd *cobra.Command, value string) error {
 		if cmd.Name() != command {
 			return nil
@@ -268,17 +268,17 @@ func onlyFor(command string, apply clientKey) clientKey {
 }
 
 // flagSetter returns a setter that makes a key's value the default of a flag.
-func flagKey(flag string, choices ...string) clientKey {
+func flagSetter(flag string, choices ...string) keySetter {
 	return func(_ *Flags, cmd *cobra.Command, value string) error {
 		value = strings.ToLower(value)
 		if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed && !slices.Contains(choices, value) {
 			return fmt.Errorf("want one of %s, or give --%s", strings.Join(choices, ", "), flag)
 		}
-		return setDefault(cmd, flag, value)
+		return setFlagDefault(cmd, flag, value)
 	}
 }
 
-func choiceKey(choices []string, set func(*Flags, string)) clientKey {
+func choiceSetter(choices []string, set func(*Flags, string)) keySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		if value = strings.ToLower(value); !slices.Contains(choices, value) {
 			return fmt.Errorf("want %s", strings.Join(choices, " or "))
@@ -288,7 +288,7 @@ func choiceKey(choices []string, set func(*Flags, string)) clientKey {
 	}
 }
 
-func textKey[O kgo.Opt](option func(string) O) clientKey {
+func textSetter[O kgo.Opt](option func(string) O) keySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		if value != "" {
 			c.fileOptions = append(c.fileOptions, option(value))
@@ -299,7 +299,7 @@ func textKey[O kgo.Opt](option func(string) O) clientKey {
 
 // numberSetter clamps a value to the range that the client library accepts. As in
 // Kafka, -1 means no limit.
-func numberKey(least, most int64, option func(int64) kgo.Opt) clientKey {
+func numberSetter(least, most int64, option func(int64) kgo.Opt) keySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		n, err := strconv.ParseInt(value, 10, 64)
 		switch {
@@ -313,12 +313,12 @@ func numberKey(least, most int64, option func(int64) kgo.Opt) clientKey {
 	}
 }
 
-func millisKey[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) clientKey {
-	return numberKey(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
+func millisSetter[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) keySetter {
+	return numberSetter(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
 }
 
-func bytesKey[O kgo.Opt](least int64, option func(int32) O) clientKey {
-	return numberKey(least, MaxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
+func bytesSetter[O kgo.Opt](least int64, option func(int32) O) keySetter {
+	return numberSetter(least, MaxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
 }
 
 // MaxLineBytes limits one line that produce reads. It leaves room for topics with a raised

@@ -28,7 +28,7 @@ import (
 const (
 	defaultClientID = api.CommandClientID
 	// maxDialTimeout is how long one of several brokers may take before the next is tried.
-	dialMax = 5 * time.Second
+	maxDialTimeout = 5 * time.Second
 	// closeGrace is how long an orderly close may take before it is cut short.
 	closeGrace = 500 * time.Millisecond
 )
@@ -53,12 +53,12 @@ type Connection struct {
 	// dialErr is the result of the latest attempt to reach a broker.
 	dialErr atomic.Pointer[error]
 	// lastClosedBy is the latest address that closed the connection without an answer.
-	hungUp atomic.Pointer[string]
+	lastClosedBy atomic.Pointer[string]
 }
 
-// Steerable lets brokers send a connection to the replicas in its zone, as they do with any
+// AllowZoneRouting lets brokers send a connection to the replicas in its zone, as they do with any
 // client. Without it, the connection sees the true leaders of bucket topics.
-func Steerable() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CommandClientID, "unknown") }
+func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CommandClientID, "unknown") }
 
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
@@ -88,8 +88,8 @@ func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, 
 // Failure returns the cause of an abort, or nil. Call it before Shutdown.
 func (conn *Connection) Failure() error { return context.Cause(conn.Life) }
 
-// Unreachable returns the error of the latest attempt to reach a broker, or nil.
-func (conn *Connection) Unreachable() error { return *cmp.Or(conn.dialErr.Load(), new(error)) }
+// LastDialError returns the error of the latest attempt to reach a broker, or nil.
+func (conn *Connection) LastDialError() error { return *cmp.Or(conn.dialErr.Load(), new(error)) }
 
 func (conn *Connection) Shutdown() {
 	defer time.AfterFunc(closeGrace, func() { conn.Abort(nil) }).Stop()
@@ -107,32 +107,32 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 			conn.dialErr.Store(new(err))
 		}
 		if err != nil {
-			c.brokers.missed(address)
+			c.brokers.recordMiss(address)
 		}
 		if err == nil || request.Err() == nil {
-			c.brokers.dialed(address, err)
+			c.brokers.recordDialResult(address, err)
 		}
 	}(ctx)
 	limit := c.Timeout + closeGrace
-	if n := len(c.Seeds); n > 1 || c.brokers.several() {
-		limit = min(c.Timeout/time.Duration(n+1), c.brokers.dialLimit(address))
+	if n := len(c.Seeds); n > 1 || c.brokers.hasSeveralBrokers() {
+		limit = min(c.Timeout/time.Duration(n+1), c.brokers.dialTimeout(address))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer context.AfterFunc(conn.Life, cancel)()
-	socket, meta, err := c.security.greet(ctx, address)
+	socket, meta, err := c.security.connectAndIdentify(ctx, address)
 	if err != nil {
-		return nil, conn.notGreeted(ctx, address, err)
+		return nil, conn.handleDialError(ctx, address, err)
 	}
 	id := *cmp.Or(meta.ClusterID, new(string))
 	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
 		_ = socket.Close()
 		err = &ExplainedError{Err: fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
-			address, output.Shown(id), c.Bootstrap, output.Shown(c.cluster.id()))}
+			address, output.SafeName(id), c.Bootstrap, output.SafeName(c.cluster.id()))}
 		conn.Abort(err)
 		return nil, err
 	}
-	c.brokers.learn(meta.Brokers)
+	c.brokers.recordBrokers(meta.Brokers)
 	if onThisMachine(socket) {
 		c.cluster.local.Store(address, true)
 	}
@@ -141,19 +141,19 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 
 // handleDialError returns the error of a failed dial. It ends the command at once if no broker
 // will accept the command's security settings.
-func (conn *Connection) notGreeted(ctx context.Context, address string, err error) error {
+func (conn *Connection) handleDialError(ctx context.Context, address string, err error) error {
 	c := conn.Flags
 	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { //nolint:errorlint // only the bare error of the socket
 		return err
 	}
-	if refused := c.security.diagnose(ctx, address, err); refused != nil {
-		if all := c.brokers.refusedBy(address, refused, c.Seeds); all || refused.everywhere {
+	if refused := c.security.diagnoseConnectError(ctx, address, err); refused != nil {
+		if all := c.brokers.recordRefusal(address, refused, c.Seeds); all || refused.everywhere {
 			conn.Abort(&ExplainedError{Err: refused})
 		}
 		err = refused
 	} else {
-		if errors.Is(err, errHungUp) {
-			conn.hungUp.Store(&address)
+		if errors.Is(err, errClosedByPeer) {
+			conn.lastClosedBy.Store(&address)
 			err = fmt.Errorf("%w; the broker may be starting or stopping", err)
 		}
 		err = fmt.Errorf("%w (is that a %s Kafka listener?)", err, c.security.protocol())
@@ -191,8 +191,8 @@ func (c *Flags) WithAdmin(ctx context.Context, do func(context.Context, *kadm.Cl
 	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error { return do(ctx, conn.Admin()) })
 }
 
-// attempt runs do once, with a new client.
-func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
+// runWithNewClient runs do once, with a new client.
+func (c *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
 	ctx, conn, err := c.Connect(ctx)
 	if err != nil {
 		return err
@@ -203,9 +203,9 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 	late := &ExplainedError{TimedOut: true, Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
 		kerr.RequestTimedOut.Message, c.Bootstrap, c.Timeout)}
 	// The client library ignores the request's context during its handshake.
-	defer time.AfterFunc(time.Until(deadline)+lateAnswerMax, func() { conn.Abort(cmp.Or(c.brokers.stillDown(), error(late))) }).Stop()
-	if err = conn.firstContact(ctx); err == nil {
-		err = conn.confirmAdmin(ctx)
+	defer time.AfterFunc(time.Until(deadline)+diagnosisTimeout, func() { conn.Abort(cmp.Or(c.brokers.downBrokerError(), error(late))) }).Stop()
+	if err = conn.findLiveSeed(ctx); err == nil {
+		err = conn.verifyAdminCluster(ctx)
 	}
 	if err == nil {
 		err = do(ctx, conn)
@@ -217,17 +217,17 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 		return conn.Failure()
 	case c.cluster.id() == "" && c.brokers.anyRefusal() != nil:
 		return &ExplainedError{Err: c.brokers.anyRefusal()}
-	case c.cluster.id() == "" && conn.hungUp.Load() != nil && ctx.Err() == nil:
-		return cmp.Or(c.whyHungUp(ctx, *conn.hungUp.Load()), err)
+	case c.cluster.id() == "" && conn.lastClosedBy.Load() != nil && ctx.Err() == nil:
+		return cmp.Or(c.askDisconnectReason(ctx, *conn.lastClosedBy.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):
-		return cmp.Or(conn.Unreachable(), c.brokers.stillDown(), error(late))
+		return cmp.Or(conn.LastDialError(), c.brokers.downBrokerError(), error(late))
 	}
 	return err
 }
 
 // askDisconnectReason asks a node why it closed this client's connection. It returns nil if no
 // node answers at address.
-func (c *Flags) whyHungUp(ctx context.Context, address string) error {
+func (c *Flags) askDisconnectReason(ctx context.Context, address string) error {
 	if c.security.dial != nil {
 		return nil
 	}
@@ -235,8 +235,8 @@ func (c *Flags) whyHungUp(ctx context.Context, address string) error {
 	defer cancel()
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})
 	defer mesh.Close()
-	mesh.Secure(peer.Security{Credentials: c.security.forNodes})
-	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
+	mesh.SetSecurity(peer.Security{Credentials: c.security.peerCredentials})
+	node, err := peer.Call[report.ProbeResult](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.ProbeRequest{})
 	if err == nil && !node.Serving {
 		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",
 			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}

@@ -13,12 +13,12 @@ import (
 // and no login.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
-// Through returns the settings of a client inside a node, which reaches brokers only
+// FlagsWithDialer returns the settings of a client inside a node, which reaches brokers only
 // through dial. It opens no socket by itself, asks no admin listener and prints no notes.
-func Through(dial Dialer, bootstrap string, timeout time.Duration) *Flags {
+func FlagsWithDialer(dial Dialer, bootstrap string, timeout time.Duration) *Flags {
 	return &Flags{
 		Bootstrap: bootstrap, Seeds: []string{bootstrap}, Output: "text", Timeout: timeout, Stderr: io.Discard,
-		security: security{dial: func(ctx context.Context, address string) (net.Conn, error) {
+		security: securityConfig{dial: func(ctx context.Context, address string) (net.Conn, error) {
 			socket, err := dial(ctx, address)
 			if err != nil {
 				return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: hostPort(address), Err: err}

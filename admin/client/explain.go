@@ -25,29 +25,29 @@ func (e *ExplainedError) Unwrap() error { return e.Err }
 
 // Explain returns the message for an error: the Kafka error name and a sentence.
 func Explain(err error) string {
-	if refused, ok := errors.AsType[*refusal](err); ok {
+	if refused, ok := errors.AsType[*securityError](err); ok {
 		return refused.Error()
 	}
-	text := Describe(err)
-	if Denied(err) {
+	text := DescribeError(err)
+	if IsAuthorizationError(err) {
 		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
 	}
 	return text
 }
 
-// Denied reports whether the ACLs caused an error.
-func Denied(err error) bool {
+// IsAuthorizationError reports whether the ACLs caused an error.
+func IsAuthorizationError(err error) bool {
 	k, ok := errors.AsType[*kerr.Error](err)
-	return ok && slices.Contains(denials, k)
+	return ok && slices.Contains(authorizationErrors, k)
 }
 
-var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
+var authorizationErrors = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
 
 // storageErrorText replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
-const storageFailed = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
+const storageErrorText = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
 
-// Describe is Explain without the advice about rights.
-func Describe(err error) string {
+// DescribeError is Explain without the advice about rights.
+func DescribeError(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
 		return err.Error()
 	}
@@ -57,7 +57,7 @@ func Describe(err error) string {
 	var k *kerr.Error
 	if errors.As(err, &k) {
 		// The text names the error once, however it was wrapped.
-		text := strings.Replace(err.Error(), kerr.KafkaStorageError.Description, storageFailed, 1)
+		text := strings.Replace(err.Error(), kerr.KafkaStorageError.Description, storageErrorText, 1)
 		if text == k.Error() || text == "" {
 			return fmt.Sprintf("%s: %s", k.Message, strings.TrimSuffix(k.Description, ".")+".")
 		}
@@ -79,8 +79,8 @@ func Describe(err error) string {
 	return err.Error()
 }
 
-// Answered returns the error for a code and message of a response, or nil.
-func Answered(code int16, message *string) error {
+// ResponseError returns the error for a code and message of a response, or nil.
+func ResponseError(code int16, message *string) error {
 	if code == 0 || message == nil || *message == "" {
 		return kerr.ErrorForCode(code)
 	}
@@ -102,7 +102,7 @@ func KafkaErrorf(kafka *kerr.Error, format string, args ...any) error {
 }
 
 // FirstBrokerError returns the first error of a request that went to several brokers.
-func OfOneBroker(err error) error {
+func FirstBrokerError(err error) error {
 	if several := (*kadm.ShardErrors)(nil); errors.As(err, &several) && len(several.Errs) > 0 {
 		return several.Errs[0].Err
 	}

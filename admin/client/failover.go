@@ -20,16 +20,16 @@ import (
 
 const (
 	// failoverTimeout is how long a command waits for a cluster to replace a broker.
-	failoverMax = 15 * time.Second
-	RetryPause  = 200 * time.Millisecond
+	failoverTimeout = 15 * time.Second
+	RetryPause      = 200 * time.Millisecond
 	// firstDialTimeout is how long one of several brokers may take to connect at first. Each failure
 	// adds a third, up to maxDialTimeout, so a slow link works too.
-	firstDialMax = 1500 * time.Millisecond
+	firstDialTimeout = 1500 * time.Millisecond
 )
 
 // brokerTracker remembers across a command's connections which brokers exist and which
 // of them have not answered.
-type brokerBook struct {
+type brokerTracker struct {
 	mu     sync.Mutex
 	listed []string
 	misses map[string]int
@@ -40,7 +40,7 @@ type brokerBook struct {
 
 // recordRefusal records a broker's TLS or login failure. It reports whether every listed broker has refused, or
 // every seed if none is listed yet.
-func (b *brokerBook) refusedBy(address string, err error, seeds []string) bool {
+func (b *brokerTracker) recordRefusal(address string, err error, seeds []string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.refusals == nil {
@@ -49,11 +49,11 @@ func (b *brokerBook) refusedBy(address string, err error, seeds []string) bool {
 	if b.refusals[address] = err; len(b.listed) > 0 {
 		seeds = b.listed
 	}
-	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withPort(seed)] == nil })
+	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withDefaultPort(seed)] == nil })
 }
 
 // anyRefusal returns any broker's recorded TLS or login failure, or nil.
-func (b *brokerBook) anyRefusal() error {
+func (b *brokerTracker) anyRefusal() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, err := range b.refusals {
@@ -62,7 +62,7 @@ func (b *brokerBook) anyRefusal() error {
 	return nil
 }
 
-func (b *brokerBook) learn(brokers []kmsg.MetadataResponseBroker) {
+func (b *brokerTracker) recordBrokers(brokers []kmsg.MetadataResponseBroker) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, broker := range brokers {
@@ -72,14 +72,14 @@ func (b *brokerBook) learn(brokers []kmsg.MetadataResponseBroker) {
 	}
 }
 
-// several reports whether the cluster has listed more than one broker.
-func (b *brokerBook) several() bool {
+// hasSeveralBrokers reports whether the cluster has listed more than one broker.
+func (b *brokerTracker) hasSeveralBrokers() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.listed) > 1
 }
 
-func (b *brokerBook) missed(address string) {
+func (b *brokerTracker) recordMiss(address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.misses == nil {
@@ -88,7 +88,7 @@ func (b *brokerBook) missed(address string) {
 	b.misses[address]++
 }
 
-func (b *brokerBook) dialed(address string, err error) {
+func (b *brokerTracker) recordDialResult(address string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.latest == nil {
@@ -99,7 +99,7 @@ func (b *brokerBook) dialed(address string, err error) {
 
 // downBrokerError returns the error of a listed broker that did not answer when last tried.
 // A timeout is blamed on that broker rather than on the bootstrap servers.
-func (b *brokerBook) stillDown() error {
+func (b *brokerTracker) downBrokerError() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, address := range b.listed {
@@ -110,17 +110,17 @@ func (b *brokerBook) stillDown() error {
 	return nil
 }
 
-func (b *brokerBook) dialLimit(address string) time.Duration {
+func (b *brokerTracker) dialTimeout(address string) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.listed) == 0 {
-		return dialMax // findLiveSeed does not wait for a slow seed
+		return maxDialTimeout // findLiveSeed does not wait for a slow seed
 	}
-	return min(firstDialMax+time.Duration(b.misses[address])*firstDialMax/3, dialMax)
+	return min(firstDialTimeout+time.Duration(b.misses[address])*firstDialTimeout/3, maxDialTimeout)
 }
 
 // seeds returns the given addresses and those that the cluster has listed, the most reliable first.
-func (b *brokerBook) seeds(given []string) []string {
+func (b *brokerTracker) seeds(given []string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	seeds := slices.Clone(given)
@@ -129,21 +129,21 @@ func (b *brokerBook) seeds(given []string) []string {
 			seeds = append(seeds, address)
 		}
 	}
-	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[withPort(x)] - b.misses[withPort(y)] })
+	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[withDefaultPort(x)] - b.misses[withDefaultPort(y)] })
 	return seeds
 }
 
 // KnowsOtherBrokers reports whether a broker has answered and is not the only one known.
-func (c *Flags) HasAlternatives() bool {
-	return c.brokers.several() || len(c.Seeds) > 1 && c.cluster.id() != ""
+func (c *Flags) KnowsOtherBrokers() bool {
+	return c.brokers.hasSeveralBrokers() || len(c.Seeds) > 1 && c.cluster.id() != ""
 }
 
 // IsFailoverError reports whether err may go away once another broker has taken over.
-func (c *Flags) FailingOver(err error) bool {
-	if err == nil || !c.HasAlternatives() || errors.As(err, new(*ExplainedError)) {
+func (c *Flags) IsFailoverError(err error) bool {
+	if err == nil || !c.KnowsOtherBrokers() || errors.As(err, new(*ExplainedError)) {
 		return false
 	}
-	err = OfOneBroker(err)
+	err = FirstBrokerError(err)
 	// The client library does not export its error for a broker that has left the list.
 	return ConnectionLost(err) || strings.HasSuffix(err.Error(), "unknown broker") || slices.ContainsFunc([]error{
 		kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
@@ -160,13 +160,13 @@ func ConnectionLost(err error) bool {
 func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connection) error) error {
 	defer c.NoteIfSlow("an answer from " + c.Bootstrap)()
 	for began := time.Now(); ; {
-		last := time.Since(began) > failoverMax
-		err := c.attempt(ctx, began.Add(c.Timeout), do)
-		if !c.FailingOver(err) {
+		last := time.Since(began) > failoverTimeout
+		err := c.runWithNewClient(ctx, began.Add(c.Timeout), do)
+		if !c.IsFailoverError(err) {
 			return err
 		}
 		if last || time.Since(began)+RetryPause > c.Timeout || !Pause(ctx, RetryPause) {
-			if dial, ok := errors.AsType[*net.OpError](OfOneBroker(err)); ok {
+			if dial, ok := errors.AsType[*net.OpError](FirstBrokerError(err)); ok {
 				return &ExplainedError{Err: fmt.Errorf("%s: the broker at %v does not answer (%w), and no other has taken over; see `strandline cluster status`",
 					kerr.BrokerNotAvailable.Message, dial.Addr, dial.Err)}
 			}
@@ -177,7 +177,7 @@ func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connecti
 
 // findLiveSeed finds one of several bootstrap servers that answers, and puts it
 // first. For some requests, the client library tries only the first.
-func (conn *Connection) firstContact(ctx context.Context) error {
+func (conn *Connection) findLiveSeed(ctx context.Context) error {
 	c := conn.Flags
 	if len(c.Seeds) == 1 || c.cluster.id() != "" {
 		return nil
@@ -192,7 +192,7 @@ func (conn *Connection) firstContact(ctx context.Context) error {
 		turn, next := context.WithTimeout(ctx, hedgeDelay)
 		dialing.Go(func() {
 			defer next()
-			if socket, err := conn.dial(ctx, "tcp", withPort(address)); err == nil {
+			if socket, err := conn.dial(ctx, "tcp", withDefaultPort(address)); err == nil {
 				_ = socket.Close()
 				found()
 			}
@@ -204,7 +204,7 @@ func (conn *Connection) firstContact(ctx context.Context) error {
 }
 
 // withDefaultPort adds Kafka's default port to an address that has none.
-func withPort(address string) string {
+func withDefaultPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return net.JoinHostPort(strings.Trim(address, "[]"), "9092")
 	}

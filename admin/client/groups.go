@@ -13,9 +13,9 @@ import (
 	"strandline/admin/output"
 )
 
-// Remedies holds the advice for each group error. {group} stands for the group's
+// GroupErrorAdvice holds the advice for each group error. {group} stands for the group's
 // name, and {members} for the command that lists its members.
-var Remedies = map[*kerr.Error]string{
+var GroupErrorAdvice = map[*kerr.Error]string{
 	kerr.GroupIDNotFound:           "there is no group {group}; `strandline group list` lists the groups",
 	kerr.NonEmptyGroup:             "group {group} has members; stop its consumers first, {members} names them",
 	kerr.UnknownMemberID:           "group {group} has members, and its offsets can be set from outside only while it has none; stop its consumers first, {members} names them",
@@ -36,31 +36,31 @@ func GroupError(group string, err error, message string) error {
 	case err == nil:
 		return nil
 	case !errors.As(err, &k):
-		return fmt.Errorf("group %s: %w", output.Shown(group), OfOneBroker(err))
-	case Remedies[k] != "":
-		return &KafkaError{Kafka: k, Sentence: strings.NewReplacer("{group}", output.Shown(group), "{members}", DescribeMembers(group)).Replace(Remedies[k])}
+		return fmt.Errorf("group %s: %w", output.SafeName(group), FirstBrokerError(err))
+	case GroupErrorAdvice[k] != "":
+		return &KafkaError{Kafka: k, Sentence: strings.NewReplacer("{group}", output.SafeName(group), "{members}", DescribeMembersCommand(group)).Replace(GroupErrorAdvice[k])}
 	case message != "":
-		return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.Shown(group), message)}
+		return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.SafeName(group), message)}
 	}
-	return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.Shown(group), k.Description)}
+	return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.SafeName(group), k.Description)}
 }
 
 // DescribeMembersCommand is the command that names the members of a group.
-func DescribeMembers(group string) string {
-	return "`strandline group describe " + output.ShellWord(group) + " --members`"
+func DescribeMembersCommand(group string) string {
+	return "`strandline group describe " + output.ShellQuote(group) + " --members`"
 }
 
 // WithGroupCoordinator is WithConn for requests to a group's coordinator, or to all
 // coordinators if group is "". It retries do while __consumer_offsets is being
 // created or loaded.
-func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
+func (c *Flags) WithGroupCoordinator(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
 		for {
 			err := do(ctx, conn)
 			if group != "" && err != nil && c.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return lateAnswer(ctx, conn.Admin(), group, err)
+				return diagnoseGroupTimeout(ctx, conn.Admin(), group, err)
 			}
 			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
 				return err
@@ -75,12 +75,12 @@ func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Co
 }
 
 // diagnosisTimeout is how long diagnoseGroupTimeout may run past --timeout.
-const lateAnswerMax = time.Second
+const diagnosisTimeout = time.Second
 
 // diagnoseGroupTimeout looks for the cause of a timeout. The client library retries
 // FindCoordinator without reporting its errors.
-func lateAnswer(ctx context.Context, adm *kadm.Client, group string, err error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateAnswerMax)
+func diagnoseGroupTimeout(ctx context.Context, adm *kadm.Client, group string, err error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), diagnosisTimeout)
 	defer cancel()
 	if why := adm.FindGroupCoordinators(ctx, group)[group].Err; errors.As(why, new(*kerr.Error)) {
 		return GroupError(group, why, "")

@@ -21,7 +21,7 @@ var ErrNoRegistry = errors.New("the cluster has no schema registry; set schema.r
 
 // builtinRegistryTransport carries REST requests to the cluster's own registry. They travel over a Kafka
 // listener, so the caller's login applies and no further port is needed.
-func (c *Flags) ownRegistry() http.RoundTripper { return registryTunnel{c} }
+func (c *Flags) builtinRegistryTransport() http.RoundTripper { return registryTunnel{c} }
 
 type registryTunnel struct{ flags *Flags }
 
@@ -41,11 +41,11 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	err = t.flags.WithConn(r.Context(), func(ctx context.Context, conn *Connection) error {
 		brokers, err := conn.registryCandidates(ctx)
 		for _, broker := range brokers {
-			page, err := askPage(ctx, broker, report.SchemasPath+string(text))
+			response, err := requestStatus(ctx, broker, report.SchemasPath+string(text))
 			switch {
-			case errors.Is(err, ErrNoPage) || err == nil && page.Status == http.StatusNotImplemented:
+			case errors.Is(err, ErrStatusUnsupported) || err == nil && response.Status == http.StatusNotImplemented:
 			case err == nil:
-				return json.Unmarshal(page.Body, &answer)
+				return json.Unmarshal(response.Body, &answer)
 			case r.Method == http.MethodDelete: // a second attempt could delete the next "latest" too
 				return fmt.Errorf("the deletion may or may not have been made: %v", err) //nolint:errorlint // wrapping would make WithConn try again
 			default:

@@ -12,7 +12,7 @@ import (
 
 // ShareStartOffsets is the start offsets of a share group, in the form of committed offsets. A start
 // offset is the first one that is unfinished, or negative if none has been chosen.
-type QueueStarts struct {
+type ShareStartOffsets struct {
 	kadm.FetchOffsetsResponse
 	// Lag is by topic and partition. It omits partitions whose lag the coordinator does not know.
 	Lag map[string]map[int32]int64
@@ -20,10 +20,10 @@ type QueueStarts struct {
 
 // FetchShareStartOffsets returns each share group's start offsets. Unlike the library's call, it keeps the
 // other answers when a group is denied.
-func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) map[string]QueueStarts {
-	req, all := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), map[string]QueueStarts{}
+func (conn *Connection) FetchShareStartOffsets(ctx context.Context, groups ...string) map[string]ShareStartOffsets {
+	req, all := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), map[string]ShareStartOffsets{}
 	fail := func(group string, err error) {
-		all[group] = QueueStarts{FetchOffsetsResponse: kadm.FetchOffsetsResponse{Group: group, Err: err}}
+		all[group] = ShareStartOffsets{FetchOffsetsResponse: kadm.FetchOffsetsResponse{Group: group, Err: err}}
 	}
 	for _, g := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g})
@@ -40,7 +40,7 @@ func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) 
 			continue
 		}
 		for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
-			s := QueueStarts{kadm.FetchOffsetsResponse{Group: g.GroupID, Fetched: kadm.OffsetResponses{}, Err: kerr.ErrorForCode(g.ErrorCode)}, map[string]map[int32]int64{}}
+			s := ShareStartOffsets{kadm.FetchOffsetsResponse{Group: g.GroupID, Fetched: kadm.OffsetResponses{}, Err: kerr.ErrorForCode(g.ErrorCode)}, map[string]map[int32]int64{}}
 			for _, t := range g.Topics {
 				s.Lag[t.Topic] = map[int32]int64{}
 				for _, p := range t.Partitions {
@@ -60,7 +60,7 @@ func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) 
 
 // SetShareStartOffsets sets the start offsets of a share group without members. It creates a
 // group that does not exist.
-func (conn *Connection) SetQueueStarts(ctx context.Context, group string, starts kadm.Offsets) (answers kadm.OffsetResponses, _ error) {
+func (conn *Connection) SetShareStartOffsets(ctx context.Context, group string, starts kadm.Offsets) (answers kadm.OffsetResponses, _ error) {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	req.GroupID = group
 	for topic, partitions := range starts {

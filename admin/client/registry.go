@@ -30,50 +30,50 @@ const (
 	registryFlag   = "schema-registry"
 	registryPrefix = "schema.registry."
 	// maxRegistryResponseBytes leaves room for the list of a million subjects.
-	registryAnswerMax = 64 << 20
-	registryPause     = 200 * time.Millisecond
+	maxRegistryResponseBytes = 64 << 20
+	registryRetryPause       = 200 * time.Millisecond
 )
 
 // registryKeyPattern matches Confluent's client settings that take effect.
-var registryKey = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
+var registryKeyPattern = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
 
 // AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
 func (c *Flags) AddRegistryFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringVar(&c.registryURL, registryFlag, "", "`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
-	usage.OneValue(cmd.PersistentFlags(), registryFlag)
+	usage.RejectConflictingRepeats(cmd.PersistentFlags(), registryFlag)
 }
 
 // Registry returns a client of the registry that --schema-registry or schema.registry.url
 // names, or else of the cluster's own. It connects at its first request. Timeout bounds each request.
 func (c *Flags) Registry() (*sr.Client, error) {
 	if urls := cmp.Or(c.registryURL, c.settings[registryPrefix+"url"]); urls != "" {
-		return c.otherRegistry(urls, c.settings)
+		return c.externalRegistry(urls, c.settings)
 	}
-	return c.registryClient(c.ownRegistry(), sr.URLs("http://cluster"))
+	return c.registryClient(c.builtinRegistryTransport(), sr.URLs("http://cluster"))
 }
 
 // RegistryAt returns a client of a second registry. It takes the login and TLS settings
 // only from file, if given, so that those of --command-config reach no other server.
 func (c *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
 	if file == "" {
-		return c.otherRegistry(urls, nil)
+		return c.externalRegistry(urls, nil)
 	}
 	settings, _, err := configfile.ReadClient(file)
 	if err == nil {
-		err = configfile.Expand(settings, os.Environ())
+		err = configfile.ExpandPlaceholders(settings, os.Environ())
 	}
 	if err != nil {
-		return nil, usage.Errorf("%s: %w", output.ShellWord(file), err)
+		return nil, usage.Errorf("%s: %w", output.ShellQuote(file), err)
 	}
-	return c.otherRegistry(urls, settings)
+	return c.externalRegistry(urls, settings)
 }
 
 // RegistryFromSettings returns a client of the registry that the settings name in schema.registry.url.
-func RegistryWith(settings map[string]string, timeout time.Duration) (*sr.Client, error) {
-	return (&Flags{Timeout: timeout}).otherRegistry(settings[registryPrefix+"url"], settings)
+func RegistryFromSettings(settings map[string]string, timeout time.Duration) (*sr.Client, error) {
+	return (&Flags{Timeout: timeout}).externalRegistry(settings[registryPrefix+"url"], settings)
 }
 
-func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Client, error) {
+func (c *Flags) externalRegistry(urls string, settings map[string]string) (*sr.Client, error) {
 	var list []string
 	var user *url.Userinfo
 	for text := range strings.SplitSeq(urls, ",") {
@@ -89,17 +89,17 @@ func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Clie
 	if err != nil {
 		return nil, usage.Errorf("the schema registry's login: %w", err)
 	}
-	keys, err := registryKeys(settings)
+	keys, err := registryKeyStore(settings)
 	if err != nil {
 		return nil, usage.Errorf("%sssl.*: %w", registryPrefix, err)
 	}
-	transport := &httpRegistry{http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost, IdleConnTimeout: 30 * time.Second, MaxIdleConnsPerHost: 16}}
+	transport := &registryTransport{http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost, IdleConnTimeout: 30 * time.Second, MaxIdleConnsPerHost: 16}}
 	if keys != nil {
 		transport.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-			return security{tls: true, keys: keys}.open(ctx, address)
+			return securityConfig{tls: true, keys: keys}.open(ctx, address)
 		}
 		first, _ := url.Parse(list[0])
-		transport.TLSClientConfig = keys.Client(first.Hostname()) // only for a tunnel through a proxy
+		transport.TLSClientConfig = keys.ClientConfig(first.Hostname()) // only for a tunnel through a proxy
 	}
 	return c.registryClient(transport, append(options, sr.URLs(list...))...)
 }
@@ -110,11 +110,11 @@ func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.Client
 	switch source := get("bearer.auth.credentials.source"); strings.ToUpper(source) {
 	case "", "STATIC_TOKEN":
 	case "OAUTHBEARER":
-		return registryTokens(get, map[string]string{})
+		return registryOAuthOptions(get, map[string]string{})
 	case "SASL_OAUTHBEARER_INHERIT":
-		return registryTokens(get, settings)
+		return registryOAuthOptions(get, settings)
 	default:
-		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT", output.Shown(source))
+		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT", output.SafeName(source))
 	}
 	if token := get("bearer.auth.token"); token != "" {
 		return []sr.ClientOpt{sr.BearerToken(token)}, nil
@@ -130,7 +130,7 @@ func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.Client
 		}
 		return []sr.ClientOpt{sr.BasicAuth(name, password)}, nil
 	case source != "" && source != "URL":
-		return nil, fmt.Errorf("basic.auth.credentials.source=%s: want URL, USER_INFO or SASL_INHERIT", output.Shown(source))
+		return nil, fmt.Errorf("basic.auth.credentials.source=%s: want URL, USER_INFO or SASL_INHERIT", output.SafeName(source))
 	case inURL != nil:
 		password, _ := inURL.Password()
 		return []sr.ClientOpt{sr.BasicAuth(inURL.Username(), password)}, nil
@@ -139,8 +139,8 @@ func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.Client
 }
 
 // registryOAuthOptions logs in with a provider's tokens. The keys bearer.auth.* override the inherited Kafka login.
-func registryTokens(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
-	values, badName := inJavaNames(inherited)
+func registryOAuthOptions(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
+	values, badName := toJavaKeyNames(inherited)
 	module, err := loginModule(values)
 	if err = cmp.Or(badName, err); err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func registryTokens(get func(key string) string, inherited map[string]string) ([
 	if endpoint == "" || module.Options["clientId"] == "" || module.Options["clientSecret"] == "" {
 		return nil, errors.New("a token needs bearer.auth.issuer.endpoint.url, bearer.auth.client.id and bearer.auth.client.secret")
 	}
-	next, err := sasl.Tokens(module, endpoint)
+	next, err := sasl.TokenSource(module, endpoint)
 	return []sr.ClientOpt{sr.PreReq(func(req *http.Request) error {
 		token, err := next()
 		if err != nil { // wrap it like a transport error, so that messages omit the registry library's text
@@ -164,7 +164,7 @@ func registryTokens(get func(key string) string, inherited map[string]string) ([
 }
 
 // registryKeyStore opens the registry's TLS stores. nil means the system's CAs and no client certificate.
-func registryKeys(settings map[string]string) (*keystore.Store, error) {
+func registryKeyStore(settings map[string]string) (*keystore.Store, error) {
 	own := map[string]string{}
 	for key, value := range settings {
 		if strings.HasPrefix(key, registryPrefix+"ssl.") {
@@ -180,9 +180,9 @@ func registryKeys(settings map[string]string) (*keystore.Store, error) {
 }
 
 // registryTransport rewords HTTP errors, so that DescribeError does not blame a broker for them.
-type httpRegistry struct{ http.Transport }
+type registryTransport struct{ http.Transport }
 
-func (t *httpRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t *registryTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.Transport.RoundTrip(req)
 	if failure, ok := errors.AsType[*keystore.Failure](keystore.Explain(err)); ok {
 		return nil, &ExplainedError{Err: fmt.Errorf("TLS with the schema registry %s failed: %w; its settings are %sssl.*", req.URL.Host, failure, registryPrefix)}
@@ -195,24 +195,24 @@ func (t *httpRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
 
 func (c *Flags) registryClient(transport http.RoundTripper, options ...sr.ClientOpt) (*sr.Client, error) {
 	return sr.NewClient(append(options, sr.UserAgent("strandline/"+c.Version), sr.HTTPClient(&http.Client{
-		Transport:     patientRegistry{transport, c.Timeout},
+		Transport:     retryingTransport{transport, c.Timeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}))...)
 }
 
 // retryingTransport bounds a request, and repeats it after a 503, as during a change of leader.
 // It does not repeat a DELETE, since a second one fails if the first took effect.
-type patientRegistry struct {
+type retryingTransport struct {
 	next    http.RoundTripper
 	timeout time.Duration
 }
 
-func (t patientRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t retryingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(req.Context(), t.timeout)
 	defer cancel()
 	var last *http.Response
 	for ctx.Err() == nil {
-		resp, err := t.once(req.Clone(ctx))
+		resp, err := t.roundTripOnce(req.Clone(ctx))
 		switch {
 		case err != nil && ctx.Err() != nil:
 		case err != nil || resp.StatusCode != http.StatusServiceUnavailable || req.Method == http.MethodDelete:
@@ -220,7 +220,7 @@ func (t patientRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
 		default:
 			last = resp
 		}
-		chans.Sleep(ctx, registryPause)
+		chans.Sleep(ctx, registryRetryPause)
 	}
 	if err := req.Context().Err(); err != nil {
 		return nil, err
@@ -231,8 +231,8 @@ func (t patientRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
 	return nil, &ExplainedError{Err: fmt.Errorf("the schema registry did not answer within %s (--timeout)", t.timeout), TimedOut: true}
 }
 
-// once reads the whole answer, so that the request's deadline covers it.
-func (t patientRegistry) once(req *http.Request) (_ *http.Response, err error) {
+// roundTripOnce reads the whole answer, so that the request's deadline covers it.
+func (t retryingTransport) roundTripOnce(req *http.Request) (_ *http.Response, err error) {
 	if req.GetBody != nil {
 		if req.Body, err = req.GetBody(); err != nil {
 			return nil, err
@@ -242,7 +242,7 @@ func (t patientRegistry) once(req *http.Request) (_ *http.Response, err error) {
 	if err != nil {
 		return nil, err
 	}
-	limited := http.MaxBytesReader(nil, resp.Body, registryAnswerMax)
+	limited := http.MaxBytesReader(nil, resp.Body, maxRegistryResponseBytes)
 	defer limited.Close()
 	body, err := io.ReadAll(limited)
 	if err != nil {

@@ -56,8 +56,8 @@ var securityKeys = slices.Concat(strings.Fields(`
 	slices.Collect(maps.Keys(librdkafkaNames)), slices.Collect(maps.Values(librdkafkaNames)),
 	slices.Collect(maps.Keys(librdkafkaFiles)), slices.Collect(maps.Keys(jaasOptions)))
 
-// security says how a command connects. The zero value is plaintext without a login.
-type security struct {
+// securityConfig says how a command connects. The zero value is plaintext without a login.
+type securityConfig struct {
 	tls       bool                // for Kafka listeners; an admin listener's URL decides for itself
 	keys      *keystore.Store     // nil: trust the system's CAs, and send no client certificate
 	mechanism franzsasl.Mechanism // nil: no login
@@ -77,39 +77,39 @@ func protocolOf(tls, login bool) string {
 	return config.Plaintext
 }
 
-func (s security) protocol() string { return protocolOf(s.tls, s.mechanism != nil) }
+func (s securityConfig) protocol() string { return protocolOf(s.tls, s.mechanism != nil) }
 
 // readSecurity reads Java's and librdkafka's settings. Its errors hold no secret.
-func readSecurity(given map[string]string) (s security, err error) {
-	values, err := inJavaNames(given)
+func readSecurity(given map[string]string) (s securityConfig, err error) {
+	values, err := toJavaKeyNames(given)
 	if err != nil {
 		return s, err
 	}
 	protocol := strings.ToUpper(cmp.Or(values["security.protocol"], config.Plaintext))
 	if !slices.Contains(protocols, protocol) {
-		return s, fmt.Errorf("security.protocol=%s: want one of %s", output.Shown(values["security.protocol"]), strings.Join(protocols, ", "))
+		return s, fmt.Errorf("security.protocol=%s: want one of %s", output.SafeName(values["security.protocol"]), strings.Join(protocols, ", "))
 	}
 	s.tls, s.token = strings.HasSuffix(protocol, "SSL"), values["admin.token"]
 	// Without a protocol, TLS settings can only be meant for an admin listener.
 	if s.tls || values["security.protocol"] == "" && len(values) > 0 {
-		if s.keys, err = openKeys(values); err != nil {
+		if s.keys, err = openKeyStore(values); err != nil {
 			return s, err
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		s.mechanism, err = readLogin(values)
+		s.mechanism, err = readSASLMechanism(values)
 	}
 	return s, err
 }
 
-func inJavaNames(given map[string]string) (map[string]string, error) {
+func toJavaKeyNames(given map[string]string) (map[string]string, error) {
 	values := maps.Clone(given)
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		java, value := cmp.Or(librdkafkaNames[key], librdkafkaFiles[key]), given[key]
 		if java == "" || value == "" || key == "ssl.ca.location" && value == "probe" { // librdkafka's "probe" means the system's CAs
 			continue
 		}
-		if librdkafkaFiles[key] != "" && !unusedKey(key, given) {
+		if librdkafkaFiles[key] != "" && !isUnusedKey(key, given) {
 			content, err := textfile.Read(value)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", key, err)
@@ -140,7 +140,7 @@ func pemBlocks(content string, certificates bool) string {
 	return cmp.Or(string(kept), content) // with no matching block, package keystore gets the whole file and reports the error
 }
 
-func openKeys(values map[string]string) (*keystore.Store, error) {
+func openKeyStore(values map[string]string) (*keystore.Store, error) {
 	if !strings.EqualFold(cmp.Or(values["enable.ssl.certificate.verification"], "true"), "true") {
 		return nil, errors.New("enable.ssl.certificate.verification: a broker's certificate is always verified; remove the key, and name the broker's authority in ssl.ca.location")
 	}
@@ -151,13 +151,13 @@ func openKeys(values map[string]string) (*keystore.Store, error) {
 	return keystore.Open(settings)
 }
 
-func readLogin(values map[string]string) (franzsasl.Mechanism, error) {
+func readSASLMechanism(values map[string]string) (franzsasl.Mechanism, error) {
 	mechanism := strings.ToUpper(values["sasl.mechanism"])
 	if mechanism == "" {
 		return nil, errors.New("sasl.mechanism is missing; want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Kafka's default, GSSAPI, is not supported")
 	}
 	if class := values["sasl.login.callback.handler.class"]; class != "" && !strings.HasSuffix(class, ".OAuthBearerLoginCallbackHandler") {
-		return nil, fmt.Errorf("sasl.login.callback.handler.class=%s: this program cannot run Java classes", output.Shown(class))
+		return nil, fmt.Errorf("sasl.login.callback.handler.class=%s: this program cannot run Java classes", output.SafeName(class))
 	}
 	module, err := loginModule(values)
 	if err != nil {
@@ -191,7 +191,7 @@ func loginModule(values map[string]string) (jaas.Module, error) {
 
 // peerCredentials returns the credentials of a direct call to a node. Only super users and node
 // principals get an answer.
-func (s security) forNodes(peer.Endpoint) (creds peer.Credentials, controller bool) {
+func (s securityConfig) peerCredentials(peer.Endpoint) (creds peer.Credentials, controller bool) {
 	creds.Login = s.mechanism
 	if s.tls {
 		creds.TLS = func(ctx context.Context, socket net.Conn, host string) (net.Conn, error) {
@@ -202,7 +202,7 @@ func (s security) forNodes(peer.Endpoint) (creds peer.Credentials, controller bo
 }
 
 // open connects to a Kafka listener, with TLS if the settings ask for it.
-func (s security) open(ctx context.Context, address string) (net.Conn, error) {
+func (s securityConfig) open(ctx context.Context, address string) (net.Conn, error) {
 	if s.dial != nil {
 		return s.dial(ctx, address)
 	}
@@ -225,11 +225,11 @@ type handshakeError struct{ error }
 func (e *handshakeError) Unwrap() error { return e.error }
 
 // DoAdminRequest sends a request to an admin listener. The request's context bounds it.
-func (c *Flags) AskAdmin(req *http.Request) (*http.Response, error) {
+func (c *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost, DisableKeepAlives: true}
 	if s := c.security; req.URL.Scheme == "https" {
 		if s.keys != nil {
-			transport.TLSClientConfig = s.keys.Client(req.URL.Hostname())
+			transport.TLSClientConfig = s.keys.ClientConfig(req.URL.Hostname())
 		}
 		if s.token != "" {
 			req.Header.Set("Authorization", "Bearer "+s.token)

@@ -12,8 +12,8 @@ import (
 )
 
 // UnknownPartitionError returns the error for a missing partition, naming the partitions that exist.
-func UnknownPartition(topic string, partition int32, have int) error {
-	return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("topic %s has %s, and so no partition %d", topic, output.Counted(int64(have), "partition"), partition)}
+func UnknownPartitionError(topic string, partition int32, have int) error {
+	return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("topic %s has %s, and so no partition %d", topic, output.Pluralize(int64(have), "partition"), partition)}
 }
 
 // FindTopic reads a topic's metadata.
@@ -21,7 +21,7 @@ func (c *Flags) FindTopic(ctx context.Context, name string) (t kadm.TopicDetail,
 	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopicsWithInternal(ctx, name)
 		if err == nil {
-			t, err = OneTopic(topics, name)
+			t, err = TopicByName(topics, name)
 		}
 		return err
 	})
@@ -29,7 +29,7 @@ func (c *Flags) FindTopic(ctx context.Context, name string) (t kadm.TopicDetail,
 }
 
 // TopicByName returns the named topic or its error.
-func OneTopic(topics kadm.TopicDetails, name string) (kadm.TopicDetail, error) {
+func TopicByName(topics kadm.TopicDetails, name string) (kadm.TopicDetail, error) {
 	t, ok := topics[name]
 	if !ok {
 		return t, TopicError(name, kerr.UnknownTopicOrPartition)
@@ -43,7 +43,7 @@ func TopicError(name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` lists the topics", output.Shown(name))}
+		return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` lists the topics", output.SafeName(name))}
 	}
-	return fmt.Errorf("topic %s: %w", output.Shown(name), err)
+	return fmt.Errorf("topic %s: %w", output.SafeName(name), err)
 }

@@ -11,15 +11,15 @@ import (
 
 const (
 	// maxNoticeDelay is how long a command waits before it says what it waits for.
-	silenceMax    = 3 * time.Second
-	watchInterval = 50 * time.Millisecond
+	maxNoticeDelay = 3 * time.Second
+	watchInterval  = 50 * time.Millisecond
 )
 
-func (c *Flags) Patience() time.Duration { return min(silenceMax, c.Timeout/2) }
+func (c *Flags) WaitNoticeDelay() time.Duration { return min(maxNoticeDelay, c.Timeout/2) }
 
 // NoteIfSlow prints what the command is waiting for, unless done is called soon.
 func (c *Flags) NoteIfSlow(what string) (done func() bool) {
-	return time.AfterFunc(c.Patience(), func() { c.Notef("waiting for %s", what) }).Stop
+	return time.AfterFunc(c.WaitNoticeDelay(), func() { c.Notef("waiting for %s", what) }).Stop
 }
 
 // Watchdog applies --timeout to a command that may run for any length of time. It
@@ -27,13 +27,13 @@ func (c *Flags) NoteIfSlow(what string) (done func() bool) {
 // output does not count.
 type Watchdog struct {
 	*Flags
-	What    string                // what the command waits for; printed after "waiting for"
-	Waiting func() bool           // reports whether the command depends on the broker now
-	Cause   func() string         // returns the likely reason for the wait
-	Inquire func(context.Context) // if set, runs in the background once a wait is reported
+	What     string                // what the command waits for; printed after "waiting for"
+	Waiting  func() bool           // reports whether the command depends on the broker now
+	Cause    func() string         // returns the likely reason for the wait
+	Diagnose func(context.Context) // if set, runs in the background once a wait is reported
 
-	Moved   atomic.Bool // set by the command on any progress
-	Stalled atomic.Bool // set once the wait has been reported
+	Progressed atomic.Bool // set by the command on any progress
+	Stalled    atomic.Bool // set once the wait has been reported
 }
 
 // Run calls expire after --timeout without progress. It returns then, or when ctx
@@ -52,23 +52,23 @@ func (w *Watchdog) Run(ctx context.Context, expire func(error)) {
 		// A long gap means that this process was suspended, as by Ctrl-Z.
 		waited += min(time.Since(before), 10*watchInterval)
 		switch {
-		case w.Moved.Swap(false) || !w.Waiting():
+		case w.Progressed.Swap(false) || !w.Waiting():
 			waited = 0
 			if w.Stalled.Swap(false) {
 				w.Notef("%s answers again", w.Bootstrap)
 			}
 		case waited >= w.Timeout:
-			expire(w.TimedOut())
+			expire(w.TimeoutError())
 			return
-		case waited >= w.Patience() && !w.Stalled.Swap(true):
+		case waited >= w.WaitNoticeDelay() && !w.Stalled.Swap(true):
 			w.Notef("waiting up to %s for %s: %s", w.Timeout, w.What, w.Cause())
-			if w.Inquire != nil {
-				go w.Inquire(ctx)
+			if w.Diagnose != nil {
+				go w.Diagnose(ctx)
 			}
 		}
 	}
 }
 
-func (w *Watchdog) TimedOut() error {
+func (w *Watchdog) TimeoutError() error {
 	return &KafkaError{Kafka: kerr.RequestTimedOut, Sentence: fmt.Sprintf("waited %s (--timeout) for %s: %s", w.Timeout, w.What, w.Cause())}
 }

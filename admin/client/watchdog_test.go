@@ -18,7 +18,7 @@ func TestWatchdogCountsOnlyTimeWithoutProgress(t *testing.T) {
 			Flags: &Flags{Bootstrap: "b:1", Timeout: 30 * time.Second, Stderr: &stderr}, What: "acks",
 			Waiting: func() bool { return time.Since(began) > time.Minute }, Cause: func() string { return "it hangs" },
 		}
-		time.AfterFunc(80*time.Second, func() { w.Moved.Store(true) })
+		time.AfterFunc(80*time.Second, func() { w.Progressed.Store(true) })
 		var err error
 		w.Run(t.Context(), func(expired error) { err = expired })
 		require.ErrorIs(t, err, kerr.RequestTimedOut)

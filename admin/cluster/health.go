@@ -11,8 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Trouble is a reason why the cluster is not healthy, so that no node should be stopped now.
-type Trouble struct {
+// HealthProblem is a reason why the cluster is not healthy, so that no node should be stopped now.
+type HealthProblem struct {
 	Cause   string
 	Remedy  string // whole sentences, with commands in backquotes
 	Planned bool   // nothing has failed: replicas are moving
@@ -30,13 +30,13 @@ var stateRemedies = map[string]string{
 
 // CheckHealth returns the verdict of `cluster status --check`, or nil if the cluster is healthy.
 // command turns arguments into a command line.
-func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
-	t := FirstTrouble(s)
+func CheckHealth(s *report.Cluster, command func(args string) string) *HealthProblem {
+	t := FirstProblem(s)
 	offline := slices.DeleteFunc(slices.Clone(s.Partitions), func(p report.Partition) bool { return !p.Offline() || p.Recovering })
 	if t == nil || len(offline) == 0 {
 		return t
 	}
-	if wait := StartingRemedy(s, offline); wait != "" {
+	if wait := StartingBrokersAdvice(s, offline); wait != "" {
 		t.Remedy = strings.TrimSpace(t.Remedy + " " + wait)
 		return t
 	}
@@ -51,7 +51,7 @@ const OfflineRemedy = "An offline partition recovers by itself when a replica th
 
 // StartingBrokersAdvice names the starting brokers that have replicas of offline partitions, or
 // returns "". While there are any, an election would give up records that are about to return.
-func StartingRemedy(s *report.Cluster, offline []report.Partition) string {
+func StartingBrokersAdvice(s *report.Cluster, offline []report.Partition) string {
 	var starting []cluster.BrokerID
 	for _, n := range s.Nodes {
 		if n.State == report.Starting && slices.ContainsFunc(offline, func(p report.Partition) bool { return slices.Contains(p.Replicas, n.ID) }) {
@@ -65,19 +65,19 @@ func StartingRemedy(s *report.Cluster, offline []report.Partition) string {
 }
 
 // FirstProblem returns the first health problem, or nil. It ignores an active node's Note, which may be momentary.
-func FirstTrouble(s *report.Cluster) *Trouble {
+func FirstProblem(s *report.Cluster) *HealthProblem {
 	if !s.Quorum {
-		return &Trouble{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, WhyNoQuorum(s))}
+		return &HealthProblem{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, WhyNoQuorum(s))}
 	}
 	for _, n := range s.Nodes {
-		if t := nodeTrouble(n); t != nil {
+		if t := nodeProblem(n); t != nil {
 			return t
 		}
 	}
 	if len(s.MissingVoters) > 0 {
-		return &Trouble{Cause: MissingVoters(s)}
+		return &HealthProblem{Cause: MissingVotersText(s)}
 	}
-	t := Trouble{Cause: output.FullDisk(s)}
+	t := HealthProblem{Cause: output.FullDiskText(s)}
 	switch {
 	case t.Cause != "":
 		t.Remedy = "A log directory is full. Grow its disk, or shorten the retention of its topics."
@@ -89,17 +89,17 @@ func FirstTrouble(s *report.Cluster) *Trouble {
 	}
 	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); { // s.Partitions omits topics that the caller may not describe
 	case count > 0:
-		t.Cause = output.Counted(int64(count), "partition") + " not in sync or moving"
+		t.Cause = output.Pluralize(int64(count), "partition") + " not in sync or moving"
 	case s.Moves != nil:
 		t.Cause = MovesText(s.Moves)
 	case t.Cause == "":
-		return cmp.Or(DamageTrouble(s), bundleTrouble(s))
+		return cmp.Or(DamagedObjectsProblem(s), bundleDeletionProblem(s))
 	}
 	return &t
 }
 
 // DamagedObjectsProblem reports bad objects in the store. It ranks last, as they do not keep a node from stopping.
-func DamageTrouble(s *report.Cluster) *Trouble {
+func DamagedObjectsProblem(s *report.Cluster) *HealthProblem {
 	objects := 0
 	for _, n := range s.Nodes {
 		objects = max(objects, n.BadObjects)
@@ -107,49 +107,49 @@ func DamageTrouble(s *report.Cluster) *Trouble {
 	if objects == 0 {
 		return nil
 	}
-	return &Trouble{
-		Cause:  "the object store has at least " + output.Counted(int64(objects), "bad object"),
+	return &HealthProblem{
+		Cause:  "the object store has at least " + output.Pluralize(int64(objects), "bad object"),
 		Remedy: "`strandline tier status` has the remedy. After a repair, run `strandline tier verify`.",
 	}
 }
 
-func bundleTrouble(s *report.Cluster) *Trouble {
+func bundleDeletionProblem(s *report.Cluster) *HealthProblem {
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.BundleDeletionFails }) {
 		return nil
 	}
-	return &Trouble{Cause: "old bundles cannot be deleted from the object store", Remedy: "`strandline tier status` has the cause."}
+	return &HealthProblem{Cause: "old bundles cannot be deleted from the object store", Remedy: "`strandline tier status` has the cause."}
 }
 
-func nodeTrouble(n report.Node) *Trouble {
+func nodeProblem(n report.Node) *HealthProblem {
 	switch {
 	case n.Recovery != "":
-		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, n.Recovery)}
+		return &HealthProblem{Cause: fmt.Sprintf("node %d: %s", n.ID, n.Recovery)}
 	case n.State != report.Active && n.Drain == report.Drained:
-		return &Trouble{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: fmt.Sprintf("It is drained, so `strandline cluster forget %d` can remove it.", n.ID)}
+		return &HealthProblem{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: fmt.Sprintf("It is drained, so `strandline cluster forget %d` can remove it.", n.ID)}
 	case n.State != report.Active:
-		return &Trouble{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
+		return &HealthProblem{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
 	case n.VoteLost:
-		return &Trouble{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
+		return &HealthProblem{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
 	case n.Unopened:
-		return &Trouble{
+		return &HealthProblem{
 			Cause:  fmt.Sprintf("node %d cannot open replicas that it should lead", n.ID),
 			Remedy: "Its log has the cause for each. If it lacks file descriptors, raise `ulimit -n`.",
 		}
 	case len(n.Unreached) > 0:
-		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, report.BrokenLinks(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}
+		return &HealthProblem{Cause: fmt.Sprintf("node %d: %s", n.ID, report.UnreachableBrokersText(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}
 	}
 	return nil
 }
 
-// Urgency ranks a partition that needs attention. The most urgent has the lowest rank.
-func Urgency(p report.Partition) (rank int) {
+// UrgencyRank ranks a partition that needs attention. The most urgent has the lowest rank.
+func UrgencyRank(p report.Partition) (rank int) {
 	if !p.Offline() {
 		rank += 4
 	}
 	if !p.UnderMinISR {
 		rank += 2
 	}
-	if cluster.InternalTopic(p.Topic) {
+	if cluster.IsInternalTopic(p.Topic) {
 		rank++
 	}
 	return rank

@@ -11,7 +11,7 @@ import (
 func TestTroubleNamesARemedy(t *testing.T) {
 	active := []report.Node{{ID: 1, State: report.Active}}
 	moving := []report.Partition{{Topic: "t", Leader: 1}}
-	offline := []report.Partition{{Topic: "t", Leader: -1, Copies: []report.Copy{{Broker: 1, EndOffset: 5}}}}
+	offline := []report.Partition{{Topic: "t", Leader: -1, Copies: []report.SurvivingReplica{{Broker: 1, EndOffset: 5}}}}
 	for _, c := range []struct {
 		status  report.Cluster
 		remedy  string
@@ -26,11 +26,11 @@ func TestTroubleNamesARemedy(t *testing.T) {
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BadObjects: 2}}}, "tier verify", false},
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BundleDeletionFails: true}}}, "tier status", false},
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving}, "until the moves have ended", true},
-		{report.Cluster{Quorum: true, Nodes: active, Moves: &report.Moves{Rebalancing: true}}, "until the moves have ended", true},
+		{report.Cluster{Quorum: true, Nodes: active, Moves: &report.MoveProgress{Rebalancing: true}}, "until the moves have ended", true},
 	} {
-		trouble := TroubleOf(&c.status, func(args string) string { return "run " + args })
+		trouble := CheckHealth(&c.status, func(args string) string { return "run " + args })
 		require.Contains(t, trouble.Remedy, c.remedy)
 		require.Equal(t, c.planned, trouble.Planned, c.remedy)
 	}
-	require.Nil(t, TroubleOf(&report.Cluster{Quorum: true, Nodes: active}, nil))
+	require.Nil(t, CheckHealth(&report.Cluster{Quorum: true, Nodes: active}, nil))
 }

@@ -43,5 +43,5 @@ func (n Note) String() string {
 	if len(n.Nodes) > 1 {
 		noun = "nodes "
 	}
-	return noun + output.IDList(n.Nodes) + ": " + output.Shown(n.Text)
+	return noun + output.IDList(n.Nodes) + ": " + output.SafeName(n.Text)
 }

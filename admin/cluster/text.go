@@ -19,10 +19,10 @@ func VotersText(s *report.Cluster) string {
 			answering++
 		}
 	}
-	return fmt.Sprintf("%d of %s reachable, %d needed", answering, output.Counted(int64(voters), "voter"), voters/2+1)
+	return fmt.Sprintf("%d of %s reachable, %d needed", answering, output.Pluralize(int64(voters), "voter"), voters/2+1)
 }
 
-func MovesText(m *report.Moves) string {
+func MovesText(m *report.MoveProgress) string {
 	var parts []string
 	if m.Rebalancing {
 		parts = append(parts, "rebalancing")
@@ -34,14 +34,14 @@ func MovesText(m *report.Moves) string {
 	if m.Rate == 0 {
 		rate = "unthrottled"
 	}
-	text := strings.Join(append(parts, output.Counted(int64(m.Left), "partition")+" left", rate), ", ")
+	text := strings.Join(append(parts, output.Pluralize(int64(m.Left), "partition")+" left", rate), ", ")
 	if m.Waiting != "" {
-		text += "; waiting: " + output.Shown(m.Waiting)
+		text += "; waiting: " + output.SafeName(m.Waiting)
 	}
 	return text
 }
 
-func MissingVoters(s *report.Cluster) string {
+func MissingVotersText(s *report.Cluster) string {
 	return fmt.Sprintf("voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
 		output.IDList(s.MissingVoters), s.ReportedBy)
 }

@@ -12,7 +12,7 @@ const envPrefix = "STRANDLINE_"
 
 // nonConfigVariable matches the names, without the prefix, that are known to serve
 // another purpose than setting a key.
-var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
+var nonConfigVariable = regexp.MustCompile(`^(` + strings.Join([]string{
 	// Variables of the client commands and the tests.
 	`BOOTSTRAP|ADMIN|COMMAND_CONFIG|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
 	// Variables that container images and pod templates set.
@@ -22,7 +22,7 @@ var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
 }, "|") + `)$`)
 
 // serviceLinkPattern matches the value of a service link's NAME_PORT variable.
-var linkAddress = regexp.MustCompile(`^(tcp|udp|sctp)://`)
+var serviceLinkPattern = regexp.MustCompile(`^(tcp|udp|sctp)://`)
 
 // keyOfVariable turns a lower-case name into a key. As in Kafka's container image, two
 // underscores stand for one and three for a dash. The SCRAM mechanisms need only one.
@@ -34,7 +34,7 @@ var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.conf
 // readEnvironment adds the keys that environment variables set. Other programs use
 // the same prefix, so a variable that resembles no key only causes a warning. A
 // likely typo is kept, and validation then rejects it with the nearest key.
-func (l *loaded) readEnvironment(environ []string) {
+func (l *mergedConfig) readEnvironment(environ []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
 		if m := jaasOption.FindStringSubmatch(value); name == "KAFKA_OPTS" && m != nil && l.set["sasl.jaas.file"].Value == "" {
@@ -45,12 +45,12 @@ func (l *loaded) readEnvironment(environ []string) {
 		_, known := config.BrokerKey(key)
 		switch {
 		case !ours:
-		case !known && (otherVariable.MatchString(rest) || linkAddress.MatchString(value)):
+		case !known && (nonConfigVariable.MatchString(rest) || serviceLinkPattern.MatchString(value)):
 		case config.ResemblesKey(key):
 			l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
 		default:
 			hint := ""
-			if near := config.Nearest(key, config.BrokerScope); near != "" {
+			if near := config.NearestKey(key, config.BrokerScope); near != "" {
 				hint = "; did you mean " + envPrefix + strings.ToUpper(strings.ReplaceAll(near, ".", "_")) + "?"
 			}
 			l.warnNoEffect(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)

@@ -16,11 +16,11 @@ type setting struct {
 	key, value string
 	line       int
 	null       bool   // YAML's null or {}, which sets nothing
-	doubt      string // why the value may differ from what its author meant
+	warning    string // why the value may differ from what its author meant
 }
 
 // readFile adds the keys of a file. If the file sets a key twice, the later value wins.
-func (l *loaded) readFile(name string) error {
+func (l *mergedConfig) readFile(name string) error {
 	settings, err := parseFile(name)
 	if err != nil {
 		return fmt.Errorf("--config %s: %w", name, err)
@@ -35,8 +35,8 @@ func (l *loaded) readFile(name string) error {
 		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
 			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
 		}
-		if s.doubt != "" {
-			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.doubt)
+		if s.warning != "" {
+			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.warning)
 		}
 		seen[s.key] = s
 		l.set[s.key] = Property{Value: s.value, Source: "file " + name, where: fmt.Sprintf("line %d of %s", s.line, name)}
@@ -80,7 +80,7 @@ func parseProperties(text string) ([]setting, error) {
 			}
 			first, swallowed = i+1, ""
 		} else {
-			swallowed = cmp.Or(swallowed, doubtAboutContinuation(line))
+			swallowed = cmp.Or(swallowed, continuationWarning(line))
 		}
 		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
 			entry += line[:len(line)-1] // the entry continues on the next line
@@ -91,7 +91,7 @@ func parseProperties(text string) ([]setting, error) {
 			return nil, fmt.Errorf(`line %d is not a valid key=value (write a backslash as \\)`, first)
 		}
 		for key, value := range parsed.Map() {
-			settings = append(settings, setting{key: key, value: value, line: first, doubt: cmp.Or(swallowed, doubtAbout(value, propertyDoubts))})
+			settings = append(settings, setting{key: key, value: value, line: first, warning: cmp.Or(swallowed, firstWarning(value, propertyWarnings))})
 		}
 		entry = ""
 	}

@@ -22,14 +22,14 @@ const (
 // placeholder is ${provider:key} or ${provider:path:key}.
 var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
 
-// Expand replaces the placeholders of Kafka's config providers, and removes the
+// ExpandPlaceholders replaces the placeholders of Kafka's config providers, and removes the
 // providers' own settings. A placeholder that cannot be filled in is an error, since it
 // would otherwise become the password. environ is as os.Environ.
-func Expand(props map[string]string, environ []string) error {
-	providers := map[string]provider{}
+func ExpandPlaceholders(props map[string]string, environ []string) error {
+	providers := map[string]configProvider{}
 	for name := range strings.SplitSeq(props[providersKey], ",") {
 		name = strings.TrimSpace(name)
-		p := provider{environ: environ, settings: map[string]string{}}
+		p := configProvider{environ: environ, settings: map[string]string{}}
 		for key, value := range props {
 			if setting, ok := strings.CutPrefix(key, providersKey+"."+strings.ToLower(name)+"."); ok {
 				p.settings[setting] = strings.TrimSpace(value)
@@ -57,26 +57,26 @@ func Expand(props map[string]string, environ []string) error {
 	return errors.Join(errs...)
 }
 
-type provider struct {
+type configProvider struct {
 	settings map[string]string // the provider's "class" and "param.*" keys
 	environ  []string
 }
 
-func (p provider) get(path, key string) (string, error) {
+func (p configProvider) get(path, key string) (string, error) {
 	switch class := p.settings["class"]; class {
 	case providerPackage + "EnvVarConfigProvider":
-		return p.variable(key)
+		return p.lookupEnv(key)
 	case providerPackage + "DirectoryConfigProvider":
-		if !p.allows(path) || filepath.Base(key) != key {
+		if !p.allowsPath(path) || filepath.Base(key) != key {
 			return "", fmt.Errorf("%s is not within param.allowed.paths, or %s is not a file's name", path, key)
 		}
 		text, err := textfile.Read(filepath.Join(path, key))
-		return textfile.Value(text), err
+		return textfile.TrimBlankLines(text), err
 	case providerPackage + "FileConfigProvider":
-		if !p.allows(path) {
+		if !p.allowsPath(path) {
 			return "", fmt.Errorf("%s is not within param.allowed.paths", path)
 		}
-		return property(path, key)
+		return readProperty(path, key)
 	case "":
 		return "", errors.New("its class is not set")
 	default:
@@ -84,7 +84,7 @@ func (p provider) get(path, key string) (string, error) {
 	}
 }
 
-func (p provider) variable(name string) (string, error) {
+func (p configProvider) lookupEnv(name string) (string, error) {
 	if pattern := p.settings["param.allowlist.pattern"]; pattern != "" {
 		if ok, _ := regexp.MatchString("^(?:"+pattern+")$", name); !ok {
 			return "", fmt.Errorf("%s does not match param.allowlist.pattern", name)
@@ -98,7 +98,7 @@ func (p provider) variable(name string) (string, error) {
 	return "", fmt.Errorf("the environment variable %s is not set", name)
 }
 
-func (p provider) allows(path string) bool {
+func (p configProvider) allowsPath(path string) bool {
 	allowed := p.settings["param.allowed.paths"]
 	return allowed == "" || slices.ContainsFunc(strings.Split(allowed, ","), func(dir string) bool {
 		rel, err := filepath.Rel(strings.TrimSpace(dir), path)
@@ -106,8 +106,8 @@ func (p provider) allows(path string) bool {
 	})
 }
 
-// property reads one key of a properties file. Its errors never quote the file.
-func property(path, key string) (string, error) {
+// readProperty reads one key of a properties file. Its errors never quote the file.
+func readProperty(path, key string) (string, error) {
 	settings, err := readSettings(path, parseProperties)
 	if errors.As(err, new(*fs.PathError)) {
 		return "", err

@@ -19,7 +19,7 @@ func TestProvidersFillInPlaceholdersOrFail(t *testing.T) {
 			"config.providers.env.class": providerPackage + "EnvVarConfigProvider", "config.providers.env.param.allowlist.pattern": "[AB]",
 			"config.providers.dir.class": providerPackage + "DirectoryConfigProvider",
 		}
-		return props, Expand(props, []string{"B=b", "C=c"})
+		return props, ExpandPlaceholders(props, []string{"B=b", "C=c"})
 	}
 	for value, want := range map[string]string{
 		"${file:" + dir + "/secrets:Key}": "a${env:B}", "x ${env:B} ${env:B}": "x b b", "${dir:" + dir + ":secrets}": "Key=a${env:B}", "${HOME}": "${HOME}",
@@ -47,7 +47,7 @@ func TestProvidersReadFilesAsTheConfigurationIsRead(t *testing.T) {
 			"file": "${file:" + dir + "/secret:k}", "dir": "${dir:" + dir + ":secret}", "config.providers": "file,dir",
 			"config.providers.file.class": providerPackage + "FileConfigProvider", "config.providers.dir.class": providerPackage + "DirectoryConfigProvider",
 		}
-		require.NoError(t, Expand(props, nil), "%q", content)
+		require.NoError(t, ExpandPlaceholders(props, nil), "%q", content)
 		require.Equal(t, []string{"pä", "k=pä"}, []string{props["file"], props["dir"]}, "%q", content)
 	}
 }

@@ -25,22 +25,22 @@ type Sources struct {
 	Sets    []string // key=value
 }
 
-// loaded holds the merged sources. Values are strings, as in a properties file.
-type loaded struct {
+// mergedConfig holds the merged sources. Values are strings, as in a properties file.
+type mergedConfig struct {
 	set      map[string]Property
 	warnings []config.Warning
 }
 
-func (l *loaded) warn(key, format string, args ...any) {
+func (l *mergedConfig) warn(key, format string, args ...any) {
 	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
 }
 
-func (l *loaded) warnNoEffect(key, format string, args ...any) {
+func (l *mergedConfig) warnNoEffect(key, format string, args ...any) {
 	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...), NoEffect: true})
 }
 
-func (s Sources) load() (*loaded, error) {
-	l := &loaded{set: map[string]Property{}}
+func (s Sources) load() (*mergedConfig, error) {
+	l := &mergedConfig{set: map[string]Property{}}
 	for _, name := range s.Files {
 		if err := l.readFile(name); err != nil {
 			return nil, err
@@ -56,10 +56,10 @@ func (s Sources) load() (*loaded, error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.set)) {
 		p := l.set[key]
-		if text := doubtAbout(p.Value, pathDoubts); text != "" && pathKey.MatchString(key) {
+		if text := firstWarning(p.Value, pathWarnings); text != "" && pathKey.MatchString(key) {
 			l.warn(key, "%s=%q (%s): %s", key, p.Value, p.Source, text)
 		}
-		if p.Value == "" && emptyIsDoubtful(key) {
+		if p.Value == "" && shouldWarnIfEmpty(key) {
 			l.warn(key, "%s in %s is empty, so the key counts as not set; give it a value or remove it", key, p.where)
 		}
 	}
@@ -69,7 +69,7 @@ func (s Sources) load() (*loaded, error) {
 // shouldWarnIfEmpty reports whether an empty value selects the key's fallback. For a key
 // with a default, that value is either meaningful or an error. An empty rack is how
 // Kubernetes says that a node has no zone.
-func emptyIsDoubtful(key string) bool {
+func shouldWarnIfEmpty(key string) bool {
 	k, known := config.BrokerKey(key)
 	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack"
 }
@@ -84,23 +84,23 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 	for k, p := range l.set {
 		flat[k] = p.Value
 	}
-	if err := Expand(flat, s.Environ); err != nil {
-		return config.Broker{}, nil, l.set, located(err, l.set)
+	if err := ExpandPlaceholders(flat, s.Environ); err != nil {
+		return config.Broker{}, nil, l.set, addSourceToErrors(err, l.set)
 	}
 	b, warnings, err := config.ParseBroker(flat)
 	warnings = append(warnings, l.warnings...)
 	if err != nil {
-		return b, warnings, l.set, located(err, l.set)
+		return b, warnings, l.set, addSourceToErrors(err, l.set)
 	}
 	return b, warnings, l.set, nil
 }
 
-// located adds to each error the file or environment variable that set its key.
-func located(err error, set map[string]Property) error {
+// addSourceToErrors adds to each error the file or environment variable that set its key.
+func addSourceToErrors(err error, set map[string]Property) error {
 	if all, ok := err.(interface{ Unwrap() []error }); ok {
 		var errs []error
 		for _, e := range all.Unwrap() {
-			errs = append(errs, located(e, set))
+			errs = append(errs, addSourceToErrors(e, set))
 		}
 		return errors.Join(errs...)
 	}
@@ -114,14 +114,14 @@ func located(err error, set map[string]Property) error {
 }
 
 // fallbackKeys maps a key to the older key whose value applies if it is not set.
-var oldNames = map[string]string{"log.dirs": "log.dir", "node.id": "broker.id"}
+var fallbackKeys = map[string]string{"log.dirs": "log.dir", "node.id": "broker.id"}
 
 // EffectiveKey is one line of --check-config.
 type EffectiveKey struct{ Key, Value, Source string }
 
-// Effective lists every key with the value that it has and where that comes
+// EffectiveConfig lists every key with the value that it has and where that comes
 // from. It touches nothing but the files that src names.
-func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
+func EffectiveConfig(src Sources) ([]EffectiveKey, []config.Warning, error) {
 	broker, warnings, set, err := Parse(src)
 	if err != nil {
 		return nil, warnings, err
@@ -134,8 +134,8 @@ func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
 		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
 		if p, ok := set[v.Name]; ok {
 			e.Source = p.Source
-		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 means unset
-			e.Value, e.Source = p.Value, p.Source+", as "+oldNames[v.Name]
+		} else if p, ok := set[fallbackKeys[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 means unset
+			e.Value, e.Source = p.Value, p.Source+", as "+fallbackKeys[v.Name]
 		}
 		switch {
 		case v.Sensitive:

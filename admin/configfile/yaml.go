@@ -28,7 +28,7 @@ func parseYAML(text string) ([]setting, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		found, err := new(yamlDocument).value("", root.Content[0])
+		found, err := new(yamlDocument).flattenValue("", root.Content[0])
 		if err != nil {
 			return nil, err
 		}
@@ -38,13 +38,13 @@ func parseYAML(text string) ([]setting, error) {
 
 type yamlDocument struct{ mappings int }
 
-// value returns the settings at or below a key. The root has the key "".
-func (d *yamlDocument) value(key string, n *yaml.Node) ([]setting, error) {
+// flattenValue returns the settings at or below a key. The root has the key "".
+func (d *yamlDocument) flattenValue(key string, n *yaml.Node) ([]setting, error) {
 	line := n.Line
 	n = dealias(n)
 	switch {
 	case n.Kind == yaml.MappingNode:
-		return d.mapping(key, n)
+		return d.flattenMapping(key, n)
 	case n.ShortTag() == "!!null":
 		return nil, nil
 	case key == "":
@@ -61,7 +61,7 @@ func (d *yamlDocument) value(key string, n *yaml.Node) ([]setting, error) {
 	return []setting{{key: key, value: strings.Join(parts, ","), line: line}}, nil
 }
 
-func (d *yamlDocument) mapping(key string, n *yaml.Node) ([]setting, error) {
+func (d *yamlDocument) flattenMapping(key string, n *yaml.Node) ([]setting, error) {
 	if d.mappings++; d.mappings > yamlMappingsMax {
 		return nil, fmt.Errorf("line %d: too many nested mappings; check for an alias that refers to itself", n.Line)
 	}
@@ -78,7 +78,7 @@ func (d *yamlDocument) mapping(key string, n *yaml.Node) ([]setting, error) {
 			own = append(own, setting{key: inner, line: pair[0].Line, null: true})
 			continue
 		}
-		found, err := d.value(inner, pair[1])
+		found, err := d.flattenValue(inner, pair[1])
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func (d *yamlDocument) mapping(key string, n *yaml.Node) ([]setting, error) {
 		own = append(own, found...)
 	}
 	for _, merge := range merges { // "<<" supplies only the keys that are still missing
-		found, err := d.value(key, merge)
+		found, err := d.flattenValue(key, merge)
 		if err != nil {
 			return nil, err
 		}

@@ -10,8 +10,8 @@ import (
 	"strandline/admin/client"
 )
 
-// Part is what a Fetch asks of one partition.
-type Part struct {
+// FetchPartition is what a Fetch asks of one partition.
+type FetchPartition struct {
 	Partition int32
 	Offset    int64
 	BytesMax  int32
@@ -19,7 +19,7 @@ type Part struct {
 
 // Fetch sends one Fetch for partitions that have the same leader. It uses no group and
 // no session. Without an error, there is at least one answer.
-func Fetch(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, isolation string, parts []Part) ([]kmsg.FetchResponseTopicPartition, error) {
+func Fetch(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, isolation string, parts []FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewFetchRequest()
 	req.MinBytes, req.MaxWaitMillis = 1, 500
 	if isolation == client.ReadCommitted {

@@ -37,7 +37,7 @@ type jsonHeader struct {
 	ValueBase64 bool    `json:"valueBase64,omitempty"`
 }
 
-func text(b []byte) (s *string, isBase64 bool) {
+func textOrBase64(b []byte) (s *string, isBase64 bool) {
 	if b == nil {
 		return nil, false
 	}
@@ -48,28 +48,28 @@ func text(b []byte) (s *string, isBase64 bool) {
 	return &v, isBase64
 }
 
-func (p Decoding) json(b []byte) (value any, isBase64 bool) {
+func (p DecodeStatus) jsonValue(b []byte) (value any, isBase64 bool) {
 	if p.Decoded {
 		return json.RawMessage(b), false
 	}
-	return text(b)
+	return textOrBase64(b)
 }
 
-func NewJSONRecord(r ShownRecord) jsonRecord {
+func NewJSONRecord(r DisplayRecord) jsonRecord {
 	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
-	j.Key, j.KeyBase64 = r.KeyDecoding.json(r.Key)
-	j.Value, j.ValueBase64 = r.ValueDecoding.json(r.Value)
+	j.Key, j.KeyBase64 = r.KeyDecoding.jsonValue(r.Key)
+	j.Value, j.ValueBase64 = r.ValueDecoding.jsonValue(r.Value)
 	j.KeySchemaID, j.KeyError, j.ValueSchemaID, j.ValueError = r.KeyDecoding.SchemaID, r.KeyDecoding.Reason, r.ValueDecoding.SchemaID, r.ValueDecoding.Reason
 	j.KeyMessage, j.ValueMessage = r.KeyDecoding.Message, r.ValueDecoding.Message
 	for _, h := range r.Headers {
-		v, isBase64 := text(h.Value)
+		v, isBase64 := textOrBase64(h.Value)
 		j.Headers = append(j.Headers, jsonHeader{Key: h.Key, Value: v, ValueBase64: isBase64})
 	}
 	return j
 }
 
-// Decoding is what --decode found in a key or a value.
-type Decoding struct {
+// DecodeStatus is what --decode found in a key or a value.
+type DecodeStatus struct {
 	SchemaID *int
 	Decoded  bool
 	Reason   string // why decoding failed
@@ -77,13 +77,13 @@ type Decoding struct {
 }
 
 // DisplayRecord is a record as it is printed. A key or value that was decoded holds JSON.
-type ShownRecord struct {
+type DisplayRecord struct {
 	*kgo.Record
-	KeyDecoding, ValueDecoding Decoding
+	KeyDecoding, ValueDecoding DecodeStatus
 }
 
-// Decoded is a key or value with a schema id: its JSON, or else the reason why it has none.
-type Decoded struct {
+// DecodedPayload is a key or value with a schema id: its JSON, or else the reason why it has none.
+type DecodedPayload struct {
 	SchemaID int
 	JSON     []byte
 	Reason   string
@@ -91,15 +91,15 @@ type Decoded struct {
 }
 
 // WriteJSON writes a record as a line of --decode -o json. A nil key or value keeps the bytes.
-func WriteJSON(w io.Writer, r kgo.Record, key, value *Decoded) error {
-	apply := func(d *Decoded, data *[]byte) Decoding {
+func WriteJSON(w io.Writer, r kgo.Record, key, value *DecodedPayload) error {
+	apply := func(d *DecodedPayload, data *[]byte) DecodeStatus {
 		if d == nil {
-			return Decoding{}
+			return DecodeStatus{}
 		}
 		if d.JSON != nil {
 			*data = d.JSON
 		}
-		return Decoding{&d.SchemaID, d.JSON != nil, d.Reason, d.Message}
+		return DecodeStatus{&d.SchemaID, d.JSON != nil, d.Reason, d.Message}
 	}
-	return json.NewEncoder(w).Encode(NewJSONRecord(ShownRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
+	return json.NewEncoder(w).Encode(NewJSONRecord(DisplayRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
 }

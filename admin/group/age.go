@@ -20,7 +20,7 @@ import (
 // broker's cache is cold.
 const (
 	// MaxAgeProbes is how many records AddTimeLag looks for.
-	AgesMax = 100
+	MaxAgeProbes = 100
 	// ageBytesMax is how many bytes AddTimeLag reads from one leader. The last batch may exceed it.
 	ageBytesMax = 16 << 20
 	// agePartitionBytes is the fetch size for one partition. A larger batch comes in a
@@ -32,50 +32,50 @@ const (
 // Unread describes the first record that a group has not read in a partition.
 type Unread struct {
 	// AgeMs is the time since the record's timestamp, or 0 if there is no such record.
-	AgeMs  output.Known
+	AgeMs  output.OptionalInt
 	Offset int64 // the offset of the first unread record
 	// Deleted counts the offsets that left the log before the group read them.
 	Deleted int64
 	Err     error // why the age is unknown; nil if AddTimeLag skipped the partition because of its limits
 }
 
-// Age is a group's lag in time: the greatest age that AddTimeLag has found.
-type Age struct {
-	Ms      output.Known
+// TimeLag is a group's lag in time: the greatest age that AddTimeLag has found.
+type TimeLag struct {
+	Ms      output.OptionalInt
 	AtLeast bool // a partition with an unknown age may be further behind
 }
 
-func (d *Group) Age() (a Age) {
+func (d *Group) Age() (a TimeLag) {
 	for _, o := range d.Offsets {
 		if age := o.Unread.AgeMs; age.OK {
-			a.Ms = output.KnownTo(max(a.Ms.N, age.N))
+			a.Ms = output.IntOf(max(a.Ms.N, age.N))
 		} else if o.Committed.OK {
 			a.AtLeast = true
 		}
 	}
-	a.AtLeast = a.AtLeast || slices.ContainsFunc(d.Uncommitted, Uncommitted.MayHaveRecords)
+	a.AtLeast = a.AtLeast || slices.ContainsFunc(d.Uncommitted, UncommittedPartitions.MayHaveRecords)
 	a.Ms.OK = a.Ms.OK && (a.Ms.N > 0 || !a.AtLeast)
 	return a
 }
 
-type place struct {
+type topicPartition struct {
 	topic     string
 	partition int32
 }
 
-// probe is the search for the first record at or after a committed offset.
-type probe struct {
-	place
+// ageProbe is the search for the first record at or after a committed offset.
+type ageProbe struct {
+	topicPartition
 	next, end int64
 	Unread
 	offsets []*Offset // the entries of all groups that have committed this offset
 }
 
-func (p *probe) done() bool { return p.AgeMs.OK || p.Err != nil }
+func (p *ageProbe) done() bool { return p.AgeMs.OK || p.Err != nil }
 
 // AddTimeLag sets Unread in the offsets of groups, within wait. It needs the right to read
 // the topics.
-func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
+func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	probes := chooseProbes(groups)
@@ -88,10 +88,10 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 	}
 	meta, err := conn.Admin().Metadata(ctx, partitions.Topics()...)
 	starts, _ := listOffsets(ctx, conn, partitions, logStart) // errors are also reported per partition
-	byLeader := map[int32][]*probe{}
+	byLeader := map[int32][]*ageProbe{}
 	for _, p := range probes {
 		start, _ := starts.Lookup(p.topic, p.partition)
-		if p.Err = cmp.Or(start.Err, unanswered(err, "a broker")); p.Err == nil {
+		if p.Err = cmp.Or(start.Err, noResponseError(err, "a broker")); p.Err == nil {
 			p.Deleted, p.next = max(start.Offset-p.next, 0), max(start.Offset, p.next)
 			p.AgeMs.OK = p.next >= p.end
 			leader := meta.Topics[p.topic].Partitions[p.partition].Leader
@@ -112,19 +112,19 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 	}
 }
 
-// Abandoned returns the names of the groups that have no members and a growing lag: a
+// FindAbandoned returns the names of the groups that have no members and a growing lag: a
 // partition in which the group is behind has a record with a timestamp from since on.
 // It needs no right beyond those for the lag, and leaves out what it cannot learn within wait.
-func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time) map[string]bool {
+func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	readers, partitions := map[place][]string{}, kadm.TopicsSet{}
+	readers, partitions := map[topicPartition][]string{}, kadm.TopicsSet{}
 	for _, g := range groups {
 		if g.Table() != "" {
 			continue // a table writer's group never has members, and lags between two commits
 		}
 		for _, o := range g.Offsets {
-			if at := (place{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
+			if at := (topicPartition{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
 				readers[at] = append(readers[at], g.Group)
 				partitions.Add(o.Topic, o.Partition)
 			}
@@ -144,7 +144,7 @@ func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration,
 
 // chooseProbes takes the partition with the most lag of each group, then the second, and
 // so on. A partition without lag needs no probe.
-func chooseProbes(groups []Group) (probes []*probe) {
+func chooseProbes(groups []Group) (probes []*ageProbe) {
 	type ranked struct {
 		*Offset
 		rank int
@@ -166,20 +166,20 @@ func chooseProbes(groups []Group) (probes []*probe) {
 	}
 	slices.SortStableFunc(all, func(a, b ranked) int { return a.rank - b.rank })
 	for _, o := range all {
-		at := place{o.Topic, o.Partition}
-		if i := slices.IndexFunc(probes, func(p *probe) bool { return p.next == o.Committed.N && p.place == at }); i >= 0 {
+		at := topicPartition{o.Topic, o.Partition}
+		if i := slices.IndexFunc(probes, func(p *ageProbe) bool { return p.next == o.Committed.N && p.topicPartition == at }); i >= 0 {
 			probes[i].offsets = append(probes[i].offsets, o.Offset)
-		} else if len(probes) < AgesMax {
-			probes = append(probes, &probe{place: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
+		} else if len(probes) < MaxAgeProbes {
+			probes = append(probes, &ageProbe{topicPartition: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
 		}
 	}
 	return probes
 }
 
 // readProbes fetches from one leader until its probes are done or a limit is reached.
-func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*probe) {
+func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*ageProbe) {
 	for bytes := 0; bytes < ageBytesMax; {
-		if probes = slices.DeleteFunc(probes, (*probe).done); len(probes) == 0 {
+		if probes = slices.DeleteFunc(probes, (*ageProbe).done); len(probes) == 0 {
 			return
 		}
 		req, asked := probeFetch(topics, probes)
@@ -192,7 +192,7 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 				err = client.KafkaErrorf(kerr.RequestTimedOut, "the record did not arrive in time; the broker may still be reading it from the bucket")
 			}
 			for _, p := range probes {
-				p.Err = unanswered(err, "its leader")
+				p.Err = noResponseError(err, "its leader")
 			}
 			return
 		}
@@ -202,9 +202,9 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 				t.Topic = req.Topics[i].Topic
 			}
 			for _, part := range t.Partitions {
-				if p := asked[place{t.Topic, part.Partition}]; p != nil {
+				if p := asked[topicPartition{t.Topic, part.Partition}]; p != nil {
 					bytes += len(part.RecordBatches)
-					p.take(&part, time.Now())
+					p.applyResponse(&part, time.Now())
 				}
 			}
 		}
@@ -212,14 +212,14 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 }
 
 // probeFetch asks for one probe of each partition, as a fetch names a partition once.
-func probeFetch(topics kadm.TopicDetails, probes []*probe) (*kmsg.FetchRequest, map[place]*probe) {
-	req, asked := kmsg.NewPtrFetchRequest(), map[place]*probe{}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, AgesMax*agePartitionBytes, int32(ageFetchWait.Milliseconds())
+func probeFetch(topics kadm.TopicDetails, probes []*ageProbe) (*kmsg.FetchRequest, map[topicPartition]*ageProbe) {
+	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*ageProbe{}
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, MaxAgeProbes*agePartitionBytes, int32(ageFetchWait.Milliseconds())
 	for _, p := range probes {
-		if asked[p.place] != nil {
+		if asked[p.topicPartition] != nil {
 			continue
 		}
-		asked[p.place] = p
+		asked[p.topicPartition] = p
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.partition, p.next, agePartitionBytes
 		i := slices.IndexFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == p.topic })
@@ -231,9 +231,9 @@ func probeFetch(topics kadm.TopicDetails, probes []*probe) (*kmsg.FetchRequest, 
 	return req, asked
 }
 
-// take reads a partition of a response. The markers of transactions are passed over: a
+// applyResponse reads a partition of a response. The markers of transactions are passed over: a
 // group that has read every record of a transactional topic still has a lag of 1.
-func (p *probe) take(part *kmsg.FetchResponseTopicPartition, now time.Time) {
+func (p *ageProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}, part, kgo.DefaultDecompressor(), nil)
 	switch p.next = max(p.next, next); {
 	case len(got.Records) == 0:
@@ -241,6 +241,6 @@ func (p *probe) take(part *kmsg.FetchResponseTopicPartition, now time.Time) {
 	case got.Records[0].Timestamp.UnixMilli() < 0:
 		p.Err = client.KafkaErrorf(kerr.InvalidTimestamp, "the first unread record has no timestamp")
 	default:
-		p.Offset, p.AgeMs = got.Records[0].Offset, output.KnownTo(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 1))
+		p.Offset, p.AgeMs = got.Records[0].Offset, output.IntOf(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 1))
 	}
 }

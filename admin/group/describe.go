@@ -31,7 +31,7 @@ type Group struct {
 	Offsets         []Offset    `json:"offsets"`
 	TotalLag        int64       `json:"totalLag"` // the sum over the partitions with a known lag
 	// Uncommitted lists the partitions of the group's topics that have no committed offset. TotalLag omits them.
-	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	Uncommitted []UncommittedPartitions `json:"uncommitted,omitempty"`
 	// Queue sums the queues of a share group. QueueError says why it is missing or incomplete.
 	Queue      *report.QueueWork `json:"queue,omitempty"`
 	QueueError string            `json:"queueError,omitempty"`
@@ -50,14 +50,14 @@ type Coordinator struct {
 }
 
 type Member struct {
-	MemberID         string       `json:"memberId"`
-	InstanceID       *string      `json:"instanceId"`
-	ClientID         string       `json:"clientId"`
-	Host             string       `json:"host"`
-	Epoch            *int32       `json:"epoch,omitempty"`
-	Assignment       []Assignment `json:"assignment"`
-	TargetAssignment []Assignment `json:"targetAssignment,omitempty"`
-	Tasks            *Tasks       `json:"tasks,omitempty"`
+	MemberID         string        `json:"memberId"`
+	InstanceID       *string       `json:"instanceId"`
+	ClientID         string        `json:"clientId"`
+	Host             string        `json:"host"`
+	Epoch            *int32        `json:"epoch,omitempty"`
+	Assignment       []Assignment  `json:"assignment"`
+	TargetAssignment []Assignment  `json:"targetAssignment,omitempty"`
+	Tasks            *StreamsTasks `json:"tasks,omitempty"`
 }
 
 type Assignment struct {
@@ -68,19 +68,19 @@ type Assignment struct {
 // Offset is a group's position in one partition. Lag needs both Committed and
 // LogEnd. Error says why one of them could not be read.
 type Offset struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Committed   output.Known `json:"committedOffset"`
-	LeaderEpoch output.Known `json:"leaderEpoch"`
-	Metadata    string       `json:"metadata"`
-	LogEnd      output.Known `json:"logEndOffset"`
-	Lag         output.Known `json:"lag"`
-	MemberID    *string      `json:"memberId"`
-	InstanceID  *string      `json:"instanceId"`
-	ClientID    *string      `json:"clientId"`
-	Host        *string      `json:"host"`
-	Error       string       `json:"error,omitempty"`
-	Unread      Unread       `json:"-"` // set by AddTimeLag
+	Topic       string             `json:"topic"`
+	Partition   int32              `json:"partition"`
+	Committed   output.OptionalInt `json:"committedOffset"`
+	LeaderEpoch output.OptionalInt `json:"leaderEpoch"`
+	Metadata    string             `json:"metadata"`
+	LogEnd      output.OptionalInt `json:"logEndOffset"`
+	Lag         output.OptionalInt `json:"lag"`
+	MemberID    *string            `json:"memberId"`
+	InstanceID  *string            `json:"instanceId"`
+	ClientID    *string            `json:"clientId"`
+	Host        *string            `json:"host"`
+	Error       string             `json:"error,omitempty"`
+	Unread      Unread             `json:"-"` // set by AddTimeLag
 	// Queue is set for a share group. Committed is then the start offset.
 	Queue *report.QueueWork `json:"queue,omitempty"`
 }
@@ -149,8 +149,8 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 	}
 	// A broker without KIP-848 refuses the request: its groups are classic.
 	consumers, err := conn.Admin().DescribeConsumerGroups(ctx, names...)
-	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.OfOneBroker(err)) {
-		return nil, nil, client.OfOneBroker(err)
+	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.FirstBrokerError(err)) {
+		return nil, nil, client.FirstBrokerError(err)
 	}
 	var rest []string
 	for _, name := range names {
@@ -169,7 +169,7 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 	}
 	classics, err := conn.Admin().DescribeGroups(ctx, rest...)
 	if err != nil && len(classics) == 0 {
-		return described, refused, client.OfOneBroker(err)
+		return described, refused, client.FirstBrokerError(err)
 	}
 	for _, name := range rest {
 		g, ok := classics[name]
@@ -184,8 +184,8 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 			described[name] = classicGroup(g)
 		}
 	}
-	describeShares(ctx, conn, described, refused)
-	describeStreams(ctx, conn, described, refused)
+	describeShareGroups(ctx, conn, described, refused)
+	describeStreamsGroups(ctx, conn, described, refused)
 	return described, refused, nil
 }
 
@@ -228,15 +228,15 @@ func assignment(set kadm.TopicsSet) []Assignment {
 
 // LagText formats the total lag and counts the partitions whose lag is unknown.
 func (d *Group) LagText() string {
-	without := map[place]bool{}
+	without := map[topicPartition]bool{}
 	for _, o := range d.Offsets {
 		if !o.Lag.OK {
-			without[place{o.Topic, o.Partition}] = true
+			without[topicPartition{o.Topic, o.Partition}] = true
 		}
 	}
 	for _, u := range d.Uncommitted {
 		for _, p := range u.Partitions {
-			without[place{u.Topic, p}] = true
+			without[topicPartition{u.Topic, p}] = true
 		}
 	}
 	unknown := int64(len(without))
@@ -246,5 +246,5 @@ func (d *Group) LagText() string {
 	case !d.Lag().OK:
 		return "-"
 	}
-	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))
+	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Pluralize(unknown, "partition"))
 }

@@ -18,11 +18,11 @@ import (
 )
 
 // ConsoleStepTimeout is how long a page of the console waits for each step of ListWithLag.
-const PageWait = 2 * time.Second
+const ConsoleStepTimeout = 2 * time.Second
 
 // Lag returns the sum over the partitions with a known lag, if there are any.
-func (d *Group) Lag() output.Known {
-	return output.Known{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
+func (d *Group) Lag() output.OptionalInt {
+	return output.OptionalInt{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
 }
 
 // LagProblem says why the lag is unknown, in whole or in part. It is "" if nothing failed.
@@ -32,7 +32,7 @@ func (d *Group) LagProblem() string {
 	}
 	for _, o := range d.Offsets {
 		if o.Error != "" {
-			return fmt.Sprintf("topic %s partition %d: %s", output.Shown(o.Topic), o.Partition, o.Error)
+			return fmt.Sprintf("topic %s partition %d: %s", output.SafeName(o.Topic), o.Partition, o.Error)
 		}
 	}
 	if d.UncommittedErr != nil {
@@ -62,7 +62,7 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 		members map[string][]Member
 	)
 	asking.Go(func() { members = membersOf(ctx, conn, wait, groups) })
-	commits, starts := fetchPositions(fetching, conn, groups)
+	commits, starts := fetchOffsetsOfGroups(fetching, conn, groups)
 	asking.Wait()
 	partitions, reads := kadm.TopicsSet{}, map[string]kadm.TopicsSet{}
 	for i := range groups {
@@ -72,7 +72,7 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 			c.Err = kerr.CoordinatorNotAvailable
 		}
 		if c.Err != nil {
-			g.OffsetsErr = unanswered(client.GroupError(g.Group, c.Err, ""), "the coordinator of group "+output.Shown(g.Group))
+			g.OffsetsErr = noResponseError(client.GroupError(g.Group, c.Err, ""), "the coordinator of group "+output.SafeName(g.Group))
 			g.Error = cmp.Or(g.Error, g.LagProblem())
 			continue
 		}
@@ -87,7 +87,7 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var (
-		uncommitted map[string][]Uncommitted
+		uncommitted map[string][]UncommittedPartitions
 		unknown     error
 	)
 	asking.Go(func() { uncommitted, unknown = findUncommitted(listing, conn, reads, commits) })
@@ -136,8 +136,8 @@ func topicsRead(commits kadm.OffsetResponses, members []Member) kadm.TopicsSet {
 	return set
 }
 
-// unanswered replaces a timeout or socket error with one that names the broker's role, such as leader.
-func unanswered(err error, role string) error {
+// noResponseError replaces a timeout or socket error with one that names the broker's role, such as leader.
+func noResponseError(err error, role string) error {
 	if errors.Is(err, context.DeadlineExceeded) || client.ConnectionLost(err) && !errors.As(err, new(*kerr.Error)) {
 		return client.KafkaErrorf(kerr.BrokerNotAvailable, "%s does not answer; see `strandline cluster status`", role)
 	}
@@ -174,7 +174,7 @@ func listOffsets(ctx context.Context, conn *client.Connection, partitions kadm.T
 			}
 			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 				for _, p := range t.Partitions {
-					ends[t.Topic][p.Partition] = kadm.ListedOffset{Err: unanswered(shard.Err, "its leader")}
+					ends[t.Topic][p.Partition] = kadm.ListedOffset{Err: noResponseError(shard.Err, "its leader")}
 				}
 			}
 			continue
@@ -227,9 +227,9 @@ func (o *Offset) setCommit(c kadm.OffsetResponse, ok bool) {
 	case c.Err != nil:
 		o.Error = client.Explain(c.Err)
 	default:
-		o.Committed, o.Metadata = output.KnownTo(c.At), c.Metadata
+		o.Committed, o.Metadata = output.IntOf(c.At), c.Metadata
 		if c.LeaderEpoch >= 0 {
-			o.LeaderEpoch = output.KnownTo(int64(c.LeaderEpoch))
+			o.LeaderEpoch = output.IntOf(int64(c.LeaderEpoch))
 		}
 	}
 }
@@ -243,9 +243,9 @@ func (o *Offset) setEnd(e kadm.ListedOffset, ok bool) {
 	case e.Err != nil:
 		o.Error = cmp.Or(o.Error, client.Explain(e.Err))
 	default:
-		o.LogEnd = output.KnownTo(e.Offset)
+		o.LogEnd = output.IntOf(e.Offset)
 		if o.Committed.OK {
-			o.Lag = output.KnownTo(e.Offset - o.Committed.N)
+			o.Lag = output.IntOf(e.Offset - o.Committed.N)
 		}
 	}
 }

@@ -15,16 +15,16 @@ import (
 // offsetsTopic keeps the groups. The leaders of its partitions are the coordinators.
 const offsetsTopic = "__consumer_offsets"
 
-// Survey returns the groups that the user may see, sorted by name, with their lag and
+// ListWithLag returns the groups that the user may see, sorted by name, with their lag and
 // members. wait bounds each of its three steps. An error means that groups may be
 // missing.
-func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([]Group, error) {
+func ListWithLag(ctx context.Context, conn *client.Connection, wait time.Duration) ([]Group, error) {
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	groups, leaderless, err := ListGroups(listing, conn, nil, nil)
 	_ = AddLag(ctx, conn, wait, groups) // errors are also recorded in each group
-	groups, doubt := HideTables(ctx, conn, wait, groups)
-	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless, doubt)
+	groups, doubt := FilterTableGroups(ctx, conn, wait, groups)
+	return groups, cmp.Or(noResponseError(err, "a coordinator"), leaderless, doubt)
 }
 
 // ListGroups asks each broker for its groups. leaderless is set if some groups have no
@@ -46,7 +46,7 @@ func ListGroups(ctx context.Context, conn *client.Connection, types, states []st
 	}
 	listed, err := conn.Admin().ListGroupsByType(ctx, types, states...)
 	if err != nil {
-		err = fmt.Errorf("listing groups: %w", client.OfOneBroker(err))
+		err = fmt.Errorf("listing groups: %w", client.FirstBrokerError(err))
 	}
 	for _, g := range listed.Sorted() {
 		// A broker that is too old to filter by state returns all groups.

@@ -66,7 +66,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 	for _, e := range entries {
 		if e.group != "" && e.group != group && e.group != strings.TrimSpace(group) {
 			if groupless >= 0 { // a row lacks its group, as after a stray separator or merged spreadsheet cells
-				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both", e.place, output.Shown(e.group), entries[groupless].place)
+				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both", e.place, output.SafeName(e.group), entries[groupless].place)
 			}
 			others++
 			continue
@@ -75,7 +75,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 			plan[e.topic] = map[int32]int64{}
 		}
 		if _, twice := plan[e.topic][e.partition]; twice {
-			return nil, 0, fmt.Errorf("%s: topic %s partition %d is there twice", e.place, output.Shown(e.topic), e.partition)
+			return nil, 0, fmt.Errorf("%s: topic %s partition %d is there twice", e.place, output.SafeName(e.topic), e.partition)
 		}
 		plan[e.topic][e.partition] = e.offset
 	}
@@ -260,7 +260,7 @@ func (h *tableHeader) parseRow(line string) (planEntry, error) {
 		return planEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
 	}
 	if len(cells) > h.width || len(cells) <= max(h.topic, h.partition, h.offset) {
-		return planEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Counted(int64(len(cells)), "column"), h.width)
+		return planEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Pluralize(int64(len(cells)), "column"), h.width)
 	}
 	group := ""
 	if h.group >= 0 && h.group < len(cells) {

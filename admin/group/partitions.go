@@ -49,7 +49,7 @@ func AllPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) er
 		return err
 	}
 	for topic, partitions := range set {
-		t, err := client.OneTopic(topics, topic)
+		t, err := client.TopicByName(topics, topic)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func AllPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) er
 		}
 		for p := range set[topic] {
 			if _, ok := t.Partitions[p]; !ok {
-				return client.UnknownPartition(topic, p, len(t.Partitions))
+				return client.UnknownPartitionError(topic, p, len(t.Partitions))
 			}
 		}
 	}

@@ -18,9 +18,9 @@ import (
 	"strandline/admin/usage"
 )
 
-// Reset holds the flags of group reset-offsets that choose the partitions and their new
+// ResetOptions holds the flags of group reset-offsets that choose the partitions and their new
 // offsets. Exactly one target is set.
-type Reset struct {
+type ResetOptions struct {
 	*client.Flags
 	Topics    []string
 	AllTopics bool
@@ -41,21 +41,21 @@ type partitionBounds struct {
 	topic      string
 	partition  int32
 	start, end int64
-	committed  output.Known
-	byTime     output.Known
+	committed  output.OptionalInt
+	byTime     output.OptionalInt
 }
 
 // resetRule computes the new offsets. Without partitions, it covers all that the group
 // has committed.
 type resetRule struct {
 	partitions kadm.TopicsSet
-	share      bool         // the offsets are a share group's start offsets
-	millis     output.Known // the timestamp to look up, for a reset by time
+	share      bool               // the offsets are a share group's start offsets
+	millis     output.OptionalInt // the timestamp to look up, for a reset by time
 	offset     func(b partitionBounds) (offset int64, note string, err error)
 }
 
 // rule builds the reset rule from the flags.
-func (f *Reset) rule(group string) (r resetRule, err error) {
+func (f *ResetOptions) rule(group string) (r resetRule, err error) {
 	switch {
 	case f.FromFile != "":
 		return f.fileRule(group)
@@ -103,7 +103,7 @@ func (r *resetRule) toPosition(to client.Position) {
 }
 
 func (r *resetRule) toTime(ms int64) {
-	r.millis = output.KnownTo(ms)
+	r.millis = output.IntOf(ms)
 	r.offset = func(b partitionBounds) (int64, string, error) {
 		if !b.byTime.OK {
 			return b.end, "no record is that new: the end of the log", nil
@@ -132,7 +132,7 @@ func addOffset(n, by int64) int64 {
 }
 
 // fileRule reads --from-file.
-func (f *Reset) fileRule(group string) (r resetRule, err error) {
+func (f *ResetOptions) fileRule(group string) (r resetRule, err error) {
 	plan, others, err := readPlan(f.File, group)
 	switch {
 	case err != nil:
@@ -142,7 +142,7 @@ func (f *Reset) fileRule(group string) (r resetRule, err error) {
 	case len(plan) == 0:
 		return r, usage.Errorf("--from-file %s: it has no offsets", f.FromFile)
 	case others > 0:
-		f.Notef("%s: skipped %s of other groups", f.FromFile, output.Counted(int64(others), "offset"))
+		f.Notef("%s: skipped %s of other groups", f.FromFile, output.Pluralize(int64(others), "offset"))
 	}
 	for topic, partitions := range plan {
 		for p := range partitions {
@@ -155,13 +155,13 @@ func (f *Reset) fileRule(group string) (r resetRule, err error) {
 
 // ResetOffset is one output row of `group reset-offsets`.
 type ResetOffset struct {
-	Group     string       `json:"group"`
-	Topic     string       `json:"topic"`
-	Partition int32        `json:"partition"`
-	Old       output.Known `json:"oldOffset"`
-	New       int64        `json:"newOffset"`
-	Executed  bool         `json:"executed"`
-	Note      string       `json:"note,omitempty"`
+	Group     string             `json:"group"`
+	Topic     string             `json:"topic"`
+	Partition int32              `json:"partition"`
+	Old       output.OptionalInt `json:"oldOffset"`
+	New       int64              `json:"newOffset"`
+	Executed  bool               `json:"executed"`
+	Note      string             `json:"note,omitempty"`
 }
 
 // ResetResult holds the planned offsets, or those that were committed.
@@ -170,31 +170,31 @@ type ResetResult struct {
 	IsNew   bool  // the group did not exist
 	Failed  error // the errors of the partitions that were not committed
 	// Skipped has the partitions of the reset topics that have no committed offset and get none.
-	Skipped []Uncommitted
+	Skipped []UncommittedPartitions
 }
 
 // SkippedText names the partitions in Skipped.
 func (r ResetResult) SkippedText() string { return listUncommitted(r.Skipped) }
 
 // Preview returns the new offsets and changes nothing.
-func (f *Reset) Preview(ctx context.Context, group string) (ResetResult, error) {
+func (f *ResetOptions) Preview(ctx context.Context, group string) (ResetResult, error) {
 	return f.Run(ctx, group, false)
 }
 
-// Apply commits exactly the offsets of a preview. It commits none if the group has
+// ApplyReset commits exactly the offsets of a preview. It commits none if the group has
 // committed since, or if one of them has left the log.
-func Apply(ctx context.Context, c *client.Flags, group string, previewed []ResetOffset) (ResetResult, error) {
+func ApplyReset(ctx context.Context, c *client.Flags, group string, previewed []ResetOffset) (ResetResult, error) {
 	if len(previewed) == 0 {
 		return ResetResult{}, usage.Errorf("the preview has no offsets")
 	}
 	var rule resetRule
-	rows := map[place]ResetOffset{}
+	rows := map[topicPartition]ResetOffset{}
 	for _, r := range previewed {
 		rule.partitions.Add(r.Topic, r.Partition)
-		rows[place{r.Topic, r.Partition}] = r
+		rows[topicPartition{r.Topic, r.Partition}] = r
 	}
 	rule.offset = func(b partitionBounds) (int64, string, error) {
-		r := rows[place{b.topic, b.partition}]
+		r := rows[topicPartition{b.topic, b.partition}]
 		_, outside, _ := b.clamp(r.New)
 		if r.Old != b.committed {
 			outside = fmt.Sprintf("the committed offset is now %s", b.committed)
@@ -208,7 +208,7 @@ func Apply(ctx context.Context, c *client.Flags, group string, previewed []Reset
 }
 
 // Run computes the new offsets, and commits them if commit is set.
-func (f *Reset) Run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
+func (f *ResetOptions) Run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
 	rule, err := f.rule(group)
 	if err != nil {
 		return result, err
@@ -235,8 +235,8 @@ func (f *Reset) Run(ctx context.Context, group string, commit bool) (result Rese
 
 func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, commit bool) (result ResetResult, err error) {
 	var planned []ResetOffset
-	err = c.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
-		if result.IsNew, err = r.resettable(ctx, conn, group); err != nil {
+	err = c.WithGroupCoordinator(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
+		if result.IsNew, err = r.checkResettable(ctx, conn, group); err != nil {
 			return err
 		}
 		// A retry keeps the plan, or --shift-by could apply twice.
@@ -253,9 +253,9 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 	return result, err
 }
 
-// resettable rejects a group that has members, and learns whether it is a share group.
+// checkResettable rejects a group that has members, and learns whether it is a share group.
 // isNew reports that the group does not exist.
-func (r *resetRule) resettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
+func (r *resetRule) checkResettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
 	described, failed, err := DescribeGroups(ctx, conn, []string{group})
 	switch {
 	case err != nil:
@@ -266,28 +266,28 @@ func (r *resetRule) resettable(ctx context.Context, conn *client.Connection, gro
 		return false, failed
 	case r.share && !described[0].IsShare():
 		return false, fmt.Errorf("%s is a %s group; leave out --share, or delete that group and its offsets with `strandline group delete %s`",
-			output.Shown(group), described[0].Type, output.ShellWord(group))
+			output.SafeName(group), described[0].Type, output.ShellQuote(group))
 	}
 	r.share = described[0].IsShare()
 	if g := described[0]; g.State != "Empty" {
 		return false, &client.KafkaError{Kafka: kerr.NonEmptyGroup, Sentence: fmt.Sprintf(
 			"group %s is %s with %s, and its offsets can be reset only while it has none; stop its consumers first, %s names them",
-			output.Shown(group), g.State, output.Counted(int64(len(g.Members)), "member"), client.DescribeMembers(group))}
+			output.SafeName(group), g.State, output.Pluralize(int64(len(g.Members)), "member"), client.DescribeMembersCommand(group))}
 	}
 	return false, nil
 }
 
 // plan finds the new offset of each partition, and the partitions that stay without one.
-func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []Uncommitted, err error) {
+func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []UncommittedPartitions, err error) {
 	adm := conn.Admin()
-	committed, err := Positions(ctx, conn, group, r.share)
+	committed, err := FetchGroupOffsets(ctx, conn, group, r.share)
 	if err != nil {
 		return nil, nil, client.GroupError(group, err, "")
 	}
 	set := r.partitions
 	if set == nil {
 		if set = committedPartitions(committed); len(set) == 0 {
-			return nil, nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
+			return nil, nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.SafeName(group))
 		}
 	}
 	if err := AllPartitions(ctx, adm, set); err != nil {
@@ -318,10 +318,10 @@ func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group str
 			}
 			b.start, b.end = start.Offset, end.Offset
 			if c, ok := committed.Lookup(t.Topic, p); ok && c.Err == nil && c.At >= 0 {
-				b.committed = output.KnownTo(c.At)
+				b.committed = output.IntOf(c.At)
 			}
 			if r.millis.OK {
-				if err := b.takeByTime(byTime); err != nil {
+				if err := b.setOffsetByTime(byTime); err != nil {
 					return nil, nil, err
 				}
 			}
@@ -333,17 +333,17 @@ func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group str
 		}
 		others := slices.DeleteFunc(slices.Collect(maps.Keys(ends[t.Topic])), func(p int32) bool { return set.Lookup(t.Topic, p) })
 		if u, ok := uncommittedIn(t.Topic, others, committed); ok {
-			u.count(starts, ends)
+			u.countRecords(starts, ends)
 			skipped = append(skipped, u)
 		}
 	}
 	return resets, skipped, nil
 }
 
-func (b *partitionBounds) takeByTime(listed kadm.ListedOffsets) error {
+func (b *partitionBounds) setOffsetByTime(listed kadm.ListedOffsets) error {
 	at, err := client.ListedOffset(listed, b.topic, b.partition)
 	if err == nil && at.Timestamp >= 0 { // a negative timestamp means that no record is that new
-		b.byTime = output.KnownTo(at.Offset)
+		b.byTime = output.IntOf(at.Offset)
 	}
 	return err
 }
@@ -366,7 +366,7 @@ func (r *resetRule) execute(ctx context.Context, conn *client.Connection, group 
 	}
 	var answers kadm.OffsetResponses
 	if r.share {
-		answers, err = conn.SetQueueStarts(ctx, group, offsets)
+		answers, err = conn.SetShareStartOffsets(ctx, group, offsets)
 	} else {
 		answers, err = conn.Admin().CommitOffsets(ctx, group, offsets)
 		err = client.GroupError(group, err, "")

@@ -24,7 +24,7 @@ import (
 func (d *Group) IsShare() bool { return d.Type == "share" }
 
 // describeShareGroups retries the groups in refused as share groups, and adds those it finds to described.
-func describeShares(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
+func describeShareGroups(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
 	names := slices.DeleteFunc(slices.Collect(maps.Keys(refused)), func(name string) bool { return !errors.Is(refused[name], kerr.GroupIDNotFound) })
 	if len(names) == 0 { // given no names, kadm would describe all groups
 		return
@@ -34,7 +34,7 @@ func describeShares(ctx context.Context, conn *client.Connection, described map[
 		switch g, ok := shares[name]; {
 		case !ok:
 			// Any other error comes from a broker that lacks the API, and has no such groups.
-			if err = client.OfOneBroker(err); err != nil && (ctx.Err() != nil || client.ConnectionLost(err) || client.Denied(err) || kerr.IsRetriable(err)) {
+			if err = client.FirstBrokerError(err); err != nil && (ctx.Err() != nil || client.ConnectionLost(err) || client.IsAuthorizationError(err) || kerr.IsRetriable(err)) {
 				refused[name] = client.GroupError(name, err, "")
 			}
 		case g.Err == nil:
@@ -60,13 +60,13 @@ func shareGroup(g kadm.DescribedShareGroup) Group {
 
 // fetchOffsetsOfGroups returns the committed offsets or start offsets of the groups. starts has the
 // share groups alone.
-func fetchPositions(ctx context.Context, conn *client.Connection, groups []Group) (commits kadm.FetchOffsetsResponses, starts map[string]client.QueueStarts) {
+func fetchOffsetsOfGroups(ctx context.Context, conn *client.Connection, groups []Group) (commits kadm.FetchOffsetsResponses, starts map[string]client.ShareStartOffsets) {
 	names := map[bool][]string{}
 	for _, g := range groups {
 		names[g.IsShare()] = append(names[g.IsShare()], g.Group)
 	}
 	var asking sync.WaitGroup
-	asking.Go(func() { starts = conn.FetchQueueStarts(ctx, names[true]...) })
+	asking.Go(func() { starts = conn.FetchShareStartOffsets(ctx, names[true]...) })
 	commits = conn.Admin().FetchManyOffsets(ctx, names[false]...)
 	asking.Wait()
 	for name, s := range starts {
@@ -75,12 +75,12 @@ func fetchPositions(ctx context.Context, conn *client.Connection, groups []Group
 	return commits, starts
 }
 
-// Positions returns one group's committed offsets, or its start offsets if share is set.
-func Positions(ctx context.Context, conn *client.Connection, group string, share bool) (kadm.OffsetResponses, error) {
+// FetchGroupOffsets returns one group's committed offsets, or its start offsets if share is set.
+func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group string, share bool) (kadm.OffsetResponses, error) {
 	if !share {
 		return conn.Admin().FetchOffsets(ctx, group)
 	}
-	s := conn.FetchQueueStarts(ctx, group)[group]
+	s := conn.FetchShareStartOffsets(ctx, group)[group]
 	if errors.Is(s.Err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
@@ -119,13 +119,13 @@ func AddQueues(ctx context.Context, conn *client.Connection, wait time.Duration,
 			for _, g := range groups {
 				query.Add("group", g.Group)
 			}
-			var page []report.Queues
-			err := conn.PageOf(ctx, coordinator, report.QueuesPath+"?"+query.Encode(), &page)
+			var response []report.Queues
+			err := conn.GetBrokerStatus(ctx, coordinator, report.QueuesPath+"?"+query.Encode(), &response)
 			for i, g := range groups {
-				if i < len(page) {
-					g.setQueues(page[i])
+				if i < len(response) {
+					g.setQueues(response[i])
 				} else if err != nil {
-					g.QueueError = client.Explain(unanswered(err, "the coordinator"))
+					g.QueueError = client.Explain(noResponseError(err, "the coordinator"))
 				}
 			}
 		})
@@ -134,22 +134,22 @@ func AddQueues(ctx context.Context, conn *client.Connection, wait time.Duration,
 }
 
 func (d *Group) setQueues(queues report.Queues) {
-	at := map[place]*report.Queue{}
+	at := map[topicPartition]*report.Queue{}
 	for i, q := range queues {
-		at[place{q.Topic, q.Partition}] = &queues[i]
+		at[topicPartition{q.Topic, q.Partition}] = &queues[i]
 	}
 	sum := &report.QueueWork{Held: map[string]int64{}}
 	for i := range d.Offsets {
 		o := &d.Offsets[i]
-		q := at[place{o.Topic, o.Partition}]
+		q := at[topicPartition{o.Topic, o.Partition}]
 		if q == nil {
 			continue
 		}
 		if o.Queue = &q.QueueWork; q.Lag == nil {
-			d.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.Shown(o.Topic), o.Partition)
+			d.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.SafeName(o.Topic), o.Partition)
 		}
 		if age := q.OldestAgeMs; age != nil {
-			o.Unread = Unread{AgeMs: output.KnownTo(*age), Offset: q.Start}
+			o.Unread = Unread{AgeMs: output.IntOf(*age), Offset: q.Start}
 		}
 		for member, n := range q.Held {
 			sum.Held[member] += n
@@ -177,9 +177,9 @@ func HeldRecords(q *report.QueueWork) (held int64) {
 }
 
 // RecordsHeldBy returns the number of records that a member of a share group holds.
-func (d *Group) HeldBy(member string) output.Known {
+func (d *Group) RecordsHeldBy(member string) output.OptionalInt {
 	if d.Queue == nil {
-		return output.Known{}
+		return output.OptionalInt{}
 	}
-	return output.KnownTo(d.Queue.Held[member])
+	return output.IntOf(d.Queue.Held[member])
 }

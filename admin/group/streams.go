@@ -14,16 +14,16 @@ import (
 	"strandline/admin/client"
 )
 
-// Tasks lists the tasks of a member of a Streams group. A task is named as in the application's
+// StreamsTasks lists the tasks of a member of a Streams group. A task is named as in the application's
 // log: subtopology, underscore, partition.
-type Tasks struct {
+type StreamsTasks struct {
 	ProcessID string   `json:"processId"`
 	Active    []string `json:"active"`
 	Standby   []string `json:"standby"`
 }
 
 // describeStreamsGroups retries the groups in refused as Streams groups, and adds those it finds to described.
-func describeStreams(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
+func describeStreamsGroups(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
 	var names []string
 	for name, err := range refused {
 		if errors.Is(err, kerr.GroupIDNotFound) {
@@ -91,7 +91,7 @@ func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Grou
 		d.Members = append(d.Members, Member{
 			MemberID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch,
 			Assignment: partitions(m.Assignment.ActiveTasks), TargetAssignment: partitions(m.TargetAssignment.ActiveTasks),
-			Tasks: &Tasks{m.ProcessID, taskNames(m.Assignment.ActiveTasks), taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks))},
+			Tasks: &StreamsTasks{m.ProcessID, taskNames(m.Assignment.ActiveTasks), taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks))},
 		})
 	}
 	return d

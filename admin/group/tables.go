@@ -21,7 +21,7 @@ func (d *Group) Table() string {
 
 // FilterTableGroups drops the table writers' groups for topics that the caller may not describe, since the groups'
 // names reveal those topics. Visible offsets prove the right. On an error, it drops the unproven groups.
-func HideTables(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) ([]Group, error) {
+func FilterTableGroups(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) ([]Group, error) {
 	doubtful := func(g Group) bool { return g.Table() != "" && len(g.Offsets) == 0 }
 	if !slices.ContainsFunc(groups, doubtful) {
 		return groups, nil
@@ -29,7 +29,7 @@ func HideTables(ctx context.Context, conn *client.Connection, wait time.Duration
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	meta, err := conn.Admin().Metadata(ctx) // asking by name would put denials into the audit log
-	return slices.DeleteFunc(groups, func(g Group) bool { return doubtful(g) && !meta.Topics.Has(g.Table()) }), unanswered(err, "a broker")
+	return slices.DeleteFunc(groups, func(g Group) bool { return doubtful(g) && !meta.Topics.Has(g.Table()) }), noResponseError(err, "a broker")
 }
 
 // ShownState returns the group's state, or "Table" for a table writer's group, which never has members.

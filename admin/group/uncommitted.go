@@ -14,35 +14,35 @@ import (
 	"strandline/admin/output"
 )
 
-// Uncommitted lists the partitions of a topic for which a group has no offset. They have
+// UncommittedPartitions lists the partitions of a topic for which a group has no offset. They have
 // no lag, since a consumer's auto.offset.reset decides where it begins in them.
-type Uncommitted struct {
+type UncommittedPartitions struct {
 	Topic      string  `json:"topic"`
 	Partitions []int32 `json:"partitions"`
 	// Records counts the offsets in the logs of these partitions.
-	Records output.Known `json:"records"`
+	Records output.OptionalInt `json:"records"`
 }
 
 // MayHaveRecords is false if the partitions are known to be empty.
-func (u Uncommitted) MayHaveRecords() bool { return !u.Records.OK || u.Records.N > 0 }
+func (u UncommittedPartitions) MayHaveRecords() bool { return !u.Records.OK || u.Records.N > 0 }
 
-func (u Uncommitted) String() string {
-	text := fmt.Sprintf("topic %s partition %s", output.Shown(u.Topic), strings.ReplaceAll(output.IDList(u.Partitions), ",", ", "))
+func (u UncommittedPartitions) String() string {
+	text := fmt.Sprintf("topic %s partition %s", output.SafeName(u.Topic), strings.ReplaceAll(output.IDList(u.Partitions), ",", ", "))
 	if u.Records.OK {
-		text += " (" + output.Counted(u.Records.N, "record") + ")"
+		text += " (" + output.Pluralize(u.Records.N, "record") + ")"
 	}
 	return text
 }
 
 // LeftOut names the partitions whose records the lag does not count. It is "" if there are none.
 func (d *Group) LeftOut() string {
-	return listUncommitted(slices.DeleteFunc(slices.Clone(d.Uncommitted), func(u Uncommitted) bool { return !u.MayHaveRecords() }))
+	return listUncommitted(slices.DeleteFunc(slices.Clone(d.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
 }
 
 // WithoutCommit names all partitions without an offset, empty ones too.
 func (d *Group) WithoutCommit() string { return listUncommitted(d.Uncommitted) }
 
-func listUncommitted(all []Uncommitted) string {
+func listUncommitted(all []UncommittedPartitions) string {
 	var topics []string
 	for _, u := range all {
 		topics = append(topics, u.String())
@@ -51,7 +51,7 @@ func listUncommitted(all []Uncommitted) string {
 }
 
 // uncommittedIn returns the partitions of a topic that have no commit. ok is false if all have one.
-func uncommittedIn(topic string, partitions []int32, commits kadm.OffsetResponses) (u Uncommitted, ok bool) {
+func uncommittedIn(topic string, partitions []int32, commits kadm.OffsetResponses) (u UncommittedPartitions, ok bool) {
 	u.Topic = topic
 	for _, p := range partitions {
 		if c, found := commits.Lookup(topic, p); !found || c.Err == nil && c.At < 0 {
@@ -62,8 +62,8 @@ func uncommittedIn(topic string, partitions []int32, commits kadm.OffsetResponse
 	return u, len(u.Partitions) > 0
 }
 
-// count sets Records, unless an end of one of the logs is unknown.
-func (u *Uncommitted) count(starts, ends kadm.ListedOffsets) {
+// countRecords sets Records, unless an end of one of the logs is unknown.
+func (u *UncommittedPartitions) countRecords(starts, ends kadm.ListedOffsets) {
 	var records int64
 	for _, p := range u.Partitions {
 		start, hasStart := starts.Lookup(u.Topic, p)
@@ -73,12 +73,12 @@ func (u *Uncommitted) count(starts, ends kadm.ListedOffsets) {
 		}
 		records += max(end.Offset-start.Offset, 0)
 	}
-	u.Records = output.KnownTo(records)
+	u.Records = output.IntOf(records)
 }
 
 // findUncommitted returns, by group, the partitions without a commit in the topics that it
 // reads. Groups that have none cost no request to a leader.
-func findUncommitted(ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet, commits kadm.FetchOffsetsResponses) (map[string][]Uncommitted, error) {
+func findUncommitted(ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet, commits kadm.FetchOffsetsResponses) (map[string][]UncommittedPartitions, error) {
 	req, asked := kmsg.NewPtrMetadataRequest(), map[string]bool{}
 	for _, set := range reads {
 		for topic := range set {
@@ -92,7 +92,7 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 	}
 	meta, err := conn.RequestCachedMetadata(ctx, req, 0) // unlike kadm's call, it survives a denied topic
 	if err != nil {
-		return nil, fmt.Errorf("listing the partitions of its topics: %w", unanswered(err, "a broker"))
+		return nil, fmt.Errorf("listing the partitions of its topics: %w", noResponseError(err, "a broker"))
 	}
 	partitions := map[string][]int32{}
 	for _, t := range meta.Topics {
@@ -100,7 +100,7 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 			partitions[*t.Topic] = append(partitions[*t.Topic], p.Partition)
 		}
 	}
-	found, logs := map[string][]Uncommitted{}, kadm.TopicsSet{}
+	found, logs := map[string][]UncommittedPartitions{}, kadm.TopicsSet{}
 	for group, set := range reads {
 		for _, t := range set.Sorted() {
 			if u, ok := uncommittedIn(t.Topic, partitions[t.Topic], commits[group].Fetched); ok {
@@ -110,7 +110,7 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 		}
 	}
 	// A leader that does not answer only leaves a count unknown, so the wait is short.
-	ctx, cancel := context.WithTimeout(ctx, PageWait)
+	ctx, cancel := context.WithTimeout(ctx, ConsoleStepTimeout)
 	defer cancel()
 	var (
 		starts  kadm.ListedOffsets
@@ -121,7 +121,7 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 	listing.Wait()
 	for _, all := range found {
 		for i := range all {
-			all[i].count(starts, ends)
+			all[i].countRecords(starts, ends)
 		}
 	}
 	return found, nil

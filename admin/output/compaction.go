@@ -13,8 +13,8 @@ import (
 // DescribeTierCompaction prints a partition's compaction in the store, for `topic describe`.
 func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
 	fmt.Fprintf(w, "\tin the tier: %s live, %s dead, %s not indexed, %s\n\tcompaction: %s\n",
-		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Counted(c.Tombstones, "tombstone"), NextStepText(c))
-	for _, trouble := range CompactionTroubles(c) {
+		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Pluralize(c.Tombstones, "tombstone"), NextStepText(c))
+	for _, trouble := range CompactionWarnings(c) {
 		fmt.Fprintf(w, "\t%s\n", trouble)
 	}
 }
@@ -31,9 +31,9 @@ func NextStepText(c *report.TierCompaction) string {
 }
 
 // CompactionWarnings returns a sentence for a failure, and one for overdue erasure.
-func CompactionTroubles(c *report.TierCompaction) (troubles []string) {
+func CompactionWarnings(c *report.TierCompaction) (troubles []string) {
 	if f := c.Failure; f != nil {
-		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Counted(int64(f.Count), "time"), oneLine(f.Error)))
+		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Pluralize(int64(f.Count), "time"), oneLine(f.Error)))
 	}
 	if c.OverdueSeconds > 0 {
 		troubles = append(troubles, "erasure is overdue by "+secondsText(c.OverdueSeconds)+": old values may outlive max.compaction.lag.ms")

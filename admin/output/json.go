@@ -7,15 +7,15 @@ import (
 	"strconv"
 )
 
-// Known is an optional number. A missing one prints as - in text and null in JSON.
-type Known struct {
+// OptionalInt is an optional number. A missing one prints as - in text and null in JSON.
+type OptionalInt struct {
 	N  int64
 	OK bool
 }
 
-func KnownTo(n int64) Known { return Known{n, true} }
+func IntOf(n int64) OptionalInt { return OptionalInt{n, true} }
 
-func (k Known) String() string {
+func (k OptionalInt) String() string {
 	if !k.OK {
 		return "-"
 	}
@@ -23,7 +23,7 @@ func (k Known) String() string {
 }
 
 // MarshalJSON implements json.Marshaler.
-func (k Known) MarshalJSON() ([]byte, error) {
+func (k OptionalInt) MarshalJSON() ([]byte, error) {
 	if !k.OK {
 		return []byte("null"), nil
 	}
@@ -43,7 +43,7 @@ func PrintJSON[T any](values []T) error {
 
 // IsIndentableJSON reports whether b is a JSON object or array that can be indented. Deep
 // nesting makes the indentation grow with the square of the size.
-func IsDocument(b []byte) bool {
+func IsIndentableJSON(b []byte) bool {
 	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
 		return false
 	}
@@ -67,10 +67,10 @@ func IsDocument(b []byte) bool {
 	return spaces <= 8*len(b)+4096
 }
 
-// Indented indents a text that passes IsIndentableJSON, and returns any other unchanged.
-func Indented(text string) string {
+// IndentJSON indents a text that passes IsIndentableJSON, and returns any other unchanged.
+func IndentJSON(text string) string {
 	var indented bytes.Buffer
-	if !IsDocument([]byte(text)) || json.Indent(&indented, []byte(text), "", "  ") != nil {
+	if !IsIndentableJSON([]byte(text)) || json.Indent(&indented, []byte(text), "", "  ") != nil {
 		return text
 	}
 	return indented.String()

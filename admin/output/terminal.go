@@ -12,26 +12,26 @@ import (
 
 // Stdout and Stderr carry all that the commands print. They escape what a terminal would obey,
 // apart from line ends and tabs. Text that must stay on its line also needs SafeName or EscapeLine.
-var Stdout, Stderr = Escaping(os.Stdout), Escaping(os.Stderr)
+var Stdout, Stderr = NewEscapingWriter(os.Stdout), NewEscapingWriter(os.Stderr)
 
-// Escaping returns a writer that escapes terminal control characters. It is safe for concurrent use.
-func Escaping(w io.Writer) io.Writer { return &escaper{w: w} }
+// NewEscapingWriter returns a writer that escapes terminal control characters. It is safe for concurrent use.
+func NewEscapingWriter(w io.Writer) io.Writer { return &escaper{w: w} }
 
 type escaper struct {
-	mu   sync.Mutex
-	w    io.Writer
-	rest string // the start of a character that the next write completes
+	mu          sync.Mutex
+	w           io.Writer
+	partialRune string // the start of a character that the next write completes
 }
 
 func (e *escaper) Write(p []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	text := e.rest + string(p)
+	text := e.partialRune + string(p)
 	end := max(0, len(text)-utf8.UTFMax)
 	for utf8.FullRuneInString(text[end:]) {
 		end++
 	}
-	e.rest = text[end:]
+	e.partialRune = text[end:]
 	if _, err := e.w.Write(escape(text[:end], "\n\t")); err != nil {
 		return 0, err
 	}
@@ -54,19 +54,19 @@ func escape(text, kept string) []byte {
 	return out
 }
 
-// Line escapes a sentence that may quote other people's text, so that it stays one line.
-func Line(text string) string { return string(escape(text, "")) }
+// EscapeLine escapes a sentence that may quote other people's text, so that it stays one line.
+func EscapeLine(text string) string { return string(escape(text, "")) }
 
 // EscapeError wraps an error so that its text passes through EscapeLine. It returns nil for nil.
-func LineError(err error) error {
+func EscapeError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return lineError{err}
+	return escapedError{err}
 }
 
-type lineError struct{ error }
+type escapedError struct{ error }
 
-func (e lineError) Error() string { return Line(e.error.Error()) }
+func (e escapedError) Error() string { return EscapeLine(e.error.Error()) }
 
-func (e lineError) Unwrap() error { return e.error }
+func (e escapedError) Unwrap() error { return e.error }

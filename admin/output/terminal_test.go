@@ -15,7 +15,7 @@ func TestEscapingDoesNotDependOnTheCutsBetweenWrites(t *testing.T) {
 	const text = "é\t😀\x1b[2J\r\u009b\x9b\x7f\u202e\ufffd\xe2\x80 \\\n"
 	for size := 1; size <= len(text); size++ {
 		var got bytes.Buffer
-		w := Escaping(&got)
+		w := NewEscapingWriter(&got)
 		for part := range slices.Chunk([]byte(text), size) {
 			n, err := w.Write(part)
 			require.NoError(t, err)
@@ -28,7 +28,7 @@ func TestEscapingDoesNotDependOnTheCutsBetweenWrites(t *testing.T) {
 func TestEscapedJSONKeepsItsMeaning(t *testing.T) {
 	const text = "\\\u009b\x7f\u2066\n"
 	var out bytes.Buffer
-	require.NoError(t, json.NewEncoder(Escaping(&out)).Encode(text))
+	require.NoError(t, json.NewEncoder(NewEscapingWriter(&out)).Encode(text))
 	require.Regexp(t, "^[ -~]+\n$", out.String())
 	var got string
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
@@ -36,8 +36,8 @@ func TestEscapedJSONKeepsItsMeaning(t *testing.T) {
 }
 
 func TestLineErrorKeepsItsCause(t *testing.T) {
-	err := LineError(fmt.Errorf("a\nb: %w", io.EOF))
+	err := EscapeError(fmt.Errorf("a\nb: %w", io.EOF))
 	require.EqualError(t, err, `a\u000ab: EOF`)
 	require.ErrorIs(t, err, io.EOF)
-	require.NoError(t, LineError(nil))
+	require.NoError(t, EscapeError(nil))
 }

@@ -12,7 +12,7 @@ import (
 	"strandline/admin/units"
 )
 
-func UnlessNegative(n int64) Known { return Known{n, n >= 0} }
+func IntUnlessNegative(n int64) OptionalInt { return OptionalInt{n, n >= 0} }
 
 // IDList joins broker ids with commas.
 func IDList[ID ~int32](ids []ID) string {
@@ -23,9 +23,9 @@ func IDList[ID ~int32](ids []ID) string {
 	return OrDash(strings.Join(words, ","))
 }
 
-// Shown makes a client-chosen name safe to print on one line. It quotes a name that
+// SafeName makes a client-chosen name safe to print on one line. It quotes a name that
 // contains control characters or invalid UTF-8.
-func Shown(name string) string {
+func SafeName(name string) string {
 	if utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return name
 	}
@@ -33,12 +33,12 @@ func Shown(name string) string {
 }
 
 // ShellQuote quotes a word so that it can be pasted into a shell.
-func ShellWord(word string) string {
+func ShellQuote(word string) string {
 	plain := func(r rune) bool {
 		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("-_.:@/+,", r)
 	}
 	switch {
-	case Shown(word) != word:
+	case SafeName(word) != word:
 		quoted := strings.ReplaceAll(strconv.Quote(word), `\"`, `"`)
 		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
 	case word == "" || strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }):
@@ -67,10 +67,10 @@ func SettingText(key, value string) (printed, meaning string) {
 }
 
 // FullDiskText describes the first node that has a full log directory, or returns "".
-func FullDisk(s *report.Cluster) string {
+func FullDiskText(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if len(n.Full) > 0 {
-			return fmt.Sprintf("node %d: %s", n.ID, Shown(strings.Join(n.Full, "; ")))
+			return fmt.Sprintf("node %d: %s", n.ID, SafeName(strings.Join(n.Full, "; ")))
 		}
 	}
 	return ""
@@ -97,7 +97,7 @@ func Dollars(v float64) string {
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-func Counted(n int64, what string) string {
+func Pluralize(n int64, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}
@@ -105,14 +105,14 @@ func Counted(n int64, what string) string {
 }
 
 // OpenTransactionText says what a partition's open transaction holds back, or "" if it has none.
-func HeldText(t *report.OpenTransaction) string {
+func OpenTransactionText(t *report.OpenTransaction) string {
 	if t == nil {
 		return ""
 	}
 	text := fmt.Sprintf("an open transaction (producer id %d, start offset %d, %s old) holds back %s from read_committed consumers",
-		t.ProducerID, t.StartOffset, units.Millis(int64(1000*t.AgeSeconds)), Counted(t.HeldRecords, "record"))
+		t.ProducerID, t.StartOffset, units.Millis(int64(1000*t.AgeSeconds)), Pluralize(t.HeldRecords, "record"))
 	if t.HeldSegments > 0 {
-		text += " and the upload of " + Counted(int64(t.HeldSegments), "segment")
+		text += " and the upload of " + Pluralize(int64(t.HeldSegments), "segment")
 	}
 	return text + fmt.Sprintf("; see `strandline txn list --producer-id %d` and `strandline txn find-hanging`", t.ProducerID)
 }

@@ -12,22 +12,22 @@ func TestNamesStayOnTheirLine(t *testing.T) {
 		"billing": "billing", "a b/ü": "a b/ü", `say "x"`: `say "x"`, "": "",
 		"a\tb": `"a\tb"`, "a\nb": `"a\nb"`, "\x1b[31mred": `"\x1b[31mred"`, "\xff\xfe": `"\xff\xfe"`, "a\u202eb": `"a\u202eb"`,
 	} {
-		require.Equal(t, want, Shown(in))
+		require.Equal(t, want, SafeName(in))
 	}
 }
 
 // A command that a message gives names the group that it is about.
 func TestShellWords(t *testing.T) {
-	require.Equal(t, "billing-2.x", ShellWord("billing-2.x"))
+	require.Equal(t, "billing-2.x", ShellQuote("billing-2.x"))
 	shell, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("bash is not installed")
 	}
 	for _, word := range []string{"a b", "it's", `a"b\c`, "$HOME `id`", "a\tb\nc", "\x1b[31m'\"red", "\xff\xfe", "~", "ü"} {
-		out, err := exec.Command(shell, "-c", "printf %s "+ShellWord(word)).Output()
+		out, err := exec.Command(shell, "-c", "printf %s "+ShellQuote(word)).Output()
 		require.NoError(t, err, word)
 		require.Equal(t, word, string(out))
-		require.Equal(t, ShellWord(word), Shown(ShellWord(word)), "it steers no terminal")
+		require.Equal(t, ShellQuote(word), SafeName(ShellQuote(word)), "it steers no terminal")
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	// clientBatchBytes is the client library's default limit for a batch.
 	clientBatchBytes = 1_000_012
 	// fallbackBatchBytes limits batches if the broker does not tell the topic's limit.
-	cautiousBatchBytes = 64 << 10
+	fallbackBatchBytes = 64 << 10
 
 	// Upper bounds on the bytes that the batch format adds to keys, values and headers.
 	batchOverhead  = 61
@@ -36,7 +36,7 @@ type TopicLimits struct {
 
 // FetchTopicLimits reads the topic's settings. For a topic that the first record will
 // create, it reads a broker's defaults.
-func AskLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
+func FetchTopicLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
 	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeTopicConfigs(ctx, topic)
 		if err != nil {
@@ -101,7 +101,7 @@ func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 // ClientBatchLimit is the limit to give the client library. It is never lowered to the
 // topic's: the library applies it before compression, and so would refuse lines that
 // the topic takes.
-func (l TopicLimits) ClientBytes() int {
+func (l TopicLimits) ClientBatchLimit() int {
 	if l.messageBytes <= brokerBatchBytes {
 		return clientBatchBytes
 	}
@@ -110,7 +110,7 @@ func (l TopicLimits) ClientBytes() int {
 
 // batchBytes is the size up to which the topic is sure to accept a batch.
 func (l TopicLimits) batchBytes() int {
-	return min(l.ClientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
+	return min(l.ClientBatchLimit(), cmp.Or(l.messageBytes, fallbackBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
 }
 
 func recordBytes(r *kgo.Record) int {
@@ -126,21 +126,21 @@ func (l TopicLimits) MayRefuse(r *kgo.Record) bool {
 	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.batchBytes()
 }
 
-// Pacer keeps batches within a topic's limit where the client library's is higher.
+// BatchLimiter keeps batches within a topic's limit where the client library's is higher.
 // No batch can be larger than what is sent between two flushes.
 //
 // A record that may be refused is sent alone, so a failure is exactly at its line.
-type Pacer struct {
+type BatchLimiter struct {
 	TopicLimits
 	unflushed int  // bytes
 	alone     bool // the previous record is sent alone
 }
 
 // NeedsFlushBefore counts r, and reports whether the earlier records must be flushed first.
-func (p *Pacer) FlushBefore(r *kgo.Record) bool {
+func (p *BatchLimiter) NeedsFlushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), p.batchBytes()
 	alone := p.MayRefuse(r)
-	flush := alone || p.alone || limit < p.ClientBytes() && batchOverhead+p.unflushed+size > limit
+	flush := alone || p.alone || limit < p.ClientBatchLimit() && batchOverhead+p.unflushed+size > limit
 	if p.alone = alone; flush {
 		p.unflushed = 0
 	}

@@ -15,9 +15,9 @@ func TestPacerFlushesOnlyForALowOrUnknownLimit(t *testing.T) {
 		{messageBytes: brokerBatchBytes}: 0,
 		{messageBytes: 8 << 20, segmentBytes: 1 << 20}: 2,
 	} {
-		pace, flushes := Pacer{TopicLimits: limits}, 0
+		pace, flushes := BatchLimiter{TopicLimits: limits}, 0
 		for range 100 {
-			if pace.FlushBefore(r) {
+			if pace.NeedsFlushBefore(r) {
 				flushes++
 			}
 		}

@@ -15,8 +15,8 @@ import (
 	"strandline/admin/output"
 )
 
-// Single is one record for a topic that exists.
-type Single struct {
+// SingleRecord is one record for a topic that exists.
+type SingleRecord struct {
 	Topic      string
 	Partition  int32    // -1: choose by key
 	Key, Value []byte   // nil is null
@@ -26,7 +26,7 @@ type Single struct {
 }
 
 // Write stores the record as `strandline produce` does, and returns it with its partition and offset.
-func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
+func (s SingleRecord) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	opts, err := Options(c, s.Partition, "all", "none", fail)
@@ -37,11 +37,11 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 	if _, err := c.FindTopic(ctx, s.Topic); err != nil {
 		return nil, err
 	}
-	limits, err := AskLimits(ctx, c, s.Topic)
+	limits, err := FetchTopicLimits(ctx, c, s.Topic)
 	if err != nil {
 		return nil, err
 	}
-	ctx, conn, err := c.Connect(ctx, append(opts, kgo.ProducerBatchMaxBytes(int32(limits.ClientBytes())))...)
+	ctx, conn, err := c.Connect(ctx, append(opts, kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))...)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 
 // Arguments returns the standard input and the arguments, quoted for a shell, with which
 // the command writes the record.
-func (s Single) Arguments() (input, args string) {
+func (s SingleRecord) Arguments() (input, args string) {
 	words, value := []string{"produce", s.Topic, "--whole"}, string(s.Value)
 	if s.Partition >= 0 {
 		words = append(words, "--partition", strconv.Itoa(int(s.Partition)))
@@ -94,7 +94,7 @@ func (s Single) Arguments() (input, args string) {
 		words = append(words, "--header", h)
 	}
 	for i, word := range words {
-		words[i] = output.ShellWord(word)
+		words[i] = output.ShellQuote(word)
 	}
-	return output.ShellWord(value), strings.Join(words, " ")
+	return output.ShellQuote(value), strings.Join(words, " ")
 }

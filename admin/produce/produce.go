@@ -49,7 +49,7 @@ func Options(c *client.Flags, partition int32, acks, compression string, refuse 
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
 			return func(r *kgo.Record, n int) int {
 				if int(r.Partition) >= n {
-					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Counted(int64(n), "partition"), r.Partition))
+					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Pluralize(int64(n), "partition"), r.Partition))
 				}
 				return int(r.Partition)
 			}
@@ -63,7 +63,7 @@ func ParseHeaders(pairs []string) (headers []kgo.RecordHeader, _ error) {
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok || key == "" {
-			return nil, usage.Errorf("--header %s: want KEY=VALUE", output.ShellWord(pair))
+			return nil, usage.Errorf("--header %s: want KEY=VALUE", output.ShellQuote(pair))
 		}
 		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}

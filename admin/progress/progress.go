@@ -63,7 +63,7 @@ func TerminalColumns(f *os.File) int {
 
 // DataWriter returns standard output for records and schemas. A terminal gets them escaped, and a
 // pipe or a file gets their exact bytes.
-func DataOut() io.Writer {
+func DataWriter() io.Writer {
 	if TerminalColumns(os.Stdout) > 0 {
 		return output.Stdout
 	}
@@ -115,12 +115,12 @@ func (p *Bar) Write(lines []byte) (int, error) {
 		fmt.Fprint(p.out, eraseLine)
 		p.drawn = false
 	}
-	return output.Escaping(p.out).Write(lines)
+	return output.NewEscapingWriter(p.out).Write(lines)
 }
 
 func (p *Bar) line(elapsed time.Duration) string {
 	bytes, total := p.Bytes.Load(), p.Total.Load()
-	counts := fmt.Sprintf("%s, %s, %s/s", output.Counted(p.Items.Load(), p.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
+	counts := fmt.Sprintf("%s, %s, %s/s", output.Pluralize(p.Items.Load(), p.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
 	if total <= 0 {
 		return counts
 	}

@@ -38,7 +38,7 @@ func (r row) Flags() string {
 	var words []string
 	for _, t := range EntityTypes {
 		if name, ok := r.Entity[t]; name != nil {
-			words = append(words, "--"+t, output.ShellWord(*name))
+			words = append(words, "--"+t, output.ShellQuote(*name))
 		} else if ok {
 			words = append(words, "--default-"+t)
 		}
@@ -46,7 +46,7 @@ func (r row) Flags() string {
 	return strings.Join(words, " ")
 }
 
-func IsBytes(key string) bool {
+func IsByteRate(key string) bool {
 	return key == access.ProducerByteRate || key == access.ConsumerByteRate
 }
 
@@ -63,7 +63,7 @@ func LinesOf(rows []row) (lines []Line) {
 	for _, r := range rows {
 		for _, key := range slices.Sorted(maps.Keys(r.Quotas)) {
 			value := strconv.FormatFloat(r.Quotas[key], 'f', -1, 64)
-			if IsBytes(key) {
+			if IsByteRate(key) {
 				value += " (" + output.SizeText(int64(r.Quotas[key])) + "/s)"
 			}
 			lines = append(lines, Line{r.Flags(), key, value})

@@ -11,8 +11,8 @@ const ClientsPath = "/clients/top"
 // Clients lists what the busiest clients did in about the last minute, on all brokers.
 // The client that produced the most comes first.
 type Clients struct {
-	Clients    []Client     `json:"clients"`
-	Unanswered []Unanswered `json:"unanswered,omitempty"`
+	Clients    []Client           `json:"clients"`
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 }
 
 // Client is one client id of one user.

@@ -28,7 +28,7 @@ type Cluster struct {
 	// MissingVoters are in the reporting node's controller.quorum.voters, and have no vote yet.
 	MissingVoters []cluster.BrokerID `json:"missingVoters,omitempty"`
 	// Moves is nil unless a rebalance or a drain is running.
-	Moves *Moves `json:"moves,omitempty"`
+	Moves *MoveProgress `json:"moves,omitempty"`
 }
 
 // States of a Node.
@@ -90,7 +90,7 @@ type Node struct {
 }
 
 // UnreachableBrokersText says in a sentence which brokers a node cannot reach.
-func BrokenLinks(unreached []cluster.BrokerID) string {
+func UnreachableBrokersText(unreached []cluster.BrokerID) string {
 	return "it cannot connect to the inter-broker listener of broker " + strings.ReplaceAll(strings.Trim(fmt.Sprint(unreached), "[]"), " ", " or ")
 }
 
@@ -109,8 +109,8 @@ type Partition struct {
 	UnderMinISR     bool                `json:"underMinIsr"`
 
 	// The fields below are set for an offline partition.
-	Copies          []Copy         `json:"survivors,omitempty"`
-	RemoteEndOffset cluster.Offset `json:"remoteEndOffset,omitempty"`
+	Copies          []SurvivingReplica `json:"survivors,omitempty"`
+	RemoteEndOffset cluster.Offset     `json:"remoteEndOffset,omitempty"`
 	// Recovering says that an unfinished `tier recover` keeps the partition offline.
 	Recovering bool `json:"recovering,omitempty"`
 }
@@ -121,8 +121,8 @@ func (p *Partition) Offline() bool { return p.Leader == cluster.NoBroker }
 // Moving reports whether a reassignment is running.
 func (p *Partition) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// Copy describes one broker's replica of an offline partition.
-type Copy struct {
+// SurvivingReplica describes one broker's replica of an offline partition.
+type SurvivingReplica struct {
 	Broker      cluster.BrokerID    `json:"broker"`
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 	LastEpoch   cluster.LeaderEpoch `json:"lastEpoch"` // the leader epoch of the last record; -1: none
@@ -137,8 +137,8 @@ type Copy struct {
 // end offset. The epoch counts first, since a newer leader has replaced the tail of
 // an older epoch. A tie goes to the preferred replica. best is nil if no copy can
 // lead, and unknown lists the copies that could be longer.
-func (p *Partition) Longest() (best *Copy, unknown []Copy) {
-	var usable []Copy
+func (p *Partition) Longest() (best *SurvivingReplica, unknown []SurvivingReplica) {
+	var usable []SurvivingReplica
 	for _, c := range p.Copies {
 		if c.Error == "" {
 			usable = append(usable, c)
@@ -149,7 +149,7 @@ func (p *Partition) Longest() (best *Copy, unknown []Copy) {
 	if len(usable) == 0 {
 		return nil, unknown
 	}
-	best = new(slices.MaxFunc(usable, func(a, b Copy) int {
+	best = new(slices.MaxFunc(usable, func(a, b SurvivingReplica) int {
 		return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.EndOffset, b.EndOffset))
 	}))
 	// A log that retention has emptied has no epoch, but all below its end was committed.

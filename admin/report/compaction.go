@@ -38,7 +38,7 @@ type LocalCompaction struct {
 }
 
 // CompactionNotRequested is the activity of a tiered topic that only a broker default makes compacted.
-const NotRequested = "not_requested"
+const CompactionNotRequested = "not_requested"
 
 // CompactionFailure is a compaction step that failed and is tried again.
 type CompactionFailure struct {

@@ -27,12 +27,12 @@ const (
 	Drained  = "drained" // the node is empty and can be shut down
 )
 
-// Moves is the progress of the controller's rebalance and drains.
-type Moves struct {
+// MoveProgress is the progress of the controller's rebalance and drains.
+type MoveProgress struct {
 	Rebalancing bool `json:"rebalancing"`
 	// Draining lists the nodes that still have to give up replicas or a vote.
 	Draining []cluster.BrokerID `json:"draining"`
-	Drains   []Drain            `json:"drains,omitempty"`
+	Drains   []DrainProgress    `json:"drains,omitempty"`
 	// Left counts the partitions with a planned or running move.
 	Left int   `json:"partitionsLeft"`
 	Rate int64 `json:"bytesPerSecond"` // 0: no limit
@@ -46,8 +46,8 @@ type Moves struct {
 	BytesCopied int64 `json:"bytesCopied,omitempty"`
 }
 
-// Drain is the progress of one drain.
-type Drain struct {
+// DrainProgress is the progress of one drain.
+type DrainProgress struct {
 	Node cluster.BrokerID `json:"node"`
 	// Automatic says that the node is gone, and auto.rebalance.enable replaces its replicas.
 	Automatic bool `json:"automatic,omitempty"`
@@ -62,56 +62,56 @@ type Move struct {
 	From      []cluster.BrokerID `json:"from"`
 	To        []cluster.BrokerID `json:"to"`
 	// Bytes and Reason are set only in a RebalancePlan. Bytes sums what all new replicas must copy.
-	Bytes  int64  `json:"bytes"`
-	Reason Reason `json:"reason,omitempty"`
+	Bytes  int64      `json:"bytes"`
+	Reason MoveReason `json:"reason,omitempty"`
 }
 
-// Leaves reports whether the move takes a replica off a broker.
-func (m Move) Leaves(id cluster.BrokerID) bool {
+// RemovesReplicaFrom reports whether the move takes a replica off a broker.
+func (m Move) RemovesReplicaFrom(id cluster.BrokerID) bool {
 	return slices.Contains(m.From, id) && !slices.Contains(m.To, id)
 }
 
-// Reason says why a partition moves.
-type Reason string
+// MoveReason says why a partition moves.
+type MoveReason string
 
 // The reasons why a partition moves.
 const (
-	BrokerLeaves  Reason = "drain"
-	RackSpread    Reason = "racks"
-	TopicBalance  Reason = "topic"
-	BrokerBalance Reason = "brokers"
-	LeaderBalance Reason = "leaders"
+	BrokerLeaves  MoveReason = "drain"
+	RackSpread    MoveReason = "racks"
+	TopicBalance  MoveReason = "topic"
+	BrokerBalance MoveReason = "brokers"
+	LeaderBalance MoveReason = "leaders"
 )
 
 // RebalancePlan is what a rebalance would do now.
 type RebalancePlan struct {
-	Moves   []Move        `json:"moves"`
-	Bytes   int64         `json:"bytes"`
-	Brokers []BrokerShare `json:"brokers"`
+	Moves   []Move       `json:"moves"`
+	Bytes   int64        `json:"bytes"`
+	Brokers []BrokerLoad `json:"brokers"`
 	// Skipped counts the partitions that stay because they are offline, below min ISR or already moving.
 	Skipped int `json:"skipped"`
 	// Stuck counts the replicas of drained brokers that no other broker can take.
-	Stuck      int          `json:"stuck"`
-	Unanswered []Unanswered `json:"unanswered,omitempty"`
+	Stuck      int                `json:"stuck"`
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 }
 
 // BrokerLoad counts a broker's replicas and preferred leaderships before and after a rebalance.
-type BrokerShare struct {
+type BrokerLoad struct {
 	ID            cluster.BrokerID `json:"id"`
 	Rack          string           `json:"rack"`
 	Replicas      int              `json:"replicas"`
 	ReplicasAfter int              `json:"replicasAfter"`
 	Leaders       int              `json:"leaders"`
 	LeadersAfter  int              `json:"leadersAfter"`
-	Excluded      Exclusion        `json:"excluded,omitempty"`
+	Excluded      ExclusionReason  `json:"excluded,omitempty"`
 }
 
-// Exclusion says why a rebalance gives a broker no replicas.
-type Exclusion string
+// ExclusionReason says why a rebalance gives a broker no replicas.
+type ExclusionReason string
 
 // The reasons why a rebalance gives a broker no replicas.
 const (
-	ExcludedDrained  Exclusion = "drained"
-	ExcludedDown     Exclusion = "down"
-	ExcludedCordoned Exclusion = "cordoned"
+	ExcludedDrained  ExclusionReason = "drained"
+	ExcludedDown     ExclusionReason = "down"
+	ExcludedCordoned ExclusionReason = "cordoned"
 )

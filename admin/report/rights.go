@@ -9,8 +9,8 @@ import (
 const (
 	WhoamiPath = "/security/whoami"
 	// ExplainPath takes the query parameter "question": an authorizer.Question in JSON.
-	ExplainPath = "/security/explain"
-	MissingPath = "/security/missing"
+	ExplainPath       = "/security/explain"
+	MissingRightsPath = "/security/missing"
 )
 
 // Enforcement says what a broker does with ACLs.
@@ -32,18 +32,18 @@ type Whoami struct {
 	ACLs      Enforcement `json:"acls"`
 }
 
-// Explanation is a broker's decision about one right.
-type Explanation struct {
-	Allowed bool              `json:"allowed"`
-	Ground  authorizer.Ground `json:"ground,omitempty"` // the basis of the decision; empty without an authorizer
-	Reason  string            `json:"reason"`
-	ACL     *access.ACL       `json:"acl,omitempty"` // the ACL that decided
-	ACLs    Enforcement       `json:"acls"`
+// ACLDecision is a broker's decision about one right.
+type ACLDecision struct {
+	Allowed bool                     `json:"allowed"`
+	Ground  authorizer.DecisionBasis `json:"ground,omitempty"` // the basis of the decision; empty without an authorizer
+	Reason  string                   `json:"reason"`
+	ACL     *access.ACL              `json:"acl,omitempty"` // the ACL that decided
+	ACLs    Enforcement              `json:"acls"`
 }
 
 // MissingRights joins the missing rights of all brokers. A right may occur several times.
 type MissingRights struct {
-	authorizer.Missing
-	ACLs       Enforcement  `json:"acls"`
-	Unanswered []Unanswered `json:"unanswered,omitempty"`
+	authorizer.MissingRights
+	ACLs       Enforcement        `json:"acls"`
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 }

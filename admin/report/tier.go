@@ -19,10 +19,10 @@ type Tier struct {
 	// Undeleted is DeletionErrors in structured form. Only brokers send it to each other.
 	Undeleted []finding.Finding `json:"undeleted,omitempty"`
 	// Damage is also described in its partition's LastError, or else in the store's warnings.
-	Damage []Damage `json:"damage,omitempty"`
+	Damage []DamagedObjects `json:"damage,omitempty"`
 	// In a cluster, Brokers has each broker's view, and Store and Cache are the totals.
-	Brokers    []BrokerTier `json:"brokers,omitempty"`
-	Unanswered []Unanswered `json:"unanswered,omitempty"`
+	Brokers    []BrokerTier       `json:"brokers,omitempty"`
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 	// Brokers send each other Usage, and clients get Cost. Both need a bucket.
 	Usage *StoreUsage       `json:"usage,omitempty"`
 	Cost  *billing.Estimate `json:"cost,omitempty"`
@@ -31,8 +31,8 @@ type Tier struct {
 	Zones     *Zones     `json:"zones,omitempty"`
 }
 
-// Damage sums up the objects of one partition that a reader or `tier verify` could not read.
-type Damage struct {
+// DamagedObjects sums up the objects of one partition that a reader or `tier verify` could not read.
+type DamagedObjects struct {
 	// Topic is "" and Partition -1 for snapshots, group offsets and the objects of deleted topics.
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

@@ -4,13 +4,13 @@ import "strandline/internal/cluster"
 
 // Topic is the status response for `topic describe`.
 type Topic struct {
-	Topic      string           `json:"topic"`
-	ID         string           `json:"id"`
-	Tiered     bool             `json:"tiered"`
-	Retention  []ConfigSource   `json:"retention"`
-	Overrides  []ConfigSource   `json:"overrides,omitempty"` // the configs that are set on the topic itself
-	Partitions []PartitionState `json:"partitions"`
-	Unanswered []Unanswered     `json:"unanswered,omitempty"`
+	Topic      string             `json:"topic"`
+	ID         string             `json:"id"`
+	Tiered     bool               `json:"tiered"`
+	Retention  []ConfigSource     `json:"retention"`
+	Overrides  []ConfigSource     `json:"overrides,omitempty"` // the configs that are set on the topic itself
+	Partitions []PartitionState   `json:"partitions"`
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 }
 
 // ConfigSource is a setting, with the place that it comes from.

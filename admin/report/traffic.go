@@ -11,7 +11,7 @@ type Traffic struct {
 	Total      Rate                      `json:"total"`
 	Brokers    map[cluster.BrokerID]Rate `json:"brokers"`
 	Topics     map[string]Rate           `json:"topics"` // by topic id, without idle topics
-	Unanswered []Unanswered              `json:"unanswered,omitempty"`
+	Unanswered []UnansweredBroker        `json:"unanswered,omitempty"`
 }
 
 // Rate is the bytes of record batches a second that clients produce and fetch.

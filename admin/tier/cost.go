@@ -50,7 +50,7 @@ func BillOf(e *billing.Estimate) Bill {
 		if billing.InBytes(l.Item) {
 			amount, per = output.SizeText, "GiB"
 		}
-		counted, projected, cost := amount(int64(l.SinceStart)), amount(threeDigits(l.PerMonth)), output.Dollars(l.DollarsPerMonth)
+		counted, projected, cost := amount(int64(l.SinceStart)), amount(roundToThreeDigits(l.PerMonth)), output.Dollars(l.DollarsPerMonth)
 		if l.Item == billing.Storage {
 			counted, projected = "-", amount(int64(l.PerMonth))
 		} else if e.ObservedSeconds == 0 {
@@ -79,14 +79,14 @@ func costNotes(e *billing.Estimate) []string {
 	lacks(e.Starting, "it has just started; ask again in 15 s")
 	lacks(e.Missing, "it did not answer, or runs an older release")
 	defaults := config.DefaultPrices()
-	if !slices.ContainsFunc(e.Items, func(l billing.Line) bool { return l.Price != defaults[l.Item] }) {
+	if !slices.ContainsFunc(e.Items, func(l billing.LineItem) bool { return l.Price != defaults[l.Item] }) {
 		notes = append(notes, "Prices are those of S3 Standard in us-east-1. For your own, see --prices in `strandline tier status --help`.")
 	}
 	return notes
 }
 
 // roundToThreeDigits rounds a projection, so that it does not look exact.
-func threeDigits(v float64) int64 {
+func roundToThreeDigits(v float64) int64 {
 	step := max(1, math.Pow(10, math.Floor(math.Log10(max(v, 1)))-2))
 	return int64(math.Round(v/step) * step)
 }

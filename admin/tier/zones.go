@@ -17,10 +17,10 @@ import (
 
 var causeLabels = map[string]string{
 	"produce": "producers in another zone", "consume": "consumers in another zone", "replication": "leaders to followers",
-	"forward": "bucket topics, to their leaders", billing.Unknown: "clients without a zone",
+	"forward": "bucket topics, to their leaders", billing.UnknownCause: "clients without a zone",
 }
 
-var directReasons = map[string]string{
+var storeBypassReasons = map[string]string{
 	"small":      "their bundles were smaller than bucket.write.min.bytes. After a switch, producers fill bundles better from their next metadata refresh on",
 	"held_back":  "the store's latency held their producers back, or a broker tested for a second whether it does",
 	"put_failed": "the store did not take their bundles",
@@ -28,13 +28,13 @@ var directReasons = map[string]string{
 	"stopping":   "a broker was stopping",
 }
 
-// Tuning names the settings with which a producer is fast enough through the store.
-const Tuning = "To go through the store, a Java producer needs `batch.size=1000000` and `linger.ms=100`. " +
+// ProducerTuningAdvice names the settings with which a producer is fast enough through the store.
+const ProducerTuningAdvice = "To go through the store, a Java producer needs `batch.size=1000000` and `linger.ms=100`. " +
 	"Put `producer.override.` before each for a connector, and `TARGET.producer.` for MirrorMaker. " +
 	"librdkafka needs `linger.ms=100`, and few partitions if it is idempotent. No producer may wait for each record."
 
 // minUntunedShare is the least share of a topic's bytes for which the text mentions untuned producers.
-const untunedShown = 0.01
+const minUntunedShare = 0.01
 
 // ZoneBill is the cost of traffic between zones, formatted for display.
 type ZoneBill struct {
@@ -52,7 +52,7 @@ func ZoneItemOf(z *report.Zones, cause string, p billing.Priced) ZoneItem {
 	item := ZoneItem{cause, causeLabels[cause], output.SizeText(int64(p.SinceStart)), "-", "-"}
 	if z.ObservedSeconds > 0 {
 		item.PerMonth, item.Cost = output.SizeText(int64(p.PerMonth)), output.Dollars(p.DollarsPerMonth)
-		if cause == billing.Unknown && p.DollarsPerMonth >= 0.005 {
+		if cause == billing.UnknownCause && p.DollarsPerMonth >= 0.005 {
 			item.Cost = "up to " + item.Cost
 		}
 	}
@@ -61,7 +61,7 @@ func ZoneItemOf(z *report.Zones, cause string, p billing.Priced) ZoneItem {
 
 // ZoneCostText is the price of one topic's traffic, or of all. Clients without a zone make it a range.
 func ZoneCostText(z *report.Zones, c billing.ZoneCost) string {
-	low, high := fmt.Sprintf("$%.2f", c.DollarsPerMonth), fmt.Sprintf("$%.2f", c.DollarsPerMonth+c.Causes[billing.Unknown].DollarsPerMonth)
+	low, high := fmt.Sprintf("$%.2f", c.DollarsPerMonth), fmt.Sprintf("$%.2f", c.DollarsPerMonth+c.Causes[billing.UnknownCause].DollarsPerMonth)
 	switch {
 	case z.ObservedSeconds == 0:
 		return "-"
@@ -72,7 +72,7 @@ func ZoneCostText(z *report.Zones, c billing.ZoneCost) string {
 }
 
 // BucketPathSavingText says what write.path=bucket would change for a topic.
-func SwitchText(t *billing.ZoneTopic) string {
+func BucketPathSavingText(t *billing.ZoneTopic) string {
 	switch {
 	case t.WritePath == config.WritePathBucket:
 		return "is set"
@@ -83,7 +83,7 @@ func SwitchText(t *billing.ZoneTopic) string {
 }
 
 func savingText(s *billing.Saving) string {
-	if s.UntunedShare < untunedShown || s.NoBundles == billing.OneZone {
+	if s.UntunedShare < minUntunedShare || s.NoBundles == billing.OneZone {
 		return amountText(s)
 	}
 	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct", amountText(s), 100*s.UntunedShare)
@@ -137,15 +137,15 @@ func zoneNotes(z *report.Zones) (notes []string) {
 	for _, reason := range slices.Sorted(maps.Keys(z.Direct)) {
 		bytes := z.Direct[reason]
 		notes = append(notes, fmt.Sprintf("Bucket topics have sent %s direct since the start, or %s a month at the recent rate, because %s.",
-			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(directReasons[reason], reason)))
+			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(storeBypassReasons[reason], reason)))
 	}
-	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.Switch != nil && t.Switch.UntunedShare >= untunedShown }) {
-		notes = append(notes, Tuning)
+	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.Switch != nil && t.Switch.UntunedShare >= minUntunedShare }) {
+		notes = append(notes, ProducerTuningAdvice)
 	}
 	if z.ClientsHidden && z.Direct["held_back"].SinceStart > 0 {
 		notes = append(notes, "The names of the clients that go direct need DescribeConfigs on the cluster.")
 	}
-	if z.Causes[billing.Unknown].SinceStart > 0 {
+	if z.Causes[billing.UnknownCause].SinceStart > 0 {
 		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
 			"NAME must equal a broker's rack, which `strandline cluster status` shows.")
 		if z.ClientsHidden {

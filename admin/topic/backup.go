@@ -12,7 +12,7 @@ import (
 // BackupWarning says why the backup does not cover a new topic, with the remedy. It is "" if the
 // topic is covered, and if the answer cannot tell: Apache Kafka has no such backup, and
 // a caller without DescribeConfigs gets no configs. command turns arguments into a command line.
-func BackupGap(created kadm.CreateTopicResponse, command func(args string) string) string {
+func BackupWarning(created kadm.CreateTopicResponse, command func(args string) string) string {
 	values := map[string]string{}
 	for key, c := range created.Configs {
 		if c.Value != nil {
@@ -20,7 +20,7 @@ func BackupGap(created kadm.CreateTopicResponse, command func(args string) strin
 		}
 	}
 	settings := config.EffectiveTopic(config.Layers{Topic: values})
-	why := backup.Unbounded(settings)
+	why := backup.WhyLagUnbounded(settings)
 	if why == "" || values["remote.copy.max.lag.ms"] == "" {
 		return ""
 	}

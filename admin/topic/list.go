@@ -14,19 +14,19 @@ import (
 	"strandline/admin/report"
 )
 
-// Listed is one output row of `topic list`. LocalBytes covers all replicas.
-type Listed struct {
-	ID          string       `json:"id"`
-	Internal    bool         `json:"internal"`
-	Partitions  int          `json:"partitions"`
-	Topic       string       `json:"topic"`
-	LocalBytes  output.Known `json:"localBytes"`
-	RemoteBytes output.Known `json:"remoteBytes"`
+// Summary is one output row of `topic list`. LocalBytes covers all replicas.
+type Summary struct {
+	ID          string             `json:"id"`
+	Internal    bool               `json:"internal"`
+	Partitions  int                `json:"partitions"`
+	Topic       string             `json:"topic"`
+	LocalBytes  output.OptionalInt `json:"localBytes"`
+	RemoteBytes output.OptionalInt `json:"remoteBytes"`
 
 	ReplicationFactor int `json:"replicationFactor"`
 	// In and Out are bytes a second. They are known after SetTraffic.
-	In  output.Known `json:"inBytesPerSecond,omitzero"`
-	Out output.Known `json:"outBytesPerSecond,omitzero"`
+	In  output.OptionalInt `json:"inBytesPerSecond,omitzero"`
+	Out output.OptionalInt `json:"outBytesPerSecond,omitzero"`
 
 	Offline         int `json:"-"` // partitions without a leader
 	UnderReplicated int `json:"-"` // online partitions with a replica that is not in sync
@@ -34,9 +34,9 @@ type Listed struct {
 
 // Listing is the topics by name, and the reasons for sizes that are missing.
 type Listing struct {
-	Topics              []Listed
+	Topics              []Summary
 	LocalErr, RemoteErr error
-	Unanswered          []report.Unanswered
+	Unanswered          []report.UnansweredBroker
 }
 
 // List reads the topics that the caller may see, with their sizes if withSizes is set.
@@ -47,22 +47,22 @@ func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err 
 		if topics, err = adm.ListTopicsWithInternal(ctx); err != nil || !withSizes || len(topics) == 0 {
 			return err
 		}
-		var sizes report.Sizes
-		switch err := c.GetPage(ctx, report.SizesPath, &sizes); {
-		case errors.Is(err, client.ErrNoPage):
+		var sizes report.TopicSizes
+		switch err := c.GetStatus(ctx, report.SizesPath, &sizes); {
+		case errors.Is(err, client.ErrStatusUnsupported):
 			local, l.LocalErr = localSizes(ctx, adm)
 			remote, l.RemoteErr = remoteSizes(ctx, c, adm)
 		default:
-			local, remote = byName(topics, sizes.Local), byName(topics, sizes.Remote)
+			local, remote = sizesByTopicName(topics, sizes.Local), sizesByTopicName(topics, sizes.Remote)
 			l.LocalErr, l.RemoteErr, l.Unanswered = err, err, sizes.Unanswered
 		}
 		return nil
 	})
 	for _, t := range topics.Sorted() {
-		row := Listed{
+		row := Summary{
 			ID: IDText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
-			LocalBytes:  output.Known{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
-			RemoteBytes: output.Known{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
+			LocalBytes:  output.OptionalInt{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
+			RemoteBytes: output.OptionalInt{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
 		}
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {
@@ -78,7 +78,7 @@ func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err 
 
 // Traffic reads the rates of all topics.
 func Traffic(ctx context.Context, c *client.Flags) (t report.Traffic, err error) {
-	if err = c.GetPage(ctx, report.TrafficPath, &t); errors.Is(err, client.ErrNoPage) {
+	if err = c.GetStatus(ctx, report.TrafficPath, &t); errors.Is(err, client.ErrStatusUnsupported) {
 		err = &client.ExplainedError{Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker")}
 	}
 	return t, err
@@ -88,22 +88,22 @@ func Traffic(ctx context.Context, c *client.Flags) (t report.Traffic, err error)
 func (l *Listing) SetTraffic(t report.Traffic) {
 	for i := range l.Topics {
 		row := &l.Topics[i]
-		row.In, row.Out = output.KnownTo(int64(math.Ceil(t.Topics[row.ID].In))), output.KnownTo(int64(math.Ceil(t.Topics[row.ID].Out)))
+		row.In, row.Out = output.IntOf(int64(math.Ceil(t.Topics[row.ID].In))), output.IntOf(int64(math.Ceil(t.Topics[row.ID].Out)))
 	}
-	l.Unanswered = WithTrafficGaps(l.Unanswered, t)
+	l.Unanswered = MergeUnansweredBrokers(l.Unanswered, t)
 }
 
 // MergeUnansweredBrokers adds to gaps the brokers that failed to answer only the traffic request.
-func WithTrafficGaps(gaps []report.Unanswered, t report.Traffic) []report.Unanswered {
+func MergeUnansweredBrokers(gaps []report.UnansweredBroker, t report.Traffic) []report.UnansweredBroker {
 	for _, u := range t.Unanswered {
-		if !slices.ContainsFunc(gaps, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {
-			gaps = append(gaps, report.Unanswered{Broker: u.Broker, Error: "this concerns only traffic; " + u.Error})
+		if !slices.ContainsFunc(gaps, func(known report.UnansweredBroker) bool { return known.Broker == u.Broker }) {
+			gaps = append(gaps, report.UnansweredBroker{Broker: u.Broker, Error: "this concerns only traffic; " + u.Error})
 		}
 	}
 	return gaps
 }
 
-func byName(topics kadm.TopicDetails, byID map[string]int64) map[string]int64 {
+func sizesByTopicName(topics kadm.TopicDetails, byID map[string]int64) map[string]int64 {
 	sizes := map[string]int64{}
 	for name, t := range topics {
 		sizes[name] = byID[IDText(t.ID)]
@@ -120,14 +120,14 @@ func localSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error)
 		}
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
 	})
-	return sizes, client.OfOneBroker(err)
+	return sizes, client.FirstBrokerError(err)
 }
 
 func remoteSizes(ctx context.Context, c *client.Flags, adm *kadm.Client) (map[string]int64, error) {
 	// A firewall in front of the admin listener must not hold up the list for long.
-	ctx, cancel := context.WithTimeout(ctx, max(c.Timeout/6, c.Patience()))
+	ctx, cancel := context.WithTimeout(ctx, max(c.Timeout/6, c.WaitNoticeDelay()))
 	defer cancel()
-	if err := c.FindAdmin(ctx, adm); err != nil {
+	if err := c.FindAdminListener(ctx, adm); err != nil {
 		return nil, err
 	}
 	var status struct{ Partitions []report.TierPartition }

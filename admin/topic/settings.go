@@ -64,9 +64,9 @@ func (s Settings) layers() config.Layers {
 	return l
 }
 
-// Inherited returns the value that each key has once the topic no longer sets it. It lacks
+// InheritedValues returns the value that each key has once the topic no longer sets it. It lacks
 // the keys with a default that depends on the topic.
-func (s Settings) Inherited() map[string]string {
+func (s Settings) InheritedValues() map[string]string {
 	l, values := s.layers(), map[string]string{}
 	l.Topic = nil
 	for _, v := range config.DescribeTopic(l) {
@@ -105,6 +105,6 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 	add(compacts(after) && after.MinCompactionLag < before.MinCompactionLag, "Compaction removes the older records of a key sooner.")
 	add(compacts(after) && after.DeleteRetention < before.DeleteRetention, "Compaction removes tombstones sooner.")
 	add(before.Tiered && !after.Tiered, "The tier is turned off: records that are only in the bucket are deleted.")
-	add(change.Partitions >= 0 && InternalLoss(name) != "", "With more partitions, "+InternalLoss(name)+".")
+	add(change.Partitions >= 0 && InternalTopicWarning(name) != "", "With more partitions, "+InternalTopicWarning(name)+".")
 	return losses
 }

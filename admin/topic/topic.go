@@ -44,10 +44,10 @@ func WithMessage(name string, err error, message string) error {
 }
 
 // invalidConfigError is WithMessage for rejected configs. It suggests a key for the first unknown one.
-func refusedConfig(topic string, configs map[string]*string, err error, message string) error {
+func invalidConfigError(topic string, configs map[string]*string, err error, message string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if _, known := config.TopicKey(name); !known && errors.Is(err, kerr.InvalidConfig) {
-			if near := config.Nearest(name, config.TopicScope); near != "" {
+			if near := config.NearestKey(name, config.TopicScope); near != "" {
 				message += " (did you mean " + near + "?)"
 			}
 			break
@@ -70,7 +70,7 @@ func Create(ctx context.Context, c *client.Flags, name string, partitions int32,
 		if r, err = resp.On(name, nil); err == nil {
 			err = r.Err
 		}
-		return refusedConfig(name, configs, err, r.ErrMessage)
+		return invalidConfigError(name, configs, err, r.ErrMessage)
 	})
 	return r, err
 }
@@ -81,8 +81,8 @@ func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 // guardInternalTopic runs before a topic is deleted or gets partitions. Coordinators find an
 // id by its hash over the partitions of their topic, so either change loses their state.
 // The broker allows both, as Apache Kafka does.
-func guardInternal(c *client.Flags, name string, force bool) error {
-	switch loss := InternalLoss(name); {
+func guardInternalTopic(c *client.Flags, name string, force bool) error {
+	switch loss := InternalTopicWarning(name); {
 	case name == cluster.TransactionsTopic && !force:
 		return usage.Errorf("after this change of %s, %s; add --force to do it anyway", name, loss)
 	case name == "__consumer_offsets":
@@ -92,7 +92,7 @@ func guardInternal(c *client.Flags, name string, force bool) error {
 }
 
 // InternalTopicWarning says what else is lost if a topic is deleted or gets partitions, or returns "".
-func InternalLoss(name string) string {
+func InternalTopicWarning(name string) string {
 	switch name {
 	case cluster.TransactionsTopic:
 		return "the coordinators lose track of transactional ids and open transactions hang"
@@ -105,7 +105,7 @@ func InternalLoss(name string) string {
 // Alter applies a change to a topic.
 func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
 	if change.Partitions >= 0 {
-		if err := guardInternal(c, name, change.Force); err != nil {
+		if err := guardInternalTopic(c, name, change.Force); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 	}
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		if err := checkDeleted(ctx, adm, name, change.Reset); err != nil {
+		if err := checkDeletedKeys(ctx, adm, name, change.Reset); err != nil {
 			return err
 		}
 		if len(ops) > 0 {
@@ -134,7 +134,7 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 				err = r.Err
 			}
 			if err != nil {
-				return refusedConfig(name, set, err, r.ErrMessage)
+				return invalidConfigError(name, set, err, r.ErrMessage)
 			}
 		}
 		if change.Partitions >= 0 {
@@ -156,7 +156,7 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 
 // checkDeletedKeys rejects --delete-config with an unknown key. Brokers accept such a
 // key, so a typo would leave the intended setting in place.
-func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []string) error {
+func checkDeletedKeys(ctx context.Context, adm *kadm.Client, name string, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -167,7 +167,7 @@ func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []str
 	for _, key := range keys {
 		if !slices.ContainsFunc(settings, func(c kadm.Config) bool { return c.Key == key }) {
 			hint := ""
-			if near := config.Nearest(key, config.TopicScope); near != "" {
+			if near := config.NearestKey(key, config.TopicScope); near != "" {
 				hint = " (did you mean " + near + "?)"
 			}
 			return client.KafkaErrorf(kerr.InvalidConfig, "--delete-config %s: topics have no such key%s", key, hint)
@@ -181,7 +181,7 @@ func checkDeleted(ctx context.Context, adm *kadm.Client, name string, keys []str
 func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
 	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
 	if c.Admin == "" {
-		if err = c.GetPage(ctx, path, &s); !errors.Is(err, client.ErrNoPage) {
+		if err = c.GetStatus(ctx, path, &s); !errors.Is(err, client.ErrStatusUnsupported) {
 			return s, err
 		}
 	}
@@ -207,7 +207,7 @@ type DeleteOptions struct {
 
 // Delete deletes a topic. It does not wait for the objects in the tier.
 func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (id kadm.TopicID, err error) {
-	if err := guardInternal(c, name, opts.Force); err != nil {
+	if err := guardInternalTopic(c, name, opts.Force); err != nil {
 		return id, err
 	}
 	if opts.WillWait { // check that the wait is possible before deleting anything

@@ -18,8 +18,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// Trim holds the flags of topic trim that choose the records.
-type Trim struct {
+// TrimOptions holds the flags of topic trim that choose the records.
+type TrimOptions struct {
 	Before, OlderThan string  // exactly one is set
 	Partitions        []int32 // empty: all
 }
@@ -27,12 +27,12 @@ type Trim struct {
 // TrimPlan lists what a trim would delete, or has deleted.
 type TrimPlan struct {
 	Topic, TopicID string
-	Cuts           []Cut
+	Cuts           []PartitionTrim
 	Warnings       []string
 }
 
-// Cut is the change of one partition's log start offset: one line of `topic trim`.
-type Cut struct {
+// PartitionTrim is the change of one partition's log start offset: one line of `topic trim`.
+type PartitionTrim struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Old       int64  `json:"oldStartOffset"`
@@ -43,7 +43,7 @@ type Cut struct {
 }
 
 // Offsets counts the offsets that the trim deletes. Compaction and markers leave some offsets without a record.
-func (c Cut) Offsets() int64 { return c.New - c.Old }
+func (c PartitionTrim) Offsets() int64 { return c.New - c.Old }
 
 func (p TrimPlan) Offsets() (n int64) {
 	for _, c := range p.Cuts {
@@ -52,7 +52,7 @@ func (p TrimPlan) Offsets() (n int64) {
 	return n
 }
 
-func (t Trim) position(c *client.Flags) (client.Position, error) {
+func (t TrimOptions) position(c *client.Flags) (client.Position, error) {
 	if t.OlderThan != "" {
 		age, err := usage.ParseAge(t.OlderThan)
 		if err != nil {
@@ -65,7 +65,7 @@ func (t Trim) position(c *client.Flags) (client.Position, error) {
 	}
 	before, err := c.ParsePosition("--before", t.Before)
 	if err != nil {
-		err = usage.Errorf("--before %s: want an offset, a time with its zone as in 2026-01-31T08:00:00Z, @unix-ms, or end", output.ShellWord(t.Before))
+		err = usage.Errorf("--before %s: want an offset, a time with its zone as in 2026-01-31T08:00:00Z, @unix-ms, or end", output.ShellQuote(t.Before))
 	}
 	return before, err
 }
@@ -73,11 +73,11 @@ func (t Trim) position(c *client.Flags) (client.Position, error) {
 // logBounds are the offsets of a partition that decide where it is trimmed.
 type logBounds struct {
 	start, stable, end int64
-	byTime             output.Known // the first offset at or after the time, if there is one
+	byTime             output.OptionalInt // the first offset at or after the time, if there is one
 }
 
-// cut returns the new log start offset.
-func (b logBounds) cut(before client.Position) (offset int64, note string, err error) {
+// newStartOffset returns the new log start offset.
+func (b logBounds) newStartOffset(before client.Position) (offset int64, note string, err error) {
 	stable := min(max(b.stable, b.start), b.end)
 	switch before.Kind {
 	case client.AtOffset:
@@ -107,7 +107,7 @@ var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation, "a topic with cl
 	"delete keys with tombstones, or set cleanup.policy=compact,delete, which also applies retention.ms and retention.bytes")
 
 // Preview returns what the trim would delete, and changes nothing.
-func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan TrimPlan, err error) {
+func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) (plan TrimPlan, err error) {
 	before, err := t.position(c)
 	if err != nil {
 		return plan, err
@@ -126,7 +126,7 @@ func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan T
 	if len(partitions) == 0 {
 		partitions = slices.Sorted(slices.Values(detail.Partitions.Numbers()))
 	} else if last := slices.Max(partitions); int(last) >= len(detail.Partitions) {
-		return plan, client.UnknownPartition(name, last, len(detail.Partitions))
+		return plan, client.UnknownPartitionError(name, last, len(detail.Partitions))
 	}
 	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) (err error) {
 		plan = TrimPlan{Topic: name, TopicID: IDText(detail.ID)}
@@ -138,9 +138,9 @@ func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan T
 				plan.Warnings = []string{"the topic is compacted, so a key with no later record is deleted altogether"}
 			}
 		}
-		if plan.Cuts, err = cutsOf(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
-			groups, _ := group.Survey(ctx, conn, group.PageWait) // a trim needs no right to groups
-			plan.Warnings = append(plan.Warnings, plan.unread(groups)...)
+		if plan.Cuts, err = planPartitionTrims(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
+			groups, _ := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout) // a trim needs no right to groups
+			plan.Warnings = append(plan.Warnings, plan.unreadWarnings(groups)...)
 		}
 		return err
 	})
@@ -149,7 +149,7 @@ func (t Trim) Preview(ctx context.Context, c *client.Flags, name string) (plan T
 
 // planPartitionTrims lists the end offsets before it looks up the timestamp. A record that arrives meanwhile is
 // thus never deleted as too old.
-func cutsOf(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []Cut, _ error) {
+func planPartitionTrims(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []PartitionTrim, _ error) {
 	// A leader that does not answer matters only for its own partitions.
 	starts, startErr := adm.ListStartOffsets(ctx, name)
 	ends, endErr := adm.ListEndOffsets(ctx, name)
@@ -165,14 +165,14 @@ func cutsOf(ctx context.Context, adm *kadm.Client, name string, partitions []int
 		stable, err3 := client.ListedOffset(stables, name, p)
 		found, err4 := client.ListedOffset(byTime, name, p)
 		if err := cmp.Or(err1, err2, err3, err4); err != nil {
-			return nil, cmp.Or(client.OfOneBroker(cmp.Or(startErr, endErr, stableErr, timeErr)), err)
+			return nil, cmp.Or(client.FirstBrokerError(cmp.Or(startErr, endErr, stableErr, timeErr)), err)
 		}
-		b := logBounds{start.Offset, stable.Offset, end.Offset, output.Known{N: found.Offset, OK: found.Timestamp >= 0}}
-		offset, note, err := b.cut(before)
+		b := logBounds{start.Offset, stable.Offset, end.Offset, output.OptionalInt{N: found.Offset, OK: found.Timestamp >= 0}}
+		offset, note, err := b.newStartOffset(before)
 		if err != nil {
 			refused.Add(name, p, err)
 		}
-		cuts = append(cuts, Cut{Topic: name, Partition: p, Old: b.start, New: offset, End: b.end, Note: note})
+		cuts = append(cuts, PartitionTrim{Topic: name, Partition: p, Old: b.start, New: offset, End: b.end, Note: note})
 	}
 	if err := refused.Err(); err != nil {
 		return nil, err
@@ -180,9 +180,9 @@ func cutsOf(ctx context.Context, adm *kadm.Client, name string, partitions []int
 	return cuts, nil
 }
 
-// unread names the groups that have yet to read some of the deleted offsets.
-func (p TrimPlan) unread(groups []group.Group) (warnings []string) {
-	cuts := map[int32]Cut{}
+// unreadWarnings names the groups that have yet to read some of the deleted offsets.
+func (p TrimPlan) unreadWarnings(groups []group.Group) (warnings []string) {
+	cuts := map[int32]PartitionTrim{}
 	for _, c := range p.Cuts {
 		cuts[c.Partition] = c
 	}
@@ -194,7 +194,7 @@ func (p TrimPlan) unread(groups []group.Group) (warnings []string) {
 			}
 		}
 		if n > 0 {
-			warnings = append(warnings, fmt.Sprintf("group %s has not read %d of these offsets", output.Shown(g.Group), n))
+			warnings = append(warnings, fmt.Sprintf("group %s has not read %d of these offsets", output.SafeName(g.Group), n))
 		}
 	}
 	return warnings
@@ -209,20 +209,20 @@ func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) 
 		if err != nil {
 			return err
 		}
-		if detail, err := client.OneTopic(topics, p.Topic); err != nil {
+		if detail, err := client.TopicByName(topics, p.Topic); err != nil {
 			return err
 		} else if IDText(detail.ID) != p.TopicID {
 			return usage.Errorf("topic %s was deleted and created again since the preview; preview again", p.Topic)
 		}
 		return deleteBefore(ctx, adm, p.Topic, cuts)
 	})
-	p.Cuts = slices.DeleteFunc(cuts, func(c Cut) bool { return !c.Executed })
+	p.Cuts = slices.DeleteFunc(cuts, func(c PartitionTrim) bool { return !c.Executed })
 	return p, err
 }
 
 // deleteBefore sends DeleteRecords for the trims not executed yet. It also sends those that delete
 // nothing, since the broker's answer confirms an earlier trim that timed out.
-func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []Cut) error {
+func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []PartitionTrim) error {
 	var offsets kadm.Offsets
 	for _, c := range cuts {
 		if !c.Executed {
@@ -235,12 +235,12 @@ func deleteBefore(ctx context.Context, adm *kadm.Client, name string, cuts []Cut
 		switch a, ok := answers.Lookup(name, c.Partition); {
 		case c.Executed:
 		case !ok:
-			failed.Add(name, c.Partition, cmp.Or(client.OfOneBroker(lost), client.ErrNoAnswer))
+			failed.Add(name, c.Partition, cmp.Or(client.FirstBrokerError(lost), client.ErrNoAnswer))
 		case errors.Is(a.Err, kerr.PolicyViolation):
 			return errOnlyCompacted
 		case errors.Is(a.Err, kerr.RequestTimedOut):
 			failed.Add(name, c.Partition, client.KafkaErrorf(kerr.RequestTimedOut, "not every replica has confirmed the new start; see `strandline cluster status`, and trim again"))
-		case client.Denied(a.Err):
+		case client.IsAuthorizationError(a.Err):
 			return client.KafkaErrorf(kerr.TopicAuthorizationFailed, "a trim needs Delete on topic %s", name)
 		case a.Err != nil:
 			failed.Add(name, c.Partition, a.Err)

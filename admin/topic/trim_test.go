@@ -23,16 +23,16 @@ func TestWhereATrimCuts(t *testing.T) {
 		"an offset below the start":     {log: quiet, before: offset(3), want: 10},
 		"the offset of the end":         {log: quiet, before: offset(50), want: 50},
 		"an offset past the end":        {log: quiet, before: offset(51), refusal: "past the end"},
-		"a time":                        {log: logBounds{10, 50, 50, output.KnownTo(25)}, before: atTime, want: 25},
+		"a time":                        {log: logBounds{10, 50, 50, output.IntOf(25)}, before: atTime, want: 25},
 		"a time after the last record":  {log: quiet, before: atTime, want: 50, note: "becomes empty"},
-		"a record that came meanwhile":  {log: logBounds{10, 60, 50, output.KnownTo(55)}, before: atTime, want: 50},
+		"a record that came meanwhile":  {log: logBounds{10, 60, 50, output.IntOf(55)}, before: atTime, want: 50},
 		"the end, with a transaction":   {log: open, before: atEnd, want: 30, note: "open transaction"},
 		"up to a transaction":           {log: open, before: offset(30), want: 30},
 		"an offset in a transaction":    {log: open, before: offset(31), refusal: "open from offset 30"},
 		"a time after a transaction":    {log: open, before: atTime, refusal: "open from offset 30"},
 		"a transaction below the start": {log: logBounds{start: 10, stable: 5, end: 50}, before: offset(10), want: 10},
 	} {
-		got, note, err := c.log.cut(c.before)
+		got, note, err := c.log.newStartOffset(c.before)
 		if c.refusal != "" {
 			require.ErrorContains(t, err, c.refusal, name)
 			continue

@@ -30,7 +30,7 @@ func OpenProducers(ctx context.Context, conn *client.Connection, partitions kadm
 	}
 	described, err := conn.Admin().DescribeProducers(ctx, partitions)
 	if err != nil {
-		return nil, fmt.Errorf("describing producers: %w", client.OfOneBroker(err))
+		return nil, fmt.Errorf("describing producers: %w", client.FirstBrokerError(err))
 	}
 	var failed output.Failures
 	for _, p := range described.SortedPartitions() {
@@ -78,12 +78,12 @@ func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 }
 
 // PartitionFilter selects partitions. An empty topic and negative numbers select all.
-type PartitionChoice struct {
+type PartitionFilter struct {
 	Topic             string
 	Partition, Leader int32
 }
 
-func (c PartitionChoice) OpenTxns(ctx context.Context, conn *client.Connection) ([]OpenTxn, error) {
+func (c PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) ([]OpenTxn, error) {
 	meta, err := conn.Admin().Metadata(ctx)
 	if err != nil {
 		return nil, err
@@ -92,12 +92,12 @@ func (c PartitionChoice) OpenTxns(ctx context.Context, conn *client.Connection) 
 		return nil, &client.ExplainedError{Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`", kerr.BrokerNotAvailable.Message, c.Leader)}
 	}
 	if c.Topic != "" {
-		t, err := client.OneTopic(meta.Topics, c.Topic)
+		t, err := client.TopicByName(meta.Topics, c.Topic)
 		if err != nil {
 			return nil, err
 		}
 		if int(c.Partition) >= len(t.Partitions) {
-			return nil, client.UnknownPartition(c.Topic, c.Partition, len(t.Partitions))
+			return nil, client.UnknownPartitionError(c.Topic, c.Partition, len(t.Partitions))
 		}
 		meta.Topics = kadm.TopicDetails{c.Topic: t}
 	}
@@ -116,8 +116,8 @@ func (c PartitionChoice) OpenTxns(ctx context.Context, conn *client.Connection) 
 	return openTxns(ctx, conn, chosen)
 }
 
-// Hanging is one output row of `txn find-hanging`.
-type Hanging struct {
+// HangingTxn is one output row of `txn find-hanging`.
+type HangingTxn struct {
 	TopicPartition
 	StartOffset      int64  `json:"startOffset"`
 	ProducerID       int64  `json:"producerId"`
@@ -128,23 +128,23 @@ type Hanging struct {
 }
 
 // AbortArgs returns the command that aborts the transaction, without the program's name.
-func (r Hanging) AbortArgs() string {
-	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellWord(r.Topic), r.Partition, r.StartOffset)
+func (r HangingTxn) AbortArgs() string {
+	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellQuote(r.Topic), r.Partition, r.StartOffset)
 }
 
 // FindHanging searches all partitions for hanging transactions.
-func FindHanging(ctx context.Context, conn *client.Connection) ([]Hanging, error) {
-	return PartitionChoice{Partition: -1, Leader: -1}.Hanging(ctx, conn)
+func FindHanging(ctx context.Context, conn *client.Connection) ([]HangingTxn, error) {
+	return PartitionFilter{Partition: -1, Leader: -1}.Hanging(ctx, conn)
 }
 
-func (c PartitionChoice) Hanging(ctx context.Context, conn *client.Connection) (rows []Hanging, err error) {
+func (c PartitionFilter) Hanging(ctx context.Context, conn *client.Connection) (rows []HangingTxn, err error) {
 	open, err := c.OpenTxns(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range open {
 		if t.Hanging() {
-			rows = append(rows, Hanging{
+			rows = append(rows, HangingTxn{
 				TopicPartition: TopicPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
 				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.Owner.TxnID,
 			})

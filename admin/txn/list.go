@@ -21,9 +21,9 @@ type Row struct {
 	ProducerEpoch int16  `json:"producerEpoch"`
 	TimeoutMs     int32  `json:"timeoutMs"`
 	// The fields below describe the open transaction, if there is one.
-	StartTimeMs output.Known     `json:"startTimeMs"`
-	DurationMs  output.Known     `json:"durationMs"`
-	Partitions  []TopicPartition `json:"partitions"`
+	StartTimeMs output.OptionalInt `json:"startTimeMs"`
+	DurationMs  output.OptionalInt `json:"durationMs"`
+	Partitions  []TopicPartition   `json:"partitions"`
 }
 
 type TopicPartition struct {
@@ -37,7 +37,7 @@ func RowOf(d kadm.DescribedTransaction) Row {
 		TimeoutMs: d.TimeoutMillis, Partitions: []TopicPartition{},
 	}
 	if d.StartTimestamp >= 0 && slices.Contains(OpenStates, d.State) {
-		row.StartTimeMs, row.DurationMs = output.KnownTo(d.StartTimestamp), output.KnownTo(max(0, time.Now().UnixMilli()-d.StartTimestamp))
+		row.StartTimeMs, row.DurationMs = output.IntOf(d.StartTimestamp), output.IntOf(max(0, time.Now().UnixMilli()-d.StartTimestamp))
 	}
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
@@ -47,9 +47,9 @@ func RowOf(d kadm.DescribedTransaction) Row {
 	return row
 }
 
-// Open returns the transactions that their coordinators hold open. With an error, it
+// ListOpen returns the transactions that their coordinators hold open. With an error, it
 // returns those of the coordinators that answered.
-func Open(ctx context.Context, c *client.Flags) ([]Row, error) {
+func ListOpen(ctx context.Context, c *client.Flags) ([]Row, error) {
 	filter := kmsg.NewListTransactionsRequest()
 	filter.StateFilters = OpenStates
 	return List(ctx, c, filter)
@@ -57,7 +57,7 @@ func Open(ctx context.Context, c *client.Flags) ([]Row, error) {
 
 func List(ctx context.Context, c *client.Flags, filter kmsg.ListTransactionsRequest) (rows []Row, err error) {
 	var found []kadm.DescribedTransaction
-	err = WithTxns(ctx, c, func(ctx context.Context, conn *client.Connection) (err error) {
+	err = WithCoordinators(ctx, c, func(ctx context.Context, conn *client.Connection) (err error) {
 		found, err = findTxns(ctx, conn, filter)
 		return err
 	})

@@ -35,7 +35,7 @@ var (
 
 // WithCoordinators is WithConn for transaction coordinators. It repeats do while a coordinator
 // is loading or a transaction is changing its state.
-func WithTxns(ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error) error {
+func WithCoordinators(ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		var last error
 		for {
@@ -52,55 +52,55 @@ func WithTxns(ctx context.Context, c *client.Flags, do func(context.Context, *cl
 }
 
 // leadership is a partition's leader with its leader epoch.
-type tenure struct{ leader, epoch int32 }
+type leadership struct{ leader, epoch int32 }
 
 // txnCoordinators returns the leaders of the transaction log by partition. There are
 // none until transactions are used. Unlike FindCoordinator, asking does not start them.
-func txnCoordinators(ctx context.Context, broker kmsg.Requestor) (map[int32]tenure, error) {
+func txnCoordinators(ctx context.Context, broker kmsg.Requestor) (map[int32]leadership, error) {
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(cluster.TransactionsTopic)}}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
-	tenures := map[int32]tenure{}
+	leaderships := map[int32]leadership{}
 	for _, t := range resp.Topics {
 		if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			return nil, client.TopicError(cluster.TransactionsTopic, kerr.ErrorForCode(t.ErrorCode))
 		}
 		for _, p := range t.Partitions {
-			tenures[p.Partition] = tenure{p.Leader, p.LeaderEpoch}
+			leaderships[p.Partition] = leadership{p.Leader, p.LeaderEpoch}
 		}
 	}
-	return tenures, nil
+	return leaderships, nil
 }
 
 // findTxns describes the transactional ids that match a filter. Without an error, every
 // partition of the transaction log has answered, so an id that is missing does not exist.
 func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTransactionsRequest) (found []kadm.DescribedTransaction, failed error) {
-	tenures, err := txnCoordinators(ctx, conn)
+	leaderships, err := txnCoordinators(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	var ids []string
 	asked := map[int32]bool{}
-	for partition, t := range tenures {
+	for partition, t := range leaderships {
 		if t.leader < 0 {
 			failed = noTxnCoordinator(partition)
 		} else if !asked[t.leader] {
 			asked[t.leader] = true
-			some, err := listTxnsOf(ctx, conn.Broker(int(t.leader)), filter, tenures)
+			some, err := listTxnsOf(ctx, conn.Broker(int(t.leader)), filter, leaderships)
 			ids, failed = append(ids, some...), cmp.Or(failed, err)
 		}
 	}
 	slices.Sort(ids)
 	for some := range slices.Chunk(ids, 1000) {
 		described, err := conn.Admin().DescribeTransactions(ctx, some...)
-		failed = cmp.Or(failed, client.OfOneBroker(err))
+		failed = cmp.Or(failed, client.FirstBrokerError(err))
 		for _, d := range described.Sorted() {
 			if d.Err == nil {
 				found = append(found, d)
 			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // an id that is not found has expired since it was listed
-				failed = cmp.Or(failed, ErrorOf(d.TxnID, d.Err))
+				failed = cmp.Or(failed, WrapError(d.TxnID, d.Err))
 			}
 		}
 	}
@@ -114,10 +114,10 @@ func noTxnCoordinator(partition int32) error {
 
 // listTxnsOf asks one coordinator. ListTransactions does not say which partitions it
 // covers, so the broker must report the given leaderships before and after the request.
-func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, tenures map[int32]tenure) (ids []string, err error) {
+func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, leaderships map[int32]leadership) (ids []string, err error) {
 	agrees := func() error {
 		own, err := txnCoordinators(ctx, broker)
-		if err == nil && !maps.Equal(own, tenures) {
+		if err == nil && !maps.Equal(own, leaderships) {
 			return &client.KafkaError{Kafka: kerr.NotCoordinator, Sentence: "transactions are moving to other coordinators; try again in a moment"}
 		}
 		return err
@@ -142,27 +142,27 @@ func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTran
 
 // DescribeTxn asks the coordinator of one transactional id.
 func DescribeTxn(ctx context.Context, conn *client.Connection, id string) (d kadm.DescribedTransaction, err error) {
-	tenures, err := txnCoordinators(ctx, conn)
-	if len(tenures) == 0 {
-		return d, cmp.Or(err, ErrorOf(id, kerr.TransactionalIDNotFound))
+	leaderships, err := txnCoordinators(ctx, conn)
+	if len(leaderships) == 0 {
+		return d, cmp.Or(err, WrapError(id, kerr.TransactionalIDNotFound))
 	}
-	if partition := cluster.CoordinatorPartition(id, int32(len(tenures))); tenures[partition].leader < 0 {
+	if partition := cluster.CoordinatorPartition(id, int32(len(leaderships))); leaderships[partition].leader < 0 {
 		return d, noTxnCoordinator(partition)
 	}
 	described, err := conn.Admin().DescribeTransactions(ctx, id)
 	if err == nil {
 		d, err = described.On(id, nil)
 	}
-	return d, ErrorOf(id, cmp.Or(client.OfOneBroker(err), d.Err))
+	return d, WrapError(id, cmp.Or(client.FirstBrokerError(err), d.Err))
 }
 
 // WrapError adds the transactional id to its error.
-func ErrorOf(id string, err error) error {
+func WrapError(id string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.TransactionalIDNotFound):
-		return &client.KafkaError{Kafka: kerr.TransactionalIDNotFound, Sentence: fmt.Sprintf("there is no transactional id %s; `strandline txn list` lists them", output.Shown(id))}
+		return &client.KafkaError{Kafka: kerr.TransactionalIDNotFound, Sentence: fmt.Sprintf("there is no transactional id %s; `strandline txn list` lists them", output.SafeName(id))}
 	}
-	return fmt.Errorf("transactional id %s: %w", output.Shown(id), err)
+	return fmt.Errorf("transactional id %s: %w", output.SafeName(id), err)
 }

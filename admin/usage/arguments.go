@@ -13,25 +13,25 @@ import (
 	"strandline/admin/output"
 )
 
-// single is a flag that may be repeated only with the same value.
-type single struct {
+// singleValueFlag is a flag that may be repeated only with the same value.
+type singleValueFlag struct {
 	pflag.Value
 	given bool
 }
 
-func (s *single) Set(text string) error {
+func (s *singleValueFlag) Set(text string) error {
 	if s.given && text != s.String() {
-		return fmt.Errorf("it is already given as %s", output.ShellWord(s.String()))
+		return fmt.Errorf("it is already given as %s", output.ShellQuote(s.String()))
 	}
 	s.given = true
 	return s.Value.Set(text)
 }
 
 // RejectConflictingRepeats makes the flags reject a second, different value. The flag library would let the last value win.
-func OneValue(flags *pflag.FlagSet, names ...string) {
+func RejectConflictingRepeats(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		f := flags.Lookup(name)
-		f.Value = &single{Value: f.Value}
+		f.Value = &singleValueFlag{Value: f.Value}
 	}
 }
 
@@ -54,7 +54,7 @@ func TopicOrAll(all *bool) cobra.PositionalArgs {
 }
 
 // MatchChoices maps each value to its spelling in words, ignoring case.
-func OneOf(flag string, values, words []string) (found []string, err error) {
+func MatchChoices(flag string, values, words []string) (found []string, err error) {
 	for _, v := range values {
 		i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, strings.TrimSpace(v)) })
 		if i < 0 {
@@ -69,7 +69,7 @@ func OneOf(flag string, values, words []string) (found []string, err error) {
 func ExactArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
-			return Errorf("want %s, as in `%s`; got %s", what, cmd.UseLine(), output.Counted(int64(len(args)), "argument"))
+			return Errorf("want %s, as in `%s`; got %s", what, cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
 		}
 		return nil
 	}
@@ -80,12 +80,12 @@ func CompleteWith(cmd *cobra.Command, flag string, values ...string) {
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)))
 }
 
-var escape = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
+var escapePattern = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
 
 // Unescape replaces \t, \n, \r, \\, \0, \001, \x1f and \u001f with their
 // characters. Any other backslash stays.
 func Unescape(s string) string {
-	return escape.ReplaceAllStringFunc(s, func(e string) string {
+	return escapePattern.ReplaceAllStringFunc(s, func(e string) string {
 		if e == `\0` {
 			return "\x00"
 		}

@@ -11,10 +11,10 @@ import (
 // leadingZeros matches the zeros before a number, in a list of numbers too.
 var leadingZeros = regexp.MustCompile(`(^|[,+-])0+(\d)`)
 
-// decimal is an integer flag that reads 010 as ten. The flag library reads it as octal.
-type decimal struct{ pflag.Value }
+// decimalFlag is an integer flag that reads 010 as ten. The flag library reads it as octal.
+type decimalFlag struct{ pflag.Value }
 
-func (d decimal) Set(text string) error {
+func (d decimalFlag) Set(text string) error {
 	return d.Value.Set(leadingZeros.ReplaceAllString(text, "$1$2"))
 }
 
@@ -22,7 +22,7 @@ func (d decimal) Set(text string) error {
 func UseDecimals(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if strings.HasPrefix(f.Value.Type(), "int") {
-			f.Value = decimal{f.Value}
+			f.Value = decimalFlag{f.Value}
 		}
 	})
 	for _, sub := range cmd.Commands() {

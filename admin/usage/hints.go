@@ -43,9 +43,9 @@ func FlagError(err error) error {
 	return fmt.Errorf("--%s %s: want %s", flag.Name, bad.GetValue(), want)
 }
 
-// closest returns the candidate that a mistyped or shortened word probably means, or
+// closestMatch returns the candidate that a mistyped or shortened word probably means, or
 // "" if there is none.
-func closest(word string, candidates []string) string {
+func closestMatch(word string, candidates []string) string {
 	if i := slices.IndexFunc(candidates, func(c string) bool { return len(word) > 2 && strings.HasPrefix(c, word) }); i >= 0 {
 		return candidates[i]
 	}
@@ -54,7 +54,7 @@ func closest(word string, candidates []string) string {
 
 // AsCommandGroup sets up a command that only groups subcommands. Run alone, it prints its
 // help.
-func ParentOf(cmd *cobra.Command) *cobra.Command {
+func AsCommandGroup(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -73,7 +73,7 @@ func unknownCommand(parent *cobra.Command, name string) error {
 		}
 	}
 	hint := ""
-	if near := closest(name, names); near != "" {
+	if near := closestMatch(name, names); near != "" {
 		hint = " (did you mean `" + parent.CommandPath() + " " + near + "`?)"
 	}
 	return Errorf("unknown command %q for `%s`%s; `%s --help` lists them", name, parent.CommandPath(), hint, parent.CommandPath())
@@ -88,16 +88,16 @@ var kafkaFlags = map[string]string{
 }
 
 // ExplainFlagError is the FlagErrorFunc of a root command.
-func ExplainFlag(cmd *cobra.Command, err error) error {
+func ExplainFlagError(cmd *cobra.Command, err error) error {
 	hint := ""
 	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
-		hint = UnknownFlag(cmd, unknown.GetSpecifiedName())
+		hint = UnknownFlagHint(cmd, unknown.GetSpecifiedName())
 	}
 	return Errorf("%w%s; `%s --help` lists the flags", FlagError(err), hint, cmd.CommandPath())
 }
 
 // UnknownFlagHint returns a hint with the closest flag, or "" if none is close.
-func UnknownFlag(cmd *cobra.Command, name string) string {
+func UnknownFlagHint(cmd *cobra.Command, name string) string {
 	if flag, _, _ := strings.Cut(kafkaFlags[name], " "); cmd.Flag(flag) != nil {
 		return " (did you mean --" + kafkaFlags[name] + "?)"
 	}
@@ -107,7 +107,7 @@ func UnknownFlag(cmd *cobra.Command, name string) string {
 			names = append(names, f.Name)
 		}
 	})
-	if near := closest(name, names); near != "" {
+	if near := closestMatch(name, names); near != "" {
 		return " (did you mean --" + near + "?)"
 	}
 	return ""

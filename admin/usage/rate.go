@@ -9,12 +9,12 @@ import (
 	"strandline/admin/output"
 )
 
-// Rate parses the value of --rate, such as 20MiB or 20MB/s, into bytes per second.
+// ParseRate parses the value of --rate, such as 20MiB or 20MB/s, into bytes per second.
 // 0 stands for no limit.
-func Rate(text string) (int64, error) {
+func ParseRate(text string) (int64, error) {
 	bytes, err := humanize.ParseBytes(strings.TrimSuffix(text, "/s"))
 	if roundedToZero := bytes == 0 && strings.ContainsAny(text, "123456789"); err != nil || roundedToZero || bytes > math.MaxInt64 {
-		return 0, Errorf("--rate %s: want bytes a second, such as 20MiB, or 0 for no limit", output.ShellWord(text))
+		return 0, Errorf("--rate %s: want bytes a second, such as 20MiB, or 0 for no limit", output.ShellQuote(text))
 	}
 	return int64(bytes), nil
 }

@@ -8,12 +8,12 @@ import (
 
 func TestRate(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "1000": 1000, "20MiB": 20 << 20, "1.5MB/s": 1_500_000} {
-		got, err := Rate(text)
+		got, err := ParseRate(text)
 		require.NoError(t, err)
 		require.Equal(t, want, got, text)
 	}
 	for _, text := range []string{"", "fast", "-1", "0.5", "9EiB"} {
-		_, err := Rate(text)
+		_, err := ParseRate(text)
 		require.ErrorContains(t, err, "--rate", text)
 	}
 }

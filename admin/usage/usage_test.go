@@ -29,7 +29,7 @@ func TestClosestWord(t *testing.T) {
 		"descripe": "describe", "desc": "describe", "lits": "list", "reset": "reset-offsets", "delete-offset": "delete-offsets", "delet": "delete",
 		"create": "", "x": "", "": "",
 	} {
-		require.Equal(t, want, closest(in, names), in)
+		require.Equal(t, want, closestMatch(in, names), in)
 	}
 }
 
@@ -38,8 +38,8 @@ func TestHiddenFlagsAreNotOffered(t *testing.T) {
 	cmd.Flags().Bool("execute", false, "")
 	cmd.Flags().Bool("secret", false, "")
 	require.NoError(t, cmd.Flags().MarkHidden("secret"))
-	require.Equal(t, " (did you mean --execute?)", UnknownFlag(cmd, "exceute"))
-	require.Empty(t, UnknownFlag(cmd, "secre"))
+	require.Equal(t, " (did you mean --execute?)", UnknownFlagHint(cmd, "exceute"))
+	require.Empty(t, UnknownFlagHint(cmd, "secre"))
 }
 
 func TestEscapes(t *testing.T) {

@@ -36,7 +36,7 @@ func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
 			}
 			rows = append(rows, row)
 		}
-		return client.Answered(resp.ErrorCode, resp.ErrorMessage)
+		return client.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.User, b.User) })
 	return rows, err

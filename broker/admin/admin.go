@@ -93,18 +93,18 @@ func New(cfg Config) *Server {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{log: cfg.Logger, keys: cfg.Keys, slots: make(chan struct{}, MaxConnections)}
-	open := &sockets{limit: func() int { return socketsMax }, byConn: map[net.Conn]*list.Element{}}
+	open := &socketLimiter{limit: func() int { return socketsMax }, byConn: map[net.Conn]*list.Element{}}
 	if cfg.Sockets != nil {
 		open.limit = func() int { return min(socketsMax, cfg.Sockets()) }
 	}
 	handler := cfg.Only
 	if handler == nil {
-		handler = checkHost(cfg, withConsole(cfg, guard(cfg, s.limit(routes(cfg)))))
+		handler = checkHost(cfg, withConsole(cfg, requireCredentials(cfg, s.limitRequests(routes(cfg)))))
 	}
 	s.http = &http.Server{
-		Handler:        open.track(handler),
-		ConnContext:    open.accepted,
-		ConnState:      open.changed,
+		Handler:        open.trackRequests(handler),
+		ConnContext:    open.onAccept,
+		ConnState:      open.onStateChange,
 		BaseContext:    markLoopback,
 		ReadTimeout:    requestTimeout, // net/http clears this deadline once the body is read
 		IdleTimeout:    2 * time.Minute,
@@ -165,9 +165,9 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 	_, _ = w.Write(append(b, '\n'))
 }
 
-// limit responds with 503 while MaxConnections requests are in progress. Health
+// limitRequests responds with 503 while MaxConnections requests are in progress. Health
 // probes are exempt, because they are cheap.
-func (s *Server) limit(next http.Handler) http.Handler {
+func (s *Server) limitRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isProbe(r) {
 			next.ServeHTTP(w, r)
@@ -202,7 +202,7 @@ func (s *Server) Listen(address string) (string, error) {
 	}
 	for i, l := range bound {
 		if u.Scheme == "https" {
-			bound[i] = tls.NewListener(l, s.keys.Server())
+			bound[i] = tls.NewListener(l, s.keys.ServerConfig())
 		}
 	}
 	s.mu.Lock()

@@ -11,12 +11,12 @@ import (
 func serveCmdline(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, strings.Join(withoutValues(os.Args), "\x00"))
+	_, _ = io.WriteString(w, strings.Join(redactValues(os.Args), "\x00"))
 }
 
-// withoutValues hides the value of every key=value. A secret can stand under any
+// redactValues hides the value of every key=value. A secret can stand under any
 // key, inside a URL for example, so there is no list of safe keys.
-func withoutValues(args []string) []string {
+func redactValues(args []string) []string {
 	shown := make([]string, len(args))
 	for i, arg := range args {
 		shown[i] = arg

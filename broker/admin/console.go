@@ -14,7 +14,7 @@ func withConsole(cfg Config, next http.Handler) http.Handler {
 		return next
 	}
 	if cfg.GuardConsole {
-		console = guard(cfg, console)
+		console = requireCredentials(cfg, console)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path := r.URL.Path; path == "/" || path == "/console" || strings.HasPrefix(path, "/console/") {

@@ -10,9 +10,9 @@ import (
 
 func isProbe(r *http.Request) bool { return r.URL.Path == "/livez" || r.URL.Path == "/readyz" }
 
-// guard admits only callers with the token or a permitted certificate, once either is
+// requireCredentials admits only callers with the token or a permitted certificate, once either is
 // configured. That holds on every address. Health probes are exempt.
-func guard(cfg Config, next http.Handler) http.Handler {
+func requireCredentials(cfg Config, next http.Handler) http.Handler {
 	if !cfg.hasCredentials() {
 		return next
 	}

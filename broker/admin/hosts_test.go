@@ -47,9 +47,9 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 		require.NoError(t, err)
 		return r.StatusCode, string(body)
 	}
-	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	cfg := Config{
-		Hosts: Hosts{"ui.example"}, Console: page, Handlers: map[string]http.Handler{"/tier/status": page},
+		Hosts: Hosts{"ui.example"}, Console: handler, Handlers: map[string]http.Handler{"/tier/status": handler},
 		Ready: func() Readiness { return Readiness{Ready: true} },
 	}
 	open := start(t, cfg)

@@ -12,9 +12,9 @@ import (
 // socketsMax bounds the open connections of all addresses together.
 const socketsMax = 1024
 
-// sockets bounds the open connections without ever making a new one wait, since that
+// socketLimiter bounds the open connections without ever making a new one wait, since that
 // one may be a health probe.
-type sockets struct {
+type socketLimiter struct {
 	limit func() int
 
 	mu     sync.Mutex
@@ -31,13 +31,13 @@ type socket struct {
 
 type socketKey struct{}
 
-// accepted is http.Server.ConnContext. It makes room for the new connection.
-func (s *sockets) accepted(ctx context.Context, c net.Conn) context.Context {
+// onAccept is http.Server.ConnContext. It makes room for the new connection.
+func (s *socketLimiter) onAccept(ctx context.Context, c net.Conn) context.Context {
 	limit := s.limit()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.order.Len() >= limit {
-		victim := s.victimLocked().conn
+		victim := s.pickToCloseLocked().conn
 		s.forgetLocked(victim)
 		if encrypted, ok := victim.(*tls.Conn); ok {
 			victim = encrypted.NetConn() // closing the TLS layer would block on sending close_notify
@@ -48,8 +48,8 @@ func (s *sockets) accepted(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, socketKey{}, s.byConn[c])
 }
 
-// victimLocked returns the oldest idle connection, or the oldest of all if none is idle.
-func (s *sockets) victimLocked() *socket {
+// pickToCloseLocked returns the oldest idle connection, or the oldest of all if none is idle.
+func (s *socketLimiter) pickToCloseLocked() *socket {
 	for e := s.order.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*socket); c.requests == 0 {
 			return c
@@ -58,8 +58,8 @@ func (s *sockets) victimLocked() *socket {
 	return s.order.Front().Value.(*socket)
 }
 
-// changed is the http.Server.ConnState callback.
-func (s *sockets) changed(c net.Conn, state http.ConnState) {
+// onStateChange is the http.Server.ConnState callback.
+func (s *socketLimiter) onStateChange(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -67,15 +67,15 @@ func (s *sockets) changed(c net.Conn, state http.ConnState) {
 	}
 }
 
-func (s *sockets) forgetLocked(c net.Conn) {
+func (s *socketLimiter) forgetLocked(c net.Conn) {
 	if e, ok := s.byConn[c]; ok {
 		s.order.Remove(e)
 		delete(s.byConn, c)
 	}
 }
 
-// track marks a connection as busy while next serves one of its requests.
-func (s *sockets) track(next http.Handler) http.Handler {
+// trackRequests marks a connection as busy while next serves one of its requests.
+func (s *socketLimiter) trackRequests(next http.Handler) http.Handler {
 	count := func(e *list.Element, n int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -80,7 +80,7 @@ func untilClosed(c net.Conn) time.Duration {
 	return time.Since(began)
 }
 
-func slowPage() map[string]http.Handler {
+func slowHandlers() map[string]http.Handler {
 	return map[string]http.Handler{"/slow": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-time.After(time.Minute):
@@ -97,7 +97,7 @@ func TestIdleConnectionsMakeRoomForProbes(t *testing.T) {
 		for kind, send := range map[string]string{"silent": "", "half a header": "GET /li", "half a body": halfBody, "answered": probe} {
 			t.Run(scheme+"/"+kind, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					connect := inMemory(t, Config{Sockets: func() int { return 3 }, Handlers: slowPage()}, keys)
+					connect := inMemory(t, Config{Sockets: func() int { return 3 }, Handlers: slowHandlers()}, keys)
 					began := time.Now()
 					busy, oldest, newer := connect(slow), connect(send), connect(send)
 					answered(t, connect(probe))
@@ -113,7 +113,7 @@ func TestIdleConnectionsMakeRoomForProbes(t *testing.T) {
 
 func TestBusyConnectionsMakeRoomIfNoneIsIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		connect := inMemory(t, Config{Sockets: func() int { return 2 }, Handlers: slowPage()}, nil)
+		connect := inMemory(t, Config{Sockets: func() int { return 2 }, Handlers: slowHandlers()}, nil)
 		oldest, newer := connect(slow), connect(slow)
 		answered(t, connect(probe))
 		require.Zero(t, untilClosed(oldest))

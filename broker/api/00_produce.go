@@ -19,7 +19,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// production is one produce request and its response. It is reused, so that a
+// produceState is one produce request and its response. It is reused, so that a
 // small request costs few allocations.
 //
 // Versions: 0 to 2 carry message sets of the old formats, and are advertised
@@ -27,19 +27,19 @@ import (
 // 8 name topics and have no tags; 8 adds the records that were refused; 10 names
 // the leader where it is another; 11 knows TRANSACTION_ABORTABLE; 12 adds the partitions
 // to the transaction; 13 names topics by id.
-type production struct {
-	req     kmsg.ProduceRequest
-	resp    kmsg.ProduceResponse
-	waiting []waiting
-	failed  bool
-	denied  int16 // the error code for every partition, if the transactional id is denied
-	h       *Handler
-	call    call
+type produceState struct {
+	req         kmsg.ProduceRequest
+	resp        kmsg.ProduceResponse
+	pendingAcks []partitionAck
+	failed      bool
+	deniedCode  int16 // the error code for every partition, if the transactional id is denied
+	h           *Handler
+	call        call
 	// txn holds the transactional batches of a request with a transactional id.
 	txn map[cluster.TopicPartition]*txnBatch
 	// outbound holds the batches to forward for bucket topics. inbound is set if another broker forwarded this request.
-	outbound outbound
-	inbound  *inbound
+	outbound outboundProduce
+	inbound  *inboundProduce
 	// Set only for a deferred response.
 	deadline time.Time
 	// holding: batches wait for disk space, at most until holdUntil.
@@ -47,55 +47,55 @@ type production struct {
 	holdUntil time.Time
 }
 
-// waiting locates a partition in the produce response, and holds its pending acknowledgement if it has one.
-type waiting struct {
+// partitionAck locates a partition in the produce response, and holds its pending acknowledgement if it has one.
+type partitionAck struct {
 	topic, partition int // indexes into the response
 	ack              PendingAck
 }
 
-var productions = sync.Pool{New: func() any { return new(production) }}
+var produceStatePool = sync.Pool{New: func() any { return new(produceState) }}
 
-// keepTopics bounds the slice capacity that a pooled produceState keeps.
-const keepTopics = 64
+// pooledTopicsMax bounds the slice capacity that a pooled produceState keeps.
+const pooledTopicsMax = 64
 
-func (p *production) free() {
-	if cap(p.req.Topics) > keepTopics || cap(p.waiting) > keepTopics {
+func (p *produceState) free() {
+	if cap(p.req.Topics) > pooledTopicsMax || cap(p.pendingAcks) > pooledTopicsMax {
 		return // too large to pool
 	}
-	clear(p.waiting)
-	p.waiting = p.waiting[:0]
+	clear(p.pendingAcks)
+	p.pendingAcks = p.pendingAcks[:0]
 	p.failed, p.holding, p.h = false, false, nil
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil
-	p.call, p.outbound = call{}, outbound{}
-	productions.Put(p)
+	p.call, p.outbound = call{}, outboundProduce{}
+	produceStatePool.Put(p)
 }
 
-func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred, error) {
+func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 	if err := c.holds.throttle(ctx); err != nil {
 		return nil, err
 	}
-	p := productions.Get().(*production)
+	p := produceStatePool.Get().(*produceState)
 	if err := h.decode(&c.Request, &p.req, true); err != nil {
 		p.free()
 		return nil, err
 	}
 	p.h, p.call = h, c
 	img := h.cfg.Cluster.Image()
-	if p.denied = h.checkTxnID(p); p.req.TransactionID != nil && p.denied == codeNone {
+	if p.deniedCode = h.authorizeTxnID(p); p.req.TransactionID != nil && p.deniedCode == codeNone {
 		h.verifyTxn(ctx, p, img)
 	}
 	held := h.appendAll(p, img, c.holds.retry())
-	c.Quota.Finish()
-	if err := p.submit(ctx); err != nil {
+	c.Quota.ChargeWork()
+	if err := p.submitForward(ctx); err != nil {
 		p.free()
 		return nil, err
 	}
 	if p.req.Acks == 0 {
 		defer p.free()
 		for i := range held { // with acks=0, batches do not wait for disk space
-			h.cfg.Refusals.lackedSpace(held[i].cause)
+			h.cfg.Refusals.countDiskFull(held[i].cause)
 			h.cfg.Errors.add(wire.KeyProduce, codeNotEnoughReplicas)
 		}
 		if p.failed || len(held) > 0 {
@@ -104,21 +104,21 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 		}
 		return nil, nil
 	}
-	if len(p.waiting) == 0 && len(held) == 0 && p.outbound.pending == nil {
+	if len(p.pendingAcks) == 0 && len(held) == 0 && p.outbound.pending == nil {
 		p.respond(out)
 		p.free()
 		return nil, nil
 	}
-	p.detach()
-	p.hold(held)
+	p.detachFromFrame()
+	p.holdBatches(held)
 	return p, nil
 }
 
 // topic finds the i-th topic of the request, if its records may be appended.
-func (p *production) topic(img *image.Image, i int) (*image.Topic, int16) {
+func (p *produceState) topic(img *image.Image, i int) (*image.Topic, int16) {
 	switch from := &p.req.Topics[i]; {
-	case p.denied != codeNone:
-		return nil, p.denied
+	case p.deniedCode != codeNone:
+		return nil, p.deniedCode
 	case p.inbound != nil:
 		return p.inbound.topic(img, i)
 	default:
@@ -126,16 +126,16 @@ func (p *production) topic(img *image.Image, i int) (*image.Topic, int16) {
 	}
 }
 
-func (p *production) result(at waiting) *kmsg.ProduceResponseTopicPartition {
+func (p *produceState) result(at partitionAck) *kmsg.ProduceResponseTopicPartition {
 	return &p.resp.Topics[at.topic].Partitions[at.partition]
 }
 
 // appendAll appends the request's batches and fills the response. It returns the batches
 // that must wait for disk space, which includes those of blocked partitions.
-func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
+func (h *Handler) appendAll(p *produceState, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
 	var client traffic.Client
 	if p.inbound == nil {
-		client = h.meterOf(p.call, p.call.from.Zone)
+		client = h.trafficCounter(p.call, p.call.from.Zone)
 	}
 	p.resp.Default()
 	p.resp.Brokers = nil
@@ -143,7 +143,7 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 	for i := range p.req.Topics {
 		from, to := &p.req.Topics[i], &p.resp.Topics[i]
 		to.Topic, to.TopicID = from.Topic, from.TopicID
-		if cap(to.Partitions) > keepTopics {
+		if cap(to.Partitions) > pooledTopicsMax {
 			to.Partitions = nil
 		}
 		to.Partitions = resize(to.Partitions, len(from.Partitions))
@@ -157,27 +157,27 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 			if code != codeNone {
 				result.ErrorCode = code
 				p.failed = true
-				h.cfg.Refusals.answered(result.ErrorCode)
+				h.cfg.Refusals.countCode(result.ErrorCode)
 				continue
 			}
-			at, records := waiting{topic: i, partition: j}, from.Partitions[j].Records
+			at, records := partitionAck{topic: i, partition: j}, from.Partitions[j].Records
 			tp := cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}
-			p.meter(client, topic, tp, records)
+			p.countTraffic(client, topic, tp, records)
 			full := blocked[tp]
-			if p.forwards(img, topic, result.Partition) {
-				p.prepare(topic, at, records, full)
+			if p.shouldForward(img, topic, result.Partition) {
+				p.prepareForward(topic, at, records, full)
 				full = nil
-			} else if p.call.lane.Await(tp); full == nil {
+			} else if p.call.forwardStream.Await(tp); full == nil {
 				at.ack, full = h.appendAsLeader(p, topic, records, at)
 			}
 			if full != nil {
-				held = append(held, heldBatch{of: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
+				held = append(held, heldBatch{produce: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
 			} else if at.ack != nil {
-				p.waiting = append(p.waiting, at)
+				p.pendingAcks = append(p.pendingAcks, at)
 			}
 			if result.ErrorCode != codeNone {
 				p.failed = true
-				h.cfg.Refusals.answered(result.ErrorCode)
+				h.cfg.Refusals.countCode(result.ErrorCode)
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 
 // appendOne appends to one partition and fills its result. On a full disk it
 // returns the cause and leaves records and result unchanged.
-func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, at waiting) (_ PendingAck, full error) {
+func (h *Handler) appendOne(p *produceState, topic *image.Topic, records []byte, at partitionAck) (_ PendingAck, full error) {
 	result := p.result(at)
 	replica, code := h.replica(topic, result.Partition)
 	if code == codeKafkaStorageError {
@@ -198,33 +198,33 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, a
 		result.ErrorCode = code
 		return nil, nil
 	}
-	if h.deposed(topic, result.Partition) {
+	if h.mayHaveLostLeadership(topic, result.Partition) {
 		result.ErrorCode = codeNotLeaderOrFollower
 		return nil, nil
 	}
-	if h.blocked(topic, result.Partition) {
-		out := refused(codeNotEnoughReplicas, "The leader's disk hangs")
+	if h.appendWouldHang(topic, result.Partition) {
+		out := errorOutcome(codeNotEnoughReplicas, "The leader's disk hangs")
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
 	if topic.Internal {
-		out := refused(codeInvalidTopic, "Cannot append to internal topic "+topic.Name)
+		out := errorOutcome(codeInvalidTopic, "Cannot append to internal topic "+topic.Name)
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
 	if p.req.Version < 3 && len(records) == 0 {
 		return nil, nil // an empty request, answered as Apache Kafka does
 	}
-	var guard producerstate.Guard
-	set, out := p.checkForm(records)
+	var guard producerstate.VerificationGuard
+	set, out := p.checkRecordFormat(records)
 	if !set && out.code == codeNone && recordbatch.Batch(records).IsTransactional() {
-		guard, out = p.admission(topic, result.Partition)
+		guard, out = p.txnGuard(topic, result.Partition)
 	}
 	if out.code != codeNone {
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
-	if !p.knownAcks() {
+	if !p.hasValidAcks() {
 		result.ErrorCode = codeInvalidRequiredAcks
 		return nil, nil
 	}
@@ -243,15 +243,15 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, a
 			copy(records, header[:]) // Append may have set offset, epoch and time
 			return nil, err
 		}
-		h.refuse(result, err)
-		if saysLogStart(result.ErrorCode) {
-			if start, err := replica.ListOffset(h.ctx, logStart); err == nil {
+		h.setProduceError(result, err)
+		if errorCarriesLogStart(result.ErrorCode) {
+			if start, err := replica.ListOffset(h.ctx, logStartRequest); err == nil {
 				result.LogStartOffset = int64(start.Offset)
 			}
 		}
 		return nil, nil
 	}
-	if hosted, ok := replica.(Hosted); ok && !res.Duplicate {
+	if hosted, ok := replica.(HostedPartition); ok && !res.Duplicate {
 		hosted.Traffic().In.Add(int64(len(records)))
 	}
 	h.cfg.Conversions.add(conversionUp, res.Upgraded)
@@ -265,26 +265,26 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, a
 	return ack, nil
 }
 
-// checkForm runs the checks that need no partition state, and reports whether records are a v0 or v1 message set.
-func (p *production) checkForm(records []byte) (set bool, _ outcome) {
+// checkRecordFormat runs the checks that need no partition state, and reports whether records are a v0 or v1 message set.
+func (p *produceState) checkRecordFormat(records []byte) (set bool, _ outcome) {
 	switch {
 	case p.inbound != nil && len(records) >= recordbatch.HeaderBytes: // the forwarding broker has checked the records
 		return false, outcome{}
 	case p.inbound == nil && p.req.Version < 3 && isMessageSet(records):
 		return true, outcome{}
 	}
-	return false, checkProduced(records, p.req.Version)
+	return false, checkSingleBatch(records, p.req.Version)
 }
 
-func (p *production) knownAcks() bool { return p.req.Acks >= -1 && p.req.Acks <= 1 }
+func (p *produceState) hasValidAcks() bool { return p.req.Acks >= -1 && p.req.Acks <= 1 }
 
-var logStart = partition.ListOffsetRequest{
+var logStartRequest = partition.ListOffsetRequest{
 	Timestamp: partition.EarliestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 }
 
-// saysLogStart reports whether this error response carries the log start offset.
+// errorCarriesLogStart reports whether this error response carries the log start offset.
 // Clients use it to detect deleted records.
-func saysLogStart(code int16) bool {
+func errorCarriesLogStart(code int16) bool {
 	switch code {
 	case codeInvalidRecord, codeInvalidTimestamp, codeOutOfOrderSequence, codeInvalidProducerEpoch:
 		return true
@@ -292,24 +292,26 @@ func saysLogStart(code int16) bool {
 	return false
 }
 
-// magicAt is the position of the magic byte in every record format.
-const magicAt = 16
+// magicBytePosition is the position of the magic byte in every record format.
+const magicBytePosition = 16
 
 // isMessageSet reports whether records have format v0 or v1, or are too short to
 // tell.
-func isMessageSet(records []byte) bool { return len(records) <= magicAt || records[magicAt] < 2 }
+func isMessageSet(records []byte) bool {
+	return len(records) <= magicBytePosition || records[magicBytePosition] < 2
+}
 
-// checkProduced requires exactly one v2 batch. It runs before the partition
+// checkSingleBatch requires exactly one v2 batch. It runs before the partition
 // validates the batch.
-func checkProduced(records []byte, version int16) outcome {
-	if len(records) <= magicAt {
+func checkSingleBatch(records []byte, version int16) outcome {
+	if len(records) <= magicBytePosition {
 		return outcome{code: codeInvalidRecord} // too short for a batch
 	}
-	switch magic := records[magicAt]; {
+	switch magic := records[magicBytePosition]; {
 	case magic < 2:
-		return refused(codeInvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2")
+		return errorOutcome(codeInvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2")
 	case magic > 2:
-		return refused(codeCorruptMessage, "Invalid magic found in record: "+itoa(int(int8(magic))))
+		return errorOutcome(codeCorruptMessage, "Invalid magic found in record: "+itoa(int(int8(magic))))
 	}
 	batch, rest, err := recordbatch.First(records)
 	switch {
@@ -318,15 +320,15 @@ func checkProduced(records []byte, version int16) outcome {
 	case err != nil:
 		return outcomeOf(err)
 	case len(rest) > 0:
-		return refused(codeInvalidRecord, "Produce requests are only allowed to contain exactly one record batch per partition")
+		return errorOutcome(codeInvalidRecord, "Produce requests are only allowed to contain exactly one record batch per partition")
 	case version < 7 && batch.Compression() == recordbatch.Zstd:
-		return refused(codeUnsupportedCompressionType, "Produce requests before version 7 are not allowed to use ZStandard compression")
+		return errorOutcome(codeUnsupportedCompressionType, "Produce requests before version 7 are not allowed to use ZStandard compression")
 	}
 	return outcome{}
 }
 
-// refuse answers one partition with an error.
-func (h *Handler) refuse(result *kmsg.ProduceResponseTopicPartition, err error) {
+// setProduceError answers one partition with an error.
+func (h *Handler) setProduceError(result *kmsg.ProduceResponseTopicPartition, err error) {
 	result.ErrorCode = codeOf(err)
 	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 	var invalid *partition.InvalidRecordError

@@ -18,31 +18,31 @@ import (
 	"strandline/metadata/image"
 )
 
-// outbound is the part of a client's request that goes to the leaders of bucket topics.
-type outbound struct {
+// outboundProduce is the part of a client's request that goes to the leaders of bucket topics.
+type outboundProduce struct {
 	batches []forward.Batch
-	places  []waiting // each batch's position in the response
-	pending *forward.Pending
+	places  []partitionAck // each batch's position in the response
+	pending *forward.PendingWrite
 }
 
-// forwards reports whether a batch goes through the forwarder of bucket topics.
-func (p *production) forwards(img *image.Image, topic *image.Topic, index int32) bool {
-	return p.inbound == nil && p.h.cfg.Forwarder != nil && forward.Receives(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
+// shouldForward reports whether a batch goes through the forwarder of bucket topics.
+func (p *produceState) shouldForward(img *image.Image, topic *image.Topic, index int32) bool {
+	return p.inbound == nil && p.h.cfg.Forwarder != nil && forward.ShouldForward(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
 }
 
-// prepare validates a batch on this broker's replica and queues it for forwarding. The client's quota
+// prepareForward validates a batch on this broker's replica and queues it for forwarding. The client's quota
 // thus pays for the validation, and the leader appends the bytes that went to the object store.
-func (p *production) prepare(topic *image.Topic, at waiting, records []byte, held error) {
+func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, records []byte, held error) {
 	result := p.result(at)
 	replica, code := p.h.replica(topic, result.Partition)
-	hosted, ok := replica.(Hosted)
-	set, out := p.checkForm(records)
+	hosted, ok := replica.(HostedPartition)
+	set, out := p.checkRecordFormat(records)
 	switch {
 	case !ok:
 		out = outcome{code: cmp.Or(code, codeNotLeaderOrFollower)}
 	case held != nil: // the batch must not overtake those held from before the topic became a bucket topic
-		out = refused(codeNotEnoughReplicas, held.Error())
-	case out.code == codeNone && !p.knownAcks():
+		out = errorOutcome(codeNotEnoughReplicas, held.Error())
+	case out.code == codeNone && !p.hasValidAcks():
 		out = outcome{code: codeInvalidRequiredAcks}
 	}
 	if result.ErrorCode, result.ErrorMessage = out.code, out.text; out.code != codeNone || len(records) == 0 {
@@ -50,14 +50,14 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 	}
 	prepared, err := hosted.Prepare(partition.AppendRequest{Records: records, MessageSet: set, Origin: partition.FromClient})
 	if err != nil {
-		p.h.refuse(result, err)
+		p.h.setProduceError(result, err)
 		return
 	}
 	p.h.cfg.Conversions.add(conversionUp, prepared.Upgraded)
 	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
 	// Under transaction version 2, the producer epoch refuses a late batch, and a timely one
 	// may arrive before the last transaction's marker.
-	if p.req.Version >= produceAddsPartitions {
+	if p.req.Version >= produceAddsPartitionsVersion {
 		prepared.Arrival.End = cluster.NoOffset
 	}
 	p.outbound.places = append(p.outbound.places, at)
@@ -66,31 +66,31 @@ func (p *production) prepare(topic *image.Topic, at waiting, records []byte, hel
 	})
 }
 
-// submit passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is full.
-func (p *production) submit(ctx context.Context) (err error) {
+// submitForward passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is full.
+func (p *produceState) submitForward(ctx context.Context) (err error) {
 	if len(p.outbound.batches) == 0 {
-		if p.call.lane != nil {
-			p.call.lane.NoteOrdinary(p.size())
+		if p.call.forwardStream != nil {
+			p.call.forwardStream.CountUnforwarded(p.size())
 		}
 		return nil
 	}
-	if p.call.lane == nil {
-		p.call.lane = p.h.cfg.Forwarder.Open(ctx)
+	if p.call.forwardStream == nil {
+		p.call.forwardStream = p.h.cfg.Forwarder.Open(ctx)
 	}
 	w := forward.Write{Version: p.req.Version, Acks: p.req.Acks, Timeout: p.timeout(), Batches: p.outbound.batches}
 	if id := p.req.TransactionID; id != nil {
 		w.TransactionalID = new(strings.Clone(*id))
 	}
 	p.outbound.batches = nil
-	if p.outbound.pending, err = p.call.lane.Submit(w, p.size()); err != nil {
+	if p.outbound.pending, err = p.call.forwardStream.Submit(w, p.size()); err != nil {
 		return err
 	}
 	p.h.cfg.Traffic.CountHeldBack(&p.call.metered, p.call.ClientID, p.call.Principal, p.call.Remote, p.outbound.pending.HeldBackBytes())
-	p.failed = p.failed || p.req.Acks == 0 && p.call.lane.Lost()
+	p.failed = p.failed || p.req.Acks == 0 && p.call.forwardStream.AcksZeroFailed()
 	return nil
 }
 
-func (p *production) size() (s forward.Size) {
+func (p *produceState) size() (s forward.RequestSize) {
 	for i := range p.req.Topics {
 		for _, part := range p.req.Topics[i].Partitions {
 			bytes := len(part.Records)
@@ -104,10 +104,10 @@ func (p *production) size() (s forward.Size) {
 	return s
 }
 
-func (o *outbound) done() bool { return o.pending == nil || isClosed(o.pending.Done()) }
+func (o *outboundProduce) done() bool { return o.pending == nil || isClosed(o.pending.Done()) }
 
 // awaitLeaders waits for the leaders' results of the forwarded batches, and copies them into the response.
-func (p *production) awaitLeaders(ctx context.Context) error {
+func (p *produceState) awaitLeaders(ctx context.Context) error {
 	if p.outbound.pending == nil {
 		return nil
 	}
@@ -119,9 +119,9 @@ func (p *production) awaitLeaders(ctx context.Context) error {
 	for i, at := range p.outbound.places {
 		switch r, result := p.outbound.pending.Result(i), p.result(at); {
 		case errors.Is(r.Err, forward.ErrTimedOut):
-			timedOut(result)
+			setTimedOut(result)
 		case r.Err != nil: // this code makes every client ask for the metadata again
-			p.h.refuse(result, partition.ErrNotLeader)
+			p.h.setProduceError(result, partition.ErrNotLeader)
 		default:
 			result.ErrorCode, result.ErrorMessage = r.Code, r.Message
 			result.BaseOffset, result.LogAppendTime, result.LogStartOffset = r.BaseOffset, r.LogAppendTime, r.LogStartOffset
@@ -130,38 +130,38 @@ func (p *production) awaitLeaders(ctx context.Context) error {
 	return nil
 }
 
-// inbound is a write that another broker has authorized, validated and forwarded. Each
+// inboundProduce is a write that another broker has authorized, validated and forwarded. Each
 // batch is one topic entry of the request.
-type inbound struct {
+type inboundProduce struct {
 	receiver cluster.BrokerID
 	batches  []forward.Batch
 }
 
 // topic returns the topic of a batch, unless the forwarding broker has left the ISR (B11).
 // Its write may then be so late that the client has sent it again, and more after it.
-func (in *inbound) topic(img *image.Image, batch int) (*image.Topic, int16) {
+func (in *inboundProduce) topic(img *image.Image, batch int) (*image.Topic, int16) {
 	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {
 		return t, codeNone
 	}
 	return nil, codeNotLeaderOrFollower
 }
 
-// session represents, on the leader, a client connection whose writes another broker forwards.
-type session struct {
+// forwardSession represents, on the leader, a client connection whose writes another broker forwards.
+type forwardSession struct {
 	h    *Handler
 	conn Conn
 }
 
 // NewSession returns a session that appends forwarded writes as a client's are appended:
 // with the same verification of transactions and the same wait for disk space.
-func (h *Handler) NewSession() forward.Session { return &session{h: h} }
+func (h *Handler) NewSession() forward.Session { return &forwardSession{h: h} }
 
-func (s *session) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
 	if s.conn.holds.throttle(ctx) != nil {
 		return func() []forward.Result { return nil }
 	}
 	img := s.h.cfg.Cluster.Image()
-	p := &production{h: s.h, call: call{Conn: &s.conn, Request: wire.Request{Version: w.Version}}, inbound: &inbound{receiver, w.Batches}}
+	p := &produceState{h: s.h, call: call{Conn: &s.conn, Request: wire.Request{Version: w.Version}}, inbound: &inboundProduce{receiver, w.Batches}}
 	p.req = kmsg.ProduceRequest{
 		Version: w.Version, Acks: w.Acks, TimeoutMillis: int32(w.Timeout / time.Millisecond), TransactionID: w.TransactionalID,
 		Topics: make([]kmsg.ProduceRequestTopic, len(w.Batches)),
@@ -180,12 +180,12 @@ func (s *session) Append(ctx context.Context, receiver cluster.BrokerID, w forwa
 	for i := range w.Batches {
 		w.Batches[i].Records = nil
 	}
-	p.detach()
-	if p.hold(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
-		s.conn.holds.refuse()
+	p.detachFromFrame()
+	if p.holdBatches(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
+		s.conn.holds.refuseAll()
 	}
 	return func() (results []forward.Result) {
-		if p.settle(ctx) != nil {
+		if p.awaitResults(ctx) != nil {
 			return nil
 		}
 		for _, t := range p.resp.Topics {

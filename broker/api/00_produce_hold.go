@@ -21,10 +21,10 @@ import (
 // does it answer NOT_ENOUGH_REPLICAS, which every client knows as retriable and
 // as "nothing was written".
 const (
-	// holdMax bounds a batch's wait for disk space. Most clients drop a silent connection after 30 s.
-	holdMax = 25 * time.Second
-	// holdRetryEvery is how often batches that wait for disk space are retried.
-	holdRetryEvery = 50 * time.Millisecond
+	// diskFullHoldMax bounds a batch's wait for disk space. Most clients drop a silent connection after 30 s.
+	diskFullHoldMax = 25 * time.Second
+	// holdRetryInterval is how often batches that wait for disk space are retried.
+	holdRetryInterval = 50 * time.Millisecond
 	// holdPause is how long a connection refuses batches on a full disk at once, after it has
 	// refused held ones. Requests that arrive that soon were sent before the refusal, and must
 	// not overtake its retry. It is shorter than the clients' pause before a retry.
@@ -33,34 +33,36 @@ const (
 	holdBytesMax = 4 << 20
 )
 
-// holdFor is how long a batch may wait for disk space. A sixth of the timeout is left for the response.
-func holdFor(timeout time.Duration) time.Duration { return min(timeout-timeout/6, holdMax) }
+// holdDuration is how long a batch may wait for disk space. A sixth of the timeout is left for the response.
+func holdDuration(timeout time.Duration) time.Duration {
+	return min(timeout-timeout/6, diskFullHoldMax)
+}
 
 // lacksSpace reports whether an append failed because the disk is full.
-func lacksSpace(err error) bool { return errors.Is(err, partition.ErrDiskFull) || disk.NoSpace(err) }
+func lacksSpace(err error) bool { return errors.Is(err, partition.ErrDiskFull) || disk.IsNoSpace(err) }
 
 // heldBatch is the records for one partition that wait for disk space.
 type heldBatch struct {
-	of      *production
-	at      waiting // the batch's position in the response
+	produce *produceState
+	at      partitionAck // the batch's position in the response
 	topic   *image.Topic
 	records []byte // a copy, because the request's buffer is released
 	cause   error
 }
 
-func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition { return b.of.result(b.at) }
+func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition { return b.produce.result(b.at) }
 
-// hold queues the batches that found the disk full, to retry them later.
-func (p *production) hold(held []heldBatch) {
+// holdBatches queues the batches that found the disk full, to retry them later.
+func (p *produceState) holdBatches(held []heldBatch) {
 	if len(held) > 0 {
-		p.holding, p.holdUntil = true, time.Now().Add(holdFor(time.Until(p.deadline)))
+		p.holding, p.holdUntil = true, time.Now().Add(holdDuration(time.Until(p.deadline)))
 		p.call.holds.add(p.h, held)
 	}
 }
 
-// holds has a connection's batches that wait for disk space, in arrival order. While a
+// heldBatchQueue has a connection's batches that wait for disk space, in arrival order. While a
 // request has a batch here, mu guards its response and its pendingAcks.
-type holds struct {
+type heldBatchQueue struct {
 	mu      disk.Mutex
 	h       *Handler
 	batches []heldBatch
@@ -70,7 +72,7 @@ type holds struct {
 
 // throttle blocks the connection's reader while too many bytes wait for disk space.
 // Further records then wait in the client's memory instead of the broker's.
-func (q *holds) throttle(ctx context.Context) error {
+func (q *heldBatchQueue) throttle(ctx context.Context) error {
 	q.mu.Lock()
 	bytes := 0
 	for i := range q.batches {
@@ -91,7 +93,7 @@ func (q *holds) throttle(ctx context.Context) error {
 	}
 }
 
-func (q *holds) clearLocked() {
+func (q *heldBatchQueue) clearLocked() {
 	if q.emptied != nil {
 		close(q.emptied)
 	}
@@ -99,21 +101,21 @@ func (q *holds) clearLocked() {
 }
 
 // add queues batches to wait for disk space, or refuses them within holdPause of a refusal.
-func (q *holds) add(h *Handler, batches []heldBatch) {
+func (q *heldBatchQueue) add(h *Handler, batches []heldBatch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.h, q.batches = h, append(q.batches, batches...)
 	for i := range batches {
-		h.cfg.Refusals.lackedSpace(batches[i].cause)
+		h.cfg.Refusals.countDiskFull(batches[i].cause)
 	}
 	if time.Now().Before(q.resume) {
-		q.refuseLocked()
+		q.refuseAllLocked()
 	}
 }
 
 // retry appends the batches for which there is disk space now. It returns the partitions
 // that still have held batches, with the cause: later batches must queue behind those.
-func (q *holds) retry() map[cluster.TopicPartition]error {
+func (q *heldBatchQueue) retry() map[cluster.TopicPartition]error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.batches) == 0 {
@@ -125,8 +127,8 @@ func (q *holds) retry() map[cluster.TopicPartition]error {
 		if blocked[tp] != nil {
 			return false
 		}
-		if b.at.ack, blocked[tp] = q.h.appendOne(b.of, b.topic, b.records, b.at); b.at.ack != nil {
-			b.of.waiting = append(b.of.waiting, b.at)
+		if b.at.ack, blocked[tp] = q.h.appendOne(b.produce, b.topic, b.records, b.at); b.at.ack != nil {
+			b.produce.pendingAcks = append(b.produce.pendingAcks, b.at)
 		}
 		return blocked[tp] == nil
 	})
@@ -137,24 +139,24 @@ func (q *holds) retry() map[cluster.TopicPartition]error {
 }
 
 // has reports whether a batch of p is held. p is the oldest open request.
-func (q *holds) has(p *production) bool {
+func (q *heldBatchQueue) has(p *produceState) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.batches) > 0 && q.batches[0].of == p
+	return len(q.batches) > 0 && q.batches[0].produce == p
 }
 
-// refuse answers all held batches with an error. It never refuses only some: the
+// refuseAll answers all held batches with an error. It never refuses only some: the
 // others would overtake the retries of those.
-func (q *holds) refuse() {
+func (q *heldBatchQueue) refuseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.batches) > 0 {
 		q.resume = time.Now().Add(holdPause)
-		q.refuseLocked()
+		q.refuseAllLocked()
 	}
 }
 
-func (q *holds) refuseLocked() {
+func (q *heldBatchQueue) refuseAllLocked() {
 	for i := range q.batches {
 		b := &q.batches[i]
 		b.result().ErrorCode, b.result().ErrorMessage = codeNotEnoughReplicas, kmsg.StringPtr(b.cause.Error())
@@ -162,12 +164,12 @@ func (q *holds) refuseLocked() {
 	q.clearLocked()
 }
 
-// awaitRoom returns when all held batches of p are appended or refused.
-func (p *production) awaitRoom(ctx context.Context) {
+// awaitDiskSpace returns when all held batches of p are appended or refused.
+func (p *produceState) awaitDiskSpace(ctx context.Context) {
 	q := &p.call.holds
 	giveUp := time.NewTimer(time.Until(p.holdUntil))
 	defer giveUp.Stop()
-	tick := time.NewTicker(holdRetryEvery)
+	tick := time.NewTicker(holdRetryInterval)
 	defer tick.Stop()
 	for q.has(p) {
 		select {
@@ -178,15 +180,15 @@ func (p *production) awaitRoom(ctx context.Context) {
 		case <-p.call.Draining:
 		case <-ctx.Done():
 		}
-		q.refuse()
+		q.refuseAll()
 	}
 }
 
-// Arrived is called before a request waits for the connection's earlier ones. A
+// RequestArrived is called before a request waits for the connection's earlier ones. A
 // request that can free disk space must not wait behind batches that wait for it.
-func (c *Conn) Arrived(key int16) {
+func (c *Conn) RequestArrived(key int16) {
 	switch key {
 	case wire.KeyDeleteRecords, wire.KeyDeleteTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs, wire.KeyAlterReplicaLogDirs:
-		c.holds.refuse()
+		c.holds.refuseAll()
 	}
 }

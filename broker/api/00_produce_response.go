@@ -13,7 +13,7 @@ import (
 )
 
 // respond writes the response, with errors in the form that its version has.
-func (p *production) respond(out *wire.Out) {
+func (p *produceState) respond(out *wire.Out) {
 	q := &p.call.Request
 	for i := range p.resp.Topics {
 		t := &p.resp.Topics[i]
@@ -22,7 +22,7 @@ func (p *production) respond(out *wire.Out) {
 			case result.ErrorCode == codeKafkaStorageError && q.Version < 4:
 				result.ErrorCode = codeNotLeaderOrFollower // older clients would not retry the original error
 			case q.Version >= 10 && (result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):
-				p.nameLeader(t, result)
+				p.addLeaderHint(t, result)
 			}
 		}
 	}
@@ -31,9 +31,9 @@ func (p *production) respond(out *wire.Out) {
 	respond(out, q, &p.resp)
 }
 
-// nameLeader adds the current leader to the response for a client that asked the
+// addLeaderHint adds the current leader to the response for a client that asked the
 // wrong broker.
-func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceResponseTopicPartition) {
+func (p *produceState) addLeaderHint(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceResponseTopicPartition) {
 	img := p.h.cfg.Cluster.Image()
 	topic, code := topicFor(img, p.req.Version >= 13, t.Topic, t.TopicID)
 	if code != codeNone || int(result.Partition) >= len(topic.Partitions) { // deleted meanwhile
@@ -53,57 +53,57 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 	}
 }
 
-// detach makes the response independent of the request's buffer, which is about to be reused.
-func (p *production) detach() {
+// detachFromFrame makes the response independent of the request's buffer, which is about to be reused.
+func (p *produceState) detachFromFrame() {
 	for i := range p.resp.Topics {
 		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
 	}
-	p.call.detach()
+	p.call.detachFromFrame()
 	p.deadline = time.Now().Add(p.timeout())
 }
 
-func (p *production) timeout() time.Duration {
+func (p *produceState) timeout() time.Duration {
 	return time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond
 }
 
 // Complete waits for the appends to be as durable as the request asks, each
 // until the request's timeout.
-func (p *production) Complete(ctx context.Context, out *wire.Out) error {
+func (p *produceState) Complete(ctx context.Context, out *wire.Out) error {
 	defer p.free()
-	if err := p.settle(ctx); err != nil {
+	if err := p.awaitResults(ctx); err != nil {
 		return err
 	}
 	p.respond(out)
 	return nil
 }
 
-// settle returns once every partition has its result.
-func (p *production) settle(ctx context.Context) error {
+// awaitResults returns once every partition has its result.
+func (p *produceState) awaitResults(ctx context.Context) error {
 	if p.holding {
-		p.awaitRoom(ctx)
+		p.awaitDiskSpace(ctx)
 	}
 	if err := p.awaitAcks(ctx); err != nil {
 		return err
 	}
-	for _, w := range p.waiting {
+	for _, w := range p.pendingAcks {
 		switch result := p.result(w); {
 		case !w.pending():
-			p.answerAck(result, w.ack)
-		case p.forlorn(w):
-			p.h.refuse(result, partition.ErrNotLeader)
+			p.setAckResult(result, w.ack)
+		case p.mayHaveLostLeadership(w):
+			p.h.setProduceError(result, partition.ErrNotLeader)
 		default:
-			timedOut(result)
+			setTimedOut(result)
 		}
 	}
 	return p.awaitLeaders(ctx)
 }
 
 // Ready reports whether every append has its outcome.
-func (p *production) Ready() bool {
-	return !p.holding && p.outbound.done() && !slices.ContainsFunc(p.waiting, waiting.pending)
+func (p *produceState) Ready() bool {
+	return !p.holding && p.outbound.done() && !slices.ContainsFunc(p.pendingAcks, partitionAck.pending)
 }
 
-func (w waiting) pending() bool { return !isClosed(w.ack.Done()) }
+func (w partitionAck) pending() bool { return !isClosed(w.ack.Done()) }
 
 func isClosed(c <-chan struct{}) bool {
 	select {
@@ -115,19 +115,19 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // awaitAcks returns nil once the request has timed out, or each append is acknowledged or may have lost its leader.
-func (p *production) awaitAcks(ctx context.Context) error {
+func (p *produceState) awaitAcks(ctx context.Context) error {
 	if p.Ready() {
 		return nil
 	}
 	timer := time.NewTimer(min(time.Until(p.deadline), time.Second))
 	defer timer.Stop()
-	for i, late := 0, false; i < len(p.waiting); {
-		if late && p.forlorn(p.waiting[i]) {
+	for i, late := 0, false; i < len(p.pendingAcks); {
+		if late && p.mayHaveLostLeadership(p.pendingAcks[i]) {
 			i++
 			continue
 		}
 		select {
-		case <-p.waiting[i].ack.Done():
+		case <-p.pendingAcks[i].ack.Done():
 			i++
 		case <-timer.C:
 			if late = true; !time.Now().Before(p.deadline) {
@@ -141,15 +141,15 @@ func (p *production) awaitAcks(ctx context.Context) error {
 	return nil
 }
 
-// forlorn reports whether this broker may no longer lead w's partition. A broker that is
+// mayHaveLostLeadership reports whether this broker may no longer lead w's partition. A broker that is
 // cut off learns of no successor, and its client would wait for the request's timeout.
-func (p *production) forlorn(w waiting) bool {
+func (p *produceState) mayHaveLostLeadership(w partitionAck) bool {
 	to := &p.resp.Topics[w.topic]
 	topic, code := topicFor(p.h.cfg.Cluster.Image(), p.call.Version >= 13, to.Topic, to.TopicID)
-	return code == codeNone && p.h.deposed(topic, to.Partitions[w.partition].Partition)
+	return code == codeNone && p.h.mayHaveLostLeadership(topic, to.Partitions[w.partition].Partition)
 }
 
-func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
+func (p *produceState) setAckResult(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
 	if err := c.Err(); err != nil {
 		result.ErrorCode = codeOf(err)
 		if lacksSpace(err) {
@@ -160,15 +160,15 @@ func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c Pen
 	}
 }
 
-func timedOut(result *kmsg.ProduceResponseTopicPartition) {
+func setTimedOut(result *kmsg.ProduceResponseTopicPartition) {
 	result.ErrorCode = codeRequestTimedOut
 	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 }
 
 // Abandon drops the response; the appends stay, held batches are dropped.
-func (p *production) Abandon() {
+func (p *produceState) Abandon() {
 	if p.holding {
-		p.call.holds.refuse()
+		p.call.holds.refuseAll()
 	}
 	p.free()
 }

@@ -18,12 +18,12 @@ import (
 
 // The first Produce versions with these transaction features.
 const (
-	produceKnowsAbortable = 11
-	produceAddsPartitions = 12
+	produceAbortableVersion      = 11
+	produceAddsPartitionsVersion = 12
 )
 
-// Verifier asks the coordinator of a transactional id; see txnroute.Router.
-type Verifier interface {
+// TxnVerifier asks the coordinator of a transactional id; see txnroute.Router.
+type TxnVerifier interface {
 	Verify(ctx context.Context, v txnroute.Verification) []error
 }
 
@@ -32,19 +32,19 @@ type txnBatch struct {
 	topic     *image.Topic
 	partition int32
 	write     producerstate.TxnWrite
-	guard     producerstate.Guard
+	guard     producerstate.VerificationGuard
 	refusal   outcome
 }
 
-// checkTxnID checks the right to the transactional id of a request with a transactional batch.
-func (h *Handler) checkTxnID(p *production) int16 {
+// authorizeTxnID checks the right to the transactional id of a request with a transactional batch.
+func (h *Handler) authorizeTxnID(p *produceState) int16 {
 	if h.cfg.Authorizer == nil || p.req.TransactionID == nil {
 		return codeNone
 	}
 	for i := range p.req.Topics {
 		for _, part := range p.req.Topics[i].Partitions {
 			if len(part.Records) >= recordbatch.HeaderBytes && recordbatch.Batch(part.Records).IsTransactional() {
-				return h.check(p.call, access.Write, access.TransactionalID, *p.req.TransactionID)
+				return h.authorize(p.call, access.Write, access.TransactionalID, *p.req.TransactionID)
 			}
 		}
 	}
@@ -54,12 +54,12 @@ func (h *Handler) checkTxnID(p *production) int16 {
 // verifyTxn asks the coordinator, in one call, about the partitions in which the request
 // opens a transaction. It runs on the connection's reader, so later requests cannot
 // overtake this one.
-func (h *Handler) verifyTxn(ctx context.Context, p *production, img *image.Image) {
-	batches := p.collectTxn(img)
+func (h *Handler) verifyTxn(ctx context.Context, p *produceState, img *image.Image) {
+	batches := p.collectTxnBatches(img)
 	if len(batches) == 0 {
 		return
 	}
-	refusal := h.admitTxn(batches)
+	refusal := h.checkTxnBatches(batches)
 	first := batches[0].write
 	v := txnroute.Verification{ProducerID: first.ProducerID, ProducerEpoch: first.ProducerEpoch, Add: first.Adds}
 	asked := batches[:0]
@@ -81,9 +81,9 @@ func (h *Handler) verifyTxn(ctx context.Context, p *production, img *image.Image
 	}
 }
 
-// collectTxn fills p.txn and returns its batches in request order. It leaves out those
+// collectTxnBatches fills p.txn and returns its batches in request order. It leaves out those
 // that appendOne refuses anyway, and those that their leader verifies.
-func (p *production) collectTxn(img *image.Image) (batches []*txnBatch) {
+func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch) {
 	p.txn = map[cluster.TopicPartition]*txnBatch{}
 	for i := range p.req.Topics {
 		from := &p.req.Topics[i]
@@ -93,12 +93,12 @@ func (p *production) collectTxn(img *image.Image) (batches []*txnBatch) {
 		}
 		for j := range from.Partitions {
 			index, records := from.Partitions[j].Partition, recordbatch.Batch(from.Partitions[j].Records)
-			if checkProduced(records, p.req.Version).code != codeNone || !records.IsTransactional() || p.forwards(img, topic, index) {
+			if checkSingleBatch(records, p.req.Version).code != codeNone || !records.IsTransactional() || p.shouldForward(img, topic, index) {
 				continue
 			}
 			b := &txnBatch{topic: topic, partition: index, write: producerstate.TxnWrite{
 				ProducerID: records.ProducerID(), ProducerEpoch: records.ProducerEpoch(),
-				Sequence: max(records.BaseSequence(), 0), Adds: p.req.Version >= produceAddsPartitions,
+				Sequence: max(records.BaseSequence(), 0), Adds: p.req.Version >= produceAddsPartitionsVersion,
 			}}
 			p.txn[cluster.TopicPartition{Topic: topic.ID, Partition: index}] = b
 			batches = append(batches, b)
@@ -107,12 +107,12 @@ func (p *production) collectTxn(img *image.Image) (batches []*txnBatch) {
 	return batches
 }
 
-// admitTxn applies the rules that concern all transactional batches of a request.
-func (h *Handler) admitTxn(batches []*txnBatch) outcome {
+// checkTxnBatches applies the rules that concern all transactional batches of a request.
+func (h *Handler) checkTxnBatches(batches []*txnBatch) outcome {
 	first := batches[0].write
 	for _, b := range batches {
 		if w := b.write; w.ProducerID < 0 || w.ProducerID != first.ProducerID || w.ProducerEpoch != first.ProducerEpoch {
-			return refused(codeInvalidProducerIDMapping, "The transactional batches of a request need one producer id and epoch")
+			return errorOutcome(codeInvalidProducerIDMapping, "The transactional batches of a request need one producer id and epoch")
 		}
 	}
 	return h.requireTransactions()
@@ -120,13 +120,13 @@ func (h *Handler) admitTxn(batches []*txnBatch) outcome {
 
 // requireTransactions refuses a write unless the cluster's format level allows transactions.
 func (h *Handler) requireTransactions() outcome {
-	switch code, text := h.startTransactions(math.MaxInt16); code {
+	switch code, text := h.ensureTransactionsLevel(math.MaxInt16); code {
 	case codeNone:
 		return outcome{}
 	case codeCoordinatorNotAvailable:
-		return refused(codeNotEnoughReplicas, text)
+		return errorOutcome(codeNotEnoughReplicas, text)
 	default:
-		return refused(code, text)
+		return errorOutcome(code, text)
 	}
 }
 
@@ -141,22 +141,22 @@ func (h *Handler) beginVerification(b *txnBatch) {
 func verifyOutcome(err error, version int16) outcome {
 	switch {
 	case errors.Is(err, txn.ErrProducerFenced):
-		return refused(codeInvalidProducerEpoch, messageOf(err))
-	case errors.Is(err, txn.ErrInvalidState), errors.Is(err, txn.ErrAbortable) && version < produceKnowsAbortable:
-		return refused(codeInvalidTxnState, "Partition was not added to the transaction")
-	case errors.Is(err, txn.ErrConcurrent) && version < produceAddsPartitions, errors.Is(err, txn.ErrCoordinatorNotAvailable):
+		return errorOutcome(codeInvalidProducerEpoch, messageOf(err))
+	case errors.Is(err, txn.ErrInvalidState), errors.Is(err, txn.ErrAbortable) && version < produceAbortableVersion:
+		return errorOutcome(codeInvalidTxnState, "Partition was not added to the transaction")
+	case errors.Is(err, txn.ErrConcurrent) && version < produceAddsPartitionsVersion, errors.Is(err, txn.ErrCoordinatorNotAvailable):
 		// Every client retries this code, and none refreshes its metadata first.
-		return refused(codeNotEnoughReplicas, "The transaction cannot be verified yet: "+messageOf(err))
+		return errorOutcome(codeNotEnoughReplicas, "The transaction cannot be verified yet: "+messageOf(err))
 	}
 	return outcomeOf(err)
 }
 
-// admission returns the verification guard of a transactional batch, or why it is refused.
-func (p *production) admission(topic *image.Topic, index int32) (producerstate.Guard, outcome) {
+// txnGuard returns the verification guard of a transactional batch, or why it is refused.
+func (p *produceState) txnGuard(topic *image.Topic, index int32) (producerstate.VerificationGuard, outcome) {
 	if b := p.txn[cluster.TopicPartition{Topic: topic.ID, Partition: index}]; b != nil {
 		return b.guard, b.refusal
 	}
-	return producerstate.Guard{}, refused(codeTxnIDAuthorizationFailed, "A transactional batch needs a transactional id in its request")
+	return producerstate.VerificationGuard{}, errorOutcome(codeTxnIDAuthorizationFailed, "A transactional batch needs a transactional id in its request")
 }
 
 // asLeader runs fn on a replica that this broker leads, or is about to lead.
@@ -166,7 +166,7 @@ func (h *Handler) asLeader(topic *image.Topic, index int32, fn func(Partition) e
 		switch {
 		case code != codeNone:
 			return outcome{code: code}
-		case h.deposed(topic, index):
+		case h.mayHaveLostLeadership(topic, index):
 			return outcomeOf(partition.ErrNotLeader)
 		}
 		return outcomeOf(fn(replica))

@@ -19,110 +19,110 @@ import (
 	"strandline/metadata/image"
 )
 
-// remoteGrace is how long a fetch that already has enough data waits for cached
+// remoteCacheWait is how long a fetch that already has enough data waits for cached
 // remote data.
-const remoteGrace = 10 * time.Millisecond
+const remoteCacheWait = 10 * time.Millisecond
 
-// fetching is one fetch request in progress. It is pooled.
+// fetchState is one fetch request in progress. It is pooled.
 //
 // Versions: 4 to 12 name topics, later ones by id (13); 5 adds the log start
 // offset, 7 sessions, 9 leader epochs, 11 racks, 12 tags and diverging epochs,
 // 15 moves the replica id into a tag, 16 names the leader where it is another.
-type fetching struct {
-	h        *Handler
-	call     call
-	req      kmsg.FetchRequest
-	img      *image.Image
-	code     int16 // top-level error code
-	session  fetchSession
-	meter    traffic.Client
-	parts    []fetchPart
-	bytes    int // record bytes read so far
-	maxBytes int
-	minBytes int
-	failed   bool // a read failed: answer now
-	remote   bool // some partitions wait for the remote tier
-	doubtful bool // some partitions wait for confirmOutOfRange
-	lacking  bool // some partitions wait for checkPositionsWithLeaders
-	follower bool // the request has a replica id
-	denied   bool // the caller may not act as a follower
-	deadline time.Time
+type fetchState struct {
+	h                 *Handler
+	call              call
+	req               kmsg.FetchRequest
+	img               *image.Image
+	code              int16 // top-level error code
+	session           fetchSession
+	meter             traffic.Client
+	parts             []fetchPartition
+	bytes             int // record bytes read so far
+	maxBytes          int
+	minBytes          int
+	failed            bool // a read failed: answer now
+	remote            bool // some partitions wait for the remote tier
+	needsConfirmation bool // some partitions wait for confirmOutOfRange
+	needsLeaderCheck  bool // some partitions wait for checkPositionsWithLeaders
+	follower          bool // the request has a replica id
+	denied            bool // the caller may not act as a follower
+	deadline          time.Time
 }
 
-var fetchings = sync.Pool{New: func() any { return new(fetching) }}
+var fetchStatePool = sync.Pool{New: func() any { return new(fetchState) }}
 
 // free returns a finished fetch to the pool. It keeps only short slices for
 // reuse.
-func (f *fetching) free() {
+func (f *fetchState) free() {
 	parts, topics := f.parts, f.req.Topics
-	if cap(parts) > keepTopics {
+	if cap(parts) > pooledTopicsMax {
 		parts = nil
 	}
-	if cap(topics) > keepTopics {
+	if cap(topics) > pooledTopicsMax {
 		topics = nil
 	}
 	clear(parts)
 	clear(topics)
-	*f = fetching{parts: parts[:0]}
+	*f = fetchState{parts: parts[:0]}
 	f.req.Topics = topics[:0]
-	fetchings.Put(f)
+	fetchStatePool.Put(f)
 }
 
-// fetchPart is one partition of a fetch.
-type fetchPart struct {
-	key       fetchsession.Key // topic name or id, as in the request
-	cached    *fetchsession.Part
-	maxBytes  int
-	partition Partition
-	topic     *image.Topic
-	image     *image.Partition // nil if the partition is not in the metadata
-	read      partition.ReadRequest
-	result    partition.ReadResult
-	code      int16
-	redirect  *image.Broker // the replica that the consumer should read instead
-	known     bool          // result holds the partition's watermarks
-	doubtful  bool          // this log lacks the consumer's position
-	position  position
-	left      bool // omitted from the response: unchanged in this session
+// fetchPartition is one partition of a fetch.
+type fetchPartition struct {
+	key               fetchsession.Key // topic name or id, as in the request
+	cached            *fetchsession.CachedPartition
+	maxBytes          int
+	partition         Partition
+	topic             *image.Topic
+	image             *image.Partition // nil if the partition is not in the metadata
+	read              partition.ReadRequest
+	result            partition.ReadResult
+	code              int16
+	redirect          *image.Broker // the replica that the consumer should read instead
+	hasOffsets        bool          // result holds the partition's watermarks
+	needsConfirmation bool          // this log lacks the consumer's position
+	position          positionCheck
+	omitted           bool // omitted from the response: unchanged in this session
 }
 
 // readsRemote reports whether the partition needs a remote read and has a byte budget for it.
-func (p *fetchPart) readsRemote() bool {
+func (p *fetchPartition) readsRemote() bool {
 	return p.result.Remote && p.code == codeNone && (p.read.MaxBytes > 0 || p.read.MinOneBatch)
 }
 
-func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, error) {
-	f := fetchings.Get().(*fetching)
+func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (DeferredResponse, error) {
+	f := fetchStatePool.Get().(*fetchState)
 	f.h, f.call, f.img = h, c, h.cfg.Cluster.Image()
 	if err := h.decode(&c.Request, &f.req, false); err != nil {
 		f.free()
 		return nil, err
 	}
-	f.meter = h.meterOf(c, cmp.Or(c.from.Zone, f.req.Rack))
-	f.call.detach()
+	f.meter = h.trafficCounter(c, cmp.Or(c.from.Zone, f.req.Rack))
+	f.call.detachFromFrame()
 	if f.prepare(); f.code != codeNone {
-		c.Quota.Finish()
+		c.Quota.ChargeWork()
 		f.write(out)
 		f.free()
 		return nil, nil
 	}
 	if _, old := f.oldFormat(); old {
-		c.Quota.Finish()
+		c.Quota.ChargeWork()
 		return f, nil // keep conversion off the connection's reader goroutine
 	}
 	f.readLocal()
-	c.Quota.Finish()
-	if !f.remote && !f.doubtful && !f.lacking && f.enough(time.Now()) {
+	c.Quota.ChargeWork()
+	if !f.remote && !f.needsConfirmation && !f.needsLeaderCheck && f.canRespond(time.Now()) {
 		f.write(out)
 		f.free()
 		return nil, nil
 	}
-	f.release()
+	f.releaseRegions()
 	return f, nil
 }
 
 // prepare resolves the request's session, limits and partitions.
-func (f *fetching) prepare() {
+func (f *fetchState) prepare() {
 	req := &f.req
 	if req.IsolationLevel < 0 || req.IsolationLevel > 1 {
 		f.code = codeInvalidRequest
@@ -142,25 +142,25 @@ func (f *fetching) prepare() {
 	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
 		f.maxBytes = min(f.maxBytes, most)
 	}
-	f.maxBytes = f.call.Quota.FetchMax(f.maxBytes)
+	f.maxBytes = f.call.Quota.CapFetchBytes(f.maxBytes)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if f.session.incremental {
-		f.session.turn.Parts(f.reserve, func(p *fetchsession.Part) { f.addCached(p, replica) })
+		f.session.handle.EachPartition(f.growParts, func(p *fetchsession.CachedPartition) { f.addSessionPartition(p, replica) })
 		return
 	}
-	f.reserve(requested(req))
+	f.growParts(requestedPartitionCount(req))
 	for i := range req.Topics {
 		topic, code := f.topic(req.Version >= 13, req.Topics[i].Topic, req.Topics[i].TopicID)
 		for j := range req.Topics[i].Partitions {
-			ask := f.ask(&req.Topics[i], &req.Topics[i].Partitions[j])
-			f.add(&ask, replica, topic, code)
+			ask := f.partitionRequest(&req.Topics[i], &req.Topics[i].Partitions[j])
+			f.addPartition(&ask, replica, topic, code)
 		}
 	}
 }
 
 // topic finds a topic that the caller may read.
-func (f *fetching) topic(byID bool, name string, id [16]byte) (*image.Topic, int16) {
+func (f *fetchState) topic(byID bool, name string, id [16]byte) (*image.Topic, int16) {
 	switch {
 	case f.denied:
 		return nil, codeTopicAuthorizationFailed
@@ -170,11 +170,11 @@ func (f *fetching) topic(byID bool, name string, id [16]byte) (*image.Topic, int
 	return f.h.permittedTopic(f.call, access.Read, f.img, byID, name, id)
 }
 
-// reserve empties parts and makes room for n partitions.
-func (f *fetching) reserve(n int) { f.parts = slices.Grow(f.parts[:0], n) }
+// growParts empties parts and makes room for n partitions.
+func (f *fetchState) growParts(n int) { f.parts = slices.Grow(f.parts[:0], n) }
 
-// requested counts the partitions that a request names.
-func requested(req *kmsg.FetchRequest) int {
+// requestedPartitionCount counts the partitions that a request names.
+func requestedPartitionCount(req *kmsg.FetchRequest) int {
 	n := 0
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
@@ -182,8 +182,8 @@ func requested(req *kmsg.FetchRequest) int {
 	return n
 }
 
-func (f *fetching) ask(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) fetchsession.Ask {
-	a := fetchsession.Ask{
+func (f *fetchState) partitionRequest(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) fetchsession.PartitionRequest {
+	a := fetchsession.PartitionRequest{
 		Key: fetchsession.Key{Name: t.Topic, Partition: p.Partition}, Offset: cluster.Offset(p.FetchOffset), MaxBytes: p.PartitionMaxBytes,
 		CurrentLeaderEpoch: cluster.LeaderEpoch(p.CurrentLeaderEpoch), LastFetchedEpoch: cluster.LeaderEpoch(p.LastFetchedEpoch),
 	}
@@ -193,17 +193,17 @@ func (f *fetching) ask(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicParti
 	return a
 }
 
-func (f *fetching) add(a *fetchsession.Ask, replica cluster.BrokerID, topic *image.Topic, code int16) {
-	f.parts = append(f.parts, fetchPart{key: a.Key, maxBytes: max(int(a.MaxBytes), 0), code: code, read: partition.ReadRequest{
+func (f *fetchState) addPartition(a *fetchsession.PartitionRequest, replica cluster.BrokerID, topic *image.Topic, code int16) {
+	f.parts = append(f.parts, fetchPartition{key: a.Key, maxBytes: max(int(a.MaxBytes), 0), code: code, read: partition.ReadRequest{
 		Offset: a.Offset, ReadCommitted: f.req.IsolationLevel == 1, CurrentLeaderEpoch: a.CurrentLeaderEpoch,
 		LastFetchedEpoch: a.LastFetchedEpoch, Replica: cluster.NoBroker, AnyReplica: f.req.Version >= 11 || replica == debuggingReplica,
 	}})
 	if code == codeNone {
-		f.find(&f.parts[len(f.parts)-1], topic, replica)
+		f.findReplica(&f.parts[len(f.parts)-1], topic, replica)
 	}
 }
 
-func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.BrokerID) {
+func (f *fetchState) findReplica(p *fetchPartition, topic *image.Topic, replica cluster.BrokerID) {
 	index := p.key.Partition
 	if p.partition, p.code = f.h.replica(topic, index); p.code == codeUnknownTopicOrPartition {
 		return
@@ -212,7 +212,7 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 	if p.code == codeNone && replica >= 0 {
 		p.code = codeForFollower(p.image, replica)
 	}
-	if p.code == codeNone && replica != debuggingReplica && f.h.leftBehind(p.image) {
+	if p.code == codeNone && replica != debuggingReplica && f.h.isOutOfISR(p.image) {
 		p.code = codeNotLeaderOrFollower
 	}
 	if p.code == codeNone && replica != debuggingReplica {
@@ -223,9 +223,9 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 
 // readLocal reads every partition in order within the response's byte budget. It reserves
 // budget for the partitions that need a remote read.
-func (f *fetching) readLocal() { f.readParts(true) }
+func (f *fetchState) readLocal() { f.readParts(true) }
 
-func (f *fetching) readParts(reserveRemote bool) {
+func (f *fetchState) readParts(reserveRemote bool) {
 	f.bytes, f.remote = 0, false
 	budget, first := f.maxBytes, true
 	for i := range f.parts {
@@ -233,7 +233,7 @@ func (f *fetching) readParts(reserveRemote bool) {
 		if p.partition == nil || p.code != codeNone {
 			continue
 		}
-		if f.h.outdated(p.image) || f.h.floorInDoubt(f.img, p.topic, p.image) {
+		if f.h.leaderMayBeStale(p.image) || f.h.compactionFloorMayBeStale(f.img, p.topic, p.image) {
 			p.code, f.failed = codeNotLeaderOrFollower, true
 			continue
 		}
@@ -245,11 +245,11 @@ func (f *fetching) readParts(reserveRemote bool) {
 			f.failed = true
 			continue
 		}
-		p.result, p.known = res, true
+		p.result, p.hasOffsets = res, true
 		switch {
 		case res.Diverging != nil:
-			f.doubt(p)
-		case f.redirects(p):
+			f.markOutOfRange(p)
+		case f.redirectToRack(p):
 		case res.Remote && reserveRemote:
 			f.remote = true
 			budget, first = budget-p.read.MaxBytes, false
@@ -260,10 +260,10 @@ func (f *fetching) readParts(reserveRemote bool) {
 	}
 }
 
-func (f *fetching) codeOfRead(p *fetchPart, err error) int16 {
+func (f *fetchState) codeOfRead(p *fetchPartition, err error) int16 {
 	code := codeOf(err)
 	if errors.Is(err, partition.ErrPastEnd) {
-		f.doubt(p)
+		f.markOutOfRange(p)
 	}
 	if code == codeUnknownServerError {
 		f.h.cfg.Logger.Error("fetch failed", "error", err)
@@ -271,8 +271,8 @@ func (f *fetching) codeOfRead(p *fetchPart, err error) int16 {
 	return code
 }
 
-// enough reports whether the fetch can be answered now.
-func (f *fetching) enough(now time.Time) bool {
+// canRespond reports whether the fetch can be answered now.
+func (f *fetchState) canRespond(now time.Time) bool {
 	if f.bytes >= f.minBytes || f.failed || !now.Before(f.deadline) {
 		return true
 	}
@@ -281,11 +281,11 @@ func (f *fetching) enough(now time.Time) bool {
 			return true
 		}
 	}
-	return !f.waits()
+	return !f.mayGetMoreData()
 }
 
-// waits reports whether any partition could still yield data.
-func (f *fetching) waits() bool {
+// mayGetMoreData reports whether any partition could still yield data.
+func (f *fetchState) mayGetMoreData() bool {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.partition != nil && p.code == codeNone {
 			return true
@@ -294,8 +294,8 @@ func (f *fetching) waits() bool {
 	return false
 }
 
-// release releases the regions read so far, before another attempt.
-func (f *fetching) release() {
+// releaseRegions releases the regions read so far, before another attempt.
+func (f *fetchState) releaseRegions() {
 	for i := range f.parts {
 		f.parts[i].result.Release()
 	}
@@ -303,7 +303,7 @@ func (f *fetching) release() {
 }
 
 // Complete waits until there is enough data or the client's maximum wait ends.
-func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
+func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 	defer f.free()
 	waiter := partition.NewWaiter()
 	for i := range f.parts {
@@ -315,7 +315,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	timer := time.NewTimer(time.Until(f.deadline))
 	defer timer.Stop()
 	for {
-		span := f.call.Quota.Work()
+		span := f.call.Quota.MeasureWork()
 		f.readLocal()
 		span.End()
 		var turnBegun <-chan struct{}
@@ -323,22 +323,22 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 			turnBegun = f.readRemoteWithinLimit(ctx)
 		}
 		if _, old := f.oldFormat(); old {
-			f.downgrade(ctx)
+			f.downConvert(ctx)
 		}
-		if f.lacking {
-			askRange(ctx, f)
+		if f.needsLeaderCheck {
+			checkPositionsWithLeaders(ctx, f)
 		}
-		if f.doubtful {
-			f.confirmRange(ctx)
+		if f.needsConfirmation {
+			f.confirmOutOfRange(ctx)
 		}
 		if ctx.Err() != nil {
-			f.release()
+			f.releaseRegions()
 			return ctx.Err()
 		}
-		if f.enough(time.Now()) {
+		if f.canRespond(time.Now()) {
 			break
 		}
-		f.release()
+		f.releaseRegions()
 		select {
 		case <-waiter.C:
 		case <-turnBegun:
@@ -350,16 +350,16 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 			return ctx.Err()
 		}
 	}
-	defer f.call.Quota.Work().End()
-	f.settleRemote()
-	f.dropRevoked()
+	defer f.call.Quota.MeasureWork().End()
+	f.chargeRemoteBytes()
+	f.dropUnauthorized()
 	f.write(out)
 	return nil
 }
 
-// dropRevoked checks Read on each partition's topic again, if the ACLs changed during the wait.
+// dropUnauthorized checks Read on each partition's topic again, if the ACLs changed during the wait.
 // It runs after the last read, so the response has no record from after a revocation.
-func (f *fetching) dropRevoked() {
+func (f *fetchState) dropUnauthorized() {
 	if f.h.cfg.Authorizer == nil || f.h.cfg.Cluster.Image().Access().ACLs == f.img.Access().ACLs {
 		return
 	}
@@ -374,11 +374,11 @@ func (f *fetching) dropRevoked() {
 }
 
 // Abandon frees the fetch. A queued fetch holds no regions.
-func (f *fetching) Abandon() { f.free() }
+func (f *fetchState) Abandon() { f.free() }
 
 // readRemote reads all partitions in the remote tier in parallel, within the budget that
 // readLocal reserved. It returns when all are done or remoteTimeout has passed.
-func (f *fetching) readRemote(parent context.Context) {
+func (f *fetchState) readRemote(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	type answer struct {
@@ -394,44 +394,44 @@ func (f *fetching) readRemote(parent context.Context) {
 			continue
 		}
 		pending++
-		go func(p *fetchPart, read partition.ReadRequest) {
+		go func(p *fetchPartition, read partition.ReadRequest) {
 			result, err := p.partition.ReadRemote(ctx, read)
 			answers <- answer{i, result, err}
 		}(p, p.read)
 	}
-	over := time.NewTimer(f.timeForRemote())
+	over := time.NewTimer(f.remoteTimeout())
 	defer over.Stop()
 	for pending > 0 {
 		select {
 		case a := <-answers:
 			pending--
-			f.takeRemote(&f.parts[a.part], a.result, a.err)
+			f.mergeRemoteResult(&f.parts[a.part], a.result, a.err)
 			if f.bytes >= f.minBytes && pending > 0 && ctx.Err() == nil {
-				over.Reset(min(remoteGrace, f.timeForRemote()))
+				over.Reset(min(remoteCacheWait, f.remoteTimeout()))
 			}
 		case <-over.C:
 			cancel()
 		}
 	}
-	f.trim()
+	f.trimToMaxBytes()
 	if f.bytes == 0 && !f.failed && parent.Err() == nil {
 		f.rereadLocal()
 	}
 }
 
-// timeForRemote is how long the remote tier may take.
-func (f *fetching) timeForRemote() time.Duration {
+// remoteTimeout is how long the remote tier may take.
+func (f *fetchState) remoteTimeout() time.Duration {
 	left := max(time.Until(f.deadline), 0)
 	if f.bytes >= f.minBytes {
-		return min(left, remoteGrace)
+		return min(left, remoteCacheWait)
 	}
 	// A client that does not wait still gets what is in the cache.
-	return max(left, remoteGrace)
+	return max(left, remoteCacheWait)
 }
 
-// takeRemote merges a remote result. A read that timed out leaves the partition
+// mergeRemoteResult merges a remote result. A read that timed out leaves the partition
 // empty and continues to fill the cache.
-func (f *fetching) takeRemote(p *fetchPart, result partition.ReadResult, err error) {
+func (f *fetchState) mergeRemoteResult(p *fetchPartition, result partition.ReadResult, err error) {
 	switch {
 	case err == nil:
 		p.result = result
@@ -443,9 +443,9 @@ func (f *fetching) takeRemote(p *fetchPart, result partition.ReadResult, err err
 	}
 }
 
-// trim drops results that exceed the response limit. This is needed when the
+// trimToMaxBytes drops results that exceed the response limit. This is needed when the
 // first batch was larger than its reserved budget (A3).
-func (f *fetching) trim() {
+func (f *fetchState) trimToMaxBytes() {
 	total := 0
 	for i := range f.parts {
 		r := &f.parts[i].result
@@ -464,7 +464,7 @@ func (f *fetching) trim() {
 
 // rereadLocal rereads the local partitions after earlier remote ones returned nothing.
 // Otherwise a slow store could starve an oversized local batch.
-func (f *fetching) rereadLocal() {
+func (f *fetchState) rereadLocal() {
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.partition == nil || p.code != codeNone || p.redirect != nil || p.result.Remote || p.read.MinOneBatch {

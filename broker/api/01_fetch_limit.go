@@ -9,41 +9,41 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// remoteTurn is a connection's place in the queue of Config.RemoteFetchLimit. It lasts
+// remoteReservation is a connection's place in the queue of Config.RemoteFetchLimit. It lasts
 // from fetch to fetch until remote data is served. Otherwise a consumer with fetches that
 // end early, because its local partitions have data, would never reach the head of the
 // queue. Only Complete uses it, which runs for one request of a connection at a time.
-type remoteTurn struct {
+type remoteReservation struct {
 	turn *ratelimit.Turn
 	stop func() bool // cancels the callback that drops the reservation when the connection closes
 }
 
 // readRemoteWithinLimit reads the remote partitions if the rate limit allows it now. Otherwise they
 // stay empty without an error, and the returned channel is closed once they may be read.
-func (f *fetching) readRemoteWithinLimit(ctx context.Context) (begun <-chan struct{}) {
+func (f *fetchState) readRemoteWithinLimit(ctx context.Context) (begun <-chan struct{}) {
 	wanted := 0
 	for i := range f.parts {
 		if p := &f.parts[i]; p.readsRemote() {
 			wanted += max(p.read.MaxBytes, 1)
 		}
 	}
-	limit, held := f.h.cfg.RemoteFetchLimit, &f.call.remoteTurn
+	limit, held := f.h.cfg.RemoteFetchLimit, &f.call.remoteReservation
 	if held.turn == nil {
 		turn := limit.TakeSlice(int64(wanted))
-		held.turn, held.stop = turn, context.AfterFunc(ctx, func() { turn.Settle(0) })
+		held.turn, held.stop = turn, context.AfterFunc(ctx, func() { turn.ChargeActual(0) })
 	}
 	if !held.turn.HasBegun() {
-		f.release()
+		f.releaseRegions()
 		f.readParts(false)
-		if f.bytes == 0 && f.enough(time.Now()) {
-			time.Sleep(remoteGrace) // a client that does not wait must not spin
+		if f.bytes == 0 && f.canRespond(time.Now()) {
+			time.Sleep(remoteCacheWait) // a client that does not wait must not spin
 		}
 		return held.turn.Begun()
 	}
 	slice := limit.Slice()
 	cut := slice < int64(wanted)
 	if cut {
-		f.cutRemote(int(slice))
+		f.capRemoteBudgets(int(slice))
 	}
 	f.readRemote(ctx)
 	if cut && f.remoteBytes() > 0 {
@@ -52,10 +52,10 @@ func (f *fetching) readRemoteWithinLimit(ctx context.Context) (begun <-chan stru
 	return nil
 }
 
-// cutRemote lowers the byte budgets of the remote partitions to a total. It starts at a
+// capRemoteBudgets lowers the byte budgets of the remote partitions to a total. It starts at a
 // random partition, so none starves in whatever order the client lists them. That
 // partition yields at least one batch, because the total may be smaller than a batch.
-func (f *fetching) cutRemote(total int) {
+func (f *fetchState) capRemoteBudgets(total int) {
 	var remote []*partition.ReadRequest
 	for i := range f.parts {
 		if p := &f.parts[i]; p.readsRemote() {
@@ -71,7 +71,7 @@ func (f *fetching) cutRemote(total int) {
 }
 
 // remoteBytes counts the bytes found in the remote tier, cached or not.
-func (f *fetching) remoteBytes() (bytes int64) {
+func (f *fetchState) remoteBytes() (bytes int64) {
 	for i := range f.parts {
 		if r := &f.parts[i].result; r.Tier == partition.Remote {
 			bytes += int64(r.Bytes)
@@ -80,16 +80,16 @@ func (f *fetching) remoteBytes() (bytes int64) {
 	return bytes
 }
 
-// settleRemote charges the response's remote bytes, if any, to the rate limit, which ends the
+// chargeRemoteBytes charges the response's remote bytes, if any, to the rate limit, which ends the
 // connection's reservation.
-func (f *fetching) settleRemote() {
-	held := &f.call.remoteTurn
+func (f *fetchState) chargeRemoteBytes() {
+	held := &f.call.remoteReservation
 	if held.turn == nil {
 		return
 	}
 	if bytes := f.remoteBytes(); bytes > 0 {
 		held.stop()
-		held.turn.Settle(bytes)
-		*held = remoteTurn{}
+		held.turn.ChargeActual(bytes)
+		*held = remoteReservation{}
 	}
 }

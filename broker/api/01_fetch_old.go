@@ -23,38 +23,38 @@ import (
 // the memory of that down-conversion: for one response, and for all that are being built
 // or sent.
 const (
-	oldAnswerBytesMax  = 8 << 20
-	oldAnswersBytesMax = 64 << 20
+	convertedResponseBytesMax = 8 << 20
+	convertedTotalBytesMax    = 64 << 20
 )
 
-// LimitOldAnswers names the memory limit of down-conversion, for LimitHit.
-const LimitOldAnswers = "converted_bytes"
+// LimitConvertedBytes names the memory limit of down-conversion, for LimitHit.
+const LimitConvertedBytes = "converted_bytes"
 
-// downgrades holds the shared limits and buffers for converting fetches to message formats v0 and v1.
-type downgrades struct {
-	bytes *semaphore.Weighted
-	slots chan struct{} // semaphore for concurrent conversions
-	turn  atomic.Uint32 // rotates the partition that is converted first
-	tools sync.Pool     // holds *downConvertBuffers
+// downConverter holds the shared limits and buffers for converting fetches to message formats v0 and v1.
+type downConverter struct {
+	bytes    *semaphore.Weighted
+	slots    chan struct{} // semaphore for concurrent conversions
+	rotation atomic.Uint32 // rotates the partition that is converted first
+	tools    sync.Pool     // holds *downConvertBuffers
 }
 
-type downgradeTools struct {
+type downConvertBuffers struct {
 	downgrader recordbatch.Downgrader
 	reader     *bufio.Reader
 	batch      []byte
 	full       bool // the last conversion stopped for lack of room
 }
 
-func newDowngrades() *downgrades {
-	return &downgrades{
-		bytes: semaphore.NewWeighted(oldAnswersBytesMax),
+func newDownConverter() *downConverter {
+	return &downConverter{
+		bytes: semaphore.NewWeighted(convertedTotalBytesMax),
 		slots: make(chan struct{}, runtime.GOMAXPROCS(0)),
-		tools: sync.Pool{New: func() any { return &downgradeTools{reader: bufio.NewReaderSize(nil, 64<<10)} }},
+		tools: sync.Pool{New: func() any { return &downConvertBuffers{reader: bufio.NewReaderSize(nil, 64<<10)} }},
 	}
 }
 
 // oldFormat reports whether the response needs message format v0 or v1, and returns that magic byte.
-func (f *fetching) oldFormat() (magic int8, old bool) {
+func (f *fetchState) oldFormat() (magic int8, old bool) {
 	switch {
 	case f.req.Version < 2:
 		return 0, true
@@ -64,32 +64,32 @@ func (f *fetching) oldFormat() (magic int8, old bool) {
 	return 2, false
 }
 
-// downgrade converts the fetched batches within the request's and the broker's
+// downConvert converts the fetched batches within the request's and the broker's
 // limits. Partitions take turns to be first, so a busy one cannot starve the
 // others. A limit smaller than one message must not stall a client. Up to version
 // 2 every partition therefore yields at least one message; in version 3 the first
 // partition with data does.
-func (f *fetching) downgrade(ctx context.Context) {
-	d := f.h.downgrades
+func (f *fetchState) downConvert(ctx context.Context) {
+	d := f.h.downConverter
 	room := 0
 	for i := range f.parts {
 		if f.parts[i].result.Bytes > 0 {
-			room = min(room+max(f.parts[i].maxBytes, 1), f.maxBytes, oldAnswerBytesMax)
+			room = min(room+max(f.parts[i].maxBytes, 1), f.maxBytes, convertedResponseBytesMax)
 		}
 	}
 	f.bytes = 0
 	if room == 0 {
-		f.dropAll()
+		f.dropAllRecords()
 		return
 	}
-	wait, cancel := context.WithDeadline(ctx, later(f.deadline, time.Now().Add(remoteGrace)))
+	wait, cancel := context.WithDeadline(ctx, later(f.deadline, time.Now().Add(remoteCacheWait)))
 	defer cancel()
 	if d.bytes.Acquire(wait, int64(room)) != nil {
-		f.h.cfg.LimitHit(LimitOldAnswers)
-		f.dropAll()
+		f.h.cfg.LimitHit(LimitConvertedBytes)
+		f.dropAllRecords()
 		return
 	}
-	left := &reserve{d.bytes, int64(room)}
+	left := &memoryReservation{d.bytes, int64(room)}
 	defer left.release()
 	select {
 	case d.slots <- struct{}{}:
@@ -97,16 +97,16 @@ func (f *fetching) downgrade(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	defer f.call.Quota.Work().End()
-	tools := d.tools.Get().(*downgradeTools)
+	defer f.call.Quota.MeasureWork().End()
+	tools := d.tools.Get().(*downConvertBuffers)
 	defer tools.free(d)
-	first := int(d.turn.Add(1) % uint32(len(f.parts)))
+	first := int(d.rotation.Add(1) % uint32(len(f.parts)))
 	for i := range f.parts {
 		p := &f.parts[(first+i)%len(f.parts)]
 		if p.result.Bytes == 0 {
 			continue
 		}
-		set, err := f.downgradePart(ctx, tools, p, min(p.maxBytes, room-f.bytes))
+		set, err := f.downConvertPartition(ctx, tools, p, min(p.maxBytes, room-f.bytes))
 		p.result.Release()
 		p.result.Bytes = len(set)
 		if err != nil {
@@ -127,19 +127,19 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-func (f *fetching) dropAll() {
+func (f *fetchState) dropAllRecords() {
 	for i := range f.parts {
 		f.parts[i].result.Release()
 		f.parts[i].result.Bytes = 0
 	}
 }
 
-// downgradePart converts one partition's batches until there is no more room.
+// downConvertPartition converts one partition's batches until there is no more room.
 // Where they hold no record that the old formats can carry, such as markers of
 // transactions, it reads on: an old client has no other way past them.
-func (f *fetching) downgradePart(ctx context.Context, t *downgradeTools, p *fetchPart, room int) ([]byte, error) {
+func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuffers, p *fetchPartition, room int) ([]byte, error) {
 	magic, _ := f.oldFormat()
-	one := f.req.Version < 3 && f.bytes < oldAnswerBytesMax || f.bytes == 0
+	one := f.req.Version < 3 && f.bytes < convertedResponseBytesMax || f.bytes == 0
 	read := p.read
 	for {
 		set, err := t.convert(p.result.Regions, magic, read.Offset, room, one, f.h.cfg.Conversions)
@@ -158,7 +158,7 @@ func (f *fetching) downgradePart(ctx context.Context, t *downgradeTools, p *fetc
 }
 
 // convert down-converts the batches in the regions. It sets t.full if they exceed room.
-func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster.Offset, room int, one bool, count *Conversions) (set []byte, err error) {
+func (t *downConvertBuffers) convert(regions []disk.Region, magic int8, from cluster.Offset, room int, one bool, count *ConversionCounts) (set []byte, err error) {
 	t.reader.Reset(&regionReader{regions: regions})
 	t.full = false
 	for !t.full {
@@ -169,7 +169,7 @@ func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster
 		if err != nil {
 			return set, err
 		}
-		var done recordbatch.Downgraded
+		var done recordbatch.DowngradeResult
 		if set, done, err = t.downgrader.Append(set, b, magic, from, room-len(set), one && len(set) == 0); err != nil {
 			if len(set) > 0 {
 				return set, nil // the next fetch reports the error
@@ -183,12 +183,12 @@ func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster
 }
 
 // next reads the next batch, or returns io.EOF.
-func (t *downgradeTools) next() (recordbatch.Batch, error) {
+func (t *downConvertBuffers) next() (recordbatch.Batch, error) {
 	head, err := t.reader.Peek(recordbatch.PrefixBytes)
 	if err != nil {
 		return nil, err
 	}
-	size, err := recordbatch.PeekBytes(head)
+	size, err := recordbatch.PeekSize(head)
 	if err != nil {
 		return nil, err
 	}
@@ -203,9 +203,9 @@ func (t *downgradeTools) next() (recordbatch.Batch, error) {
 	return b, err
 }
 
-func (t *downgradeTools) free(d *downgrades) {
+func (t *downConvertBuffers) free(d *downConverter) {
 	t.reader.Reset(nil)
-	if cap(t.batch) > oldAnswerBytesMax {
+	if cap(t.batch) > convertedResponseBytesMax {
 		t.batch = nil
 	}
 	d.tools.Put(t)
@@ -232,14 +232,14 @@ func (r *regionReader) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// reserve is one response's remaining share of the conversion memory.
-type reserve struct {
+// memoryReservation is one response's remaining share of the conversion memory.
+type memoryReservation struct {
 	bytes *semaphore.Weighted
 	left  int64
 }
 
 // region wraps b in a region. Its last release returns the memory to the budget.
-func (r *reserve) region(b []byte) disk.Region {
+func (r *memoryReservation) region(b []byte) disk.Region {
 	share := min(int64(len(b)), r.left)
 	r.left -= share
 	bytes := r.bytes
@@ -247,4 +247,4 @@ func (r *reserve) region(b []byte) disk.Region {
 	return disk.Region{Handle: h, Bytes: int64(len(b)), Resident: true}
 }
 
-func (r *reserve) release() { r.bytes.Release(r.left) }
+func (r *memoryReservation) release() { r.bytes.Release(r.left) }

@@ -13,8 +13,8 @@ import (
 // replica answers them.
 const debuggingReplica = -2
 
-// consumerOr returns the requesting broker's id, or NoBroker for a consumer.
-func consumerOr(replica int32) cluster.BrokerID {
+// fetcherBrokerID returns the requesting broker's id, or NoBroker for a consumer.
+func fetcherBrokerID(replica int32) cluster.BrokerID {
 	return max(cluster.BrokerID(replica), cluster.NoBroker)
 }
 
@@ -27,10 +27,10 @@ func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
 	return codeClusterAuthorizationFailed
 }
 
-// redirects reports whether the leader sends the consumer to an in-sync replica in the
+// redirectToRack reports whether the leader sends the consumer to an in-sync replica in the
 // consumer's rack (KIP-392). It then drops the records that were read. A consumer that
 // Metadata already sends to its zone is not redirected as well.
-func (f *fetching) redirects(p *fetchPart) bool {
+func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||
 		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark || f.call.from.Steered && p.topic.Bucket() {
@@ -52,28 +52,28 @@ func (f *fetching) redirects(p *fetchPart) bool {
 }
 
 // preferredReplica returns the PreferredReadReplica of the fetch response.
-func (p *fetchPart) preferredReplica() cluster.BrokerID {
+func (p *fetchPartition) preferredReplica() cluster.BrokerID {
 	if p.redirect == nil {
 		return cluster.NoBroker
 	}
 	return p.redirect.ID
 }
 
-// doubt flags a partition whose fetch offset is past the end of this log, or diverges from it. A newer
+// markOutOfRange flags a partition whose fetch offset is past the end of this log, or diverges from it. A newer
 // leader may have written that offset, and the error would make the consumer reset its position.
-func (f *fetching) doubt(p *fetchPart) {
+func (f *fetchState) markOutOfRange(p *fetchPartition) {
 	if f.h.cfg.Leadership != nil && len(p.image.Replicas) > 1 && p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) {
-		p.doubtful, f.doubtful = true, true
+		p.needsConfirmation, f.needsConfirmation = true, true
 	}
 }
 
-// confirmRange keeps out-of-range and divergence results only if the controller confirms
+// confirmOutOfRange keeps out-of-range and divergence results only if the controller confirms
 // that the partition has had no other leader.
-func (f *fetching) confirmRange(ctx context.Context) {
+func (f *fetchState) confirmOutOfRange(ctx context.Context) {
 	confirmed, img := f.h.cfg.Leadership.Confirm(ctx), f.h.cfg.Cluster.Image()
 	for i := range f.parts {
 		p := &f.parts[i]
-		if !p.doubtful {
+		if !p.needsConfirmation {
 			continue
 		}
 		topic, code := topicFor(img, f.req.Version >= 13, p.key.Name, p.key.ID)

@@ -12,62 +12,62 @@ import (
 
 // write encodes the response, which is made here and not by kmsg because its
 // records are file regions. It takes over every region (A1).
-func (f *fetching) write(out *wire.Out) {
+func (f *fetchState) write(out *wire.Out) {
 	e := fetchEncoder{f: f, out: out, version: f.req.Version, flexible: f.req.Version >= 12}
-	throttled := !f.call.Quota.Fetch(f.bytes)
+	throttled := !f.call.Quota.ChargeFetch(f.bytes)
 	if throttled {
-		f.release()
+		f.releaseRegions()
 		f.parts = nil
 	}
 	out.Begin(f.call.CorrelationID, e.flexible)
 	if e.version >= 1 {
 		e.int32(f.call.Quota.ThrottleMillis())
 	}
-	id := f.answerSession(throttled)
+	id := f.updateSession(throttled)
 	if e.version >= 7 {
 		e.int16(f.code)
 		e.int32(id)
 	}
 	if f.code != codeNone {
 		f.h.cfg.Errors.add(wire.KeyFetch, f.code)
-		f.release()
+		f.releaseRegions()
 		f.parts = nil
 	}
 	e.arrayLen(topicCount(f.parts))
 	for parts := f.parts; len(parts) > 0; {
-		var topic []fetchPart
-		topic, parts = ofOneTopic(parts)
+		var topic []fetchPartition
+		topic, parts = cutNextTopic(parts)
 		e.topic(topic)
 	}
-	e.leaders()
+	e.leaderEndpoints()
 	out.End()
 }
 
-// ofOneTopic splits off the next run of included partitions that share a topic.
+// cutNextTopic splits off the next run of included partitions that share a topic.
 // The run is empty at the end.
-func ofOneTopic(parts []fetchPart) (topic, rest []fetchPart) {
-	for len(parts) > 0 && parts[0].left {
+func cutNextTopic(parts []fetchPartition) (topic, rest []fetchPartition) {
+	for len(parts) > 0 && parts[0].omitted {
 		parts = parts[1:]
 	}
 	end := 0
-	for end < len(parts) && !parts[end].left && parts[end].key.ID == parts[0].key.ID && parts[end].key.Name == parts[0].key.Name {
+	for end < len(parts) && !parts[end].omitted && parts[end].key.ID == parts[0].key.ID && parts[end].key.Name == parts[0].key.Name {
 		end++
 	}
 	return parts[:end], parts[end:]
 }
 
-func topicCount(parts []fetchPart) int {
+func topicCount(parts []fetchPartition) int {
 	n := 0
 	for len(parts) > 0 {
-		var topic []fetchPart
-		if topic, parts = ofOneTopic(parts); len(topic) > 0 {
+		var topic []fetchPartition
+		if topic, parts = cutNextTopic(parts); len(topic) > 0 {
 			n++
 		}
 	}
 	return n
 }
 
-func (e *fetchEncoder) topic(parts []fetchPart) {
+func (e *fetchEncoder) topic(parts []fetchPartition) {
 	if len(parts) == 0 {
 		return
 	}
@@ -80,21 +80,21 @@ func (e *fetchEncoder) topic(parts []fetchPart) {
 	for i := range parts {
 		e.part(parts[i].key.Partition, &parts[i])
 	}
-	e.noTags()
+	e.emptyTags()
 }
 
 type fetchEncoder struct {
-	f        *fetching
-	out      *wire.Out
-	version  int16
-	flexible bool
-	others   []cluster.BrokerID // leaders that the response names
+	f         *fetchState
+	out       *wire.Out
+	version   int16
+	flexible  bool
+	leaderIDs []cluster.BrokerID // leaders that the response names
 }
 
-func (e *fetchEncoder) part(index int32, p *fetchPart) {
-	if p.code == codeNone && p.known {
+func (e *fetchEncoder) part(index int32, p *fetchPartition) {
+	if p.code == codeNone && p.hasOffsets {
 		mark := e.out.Mark()
-		if e.found(index, p) {
+		if e.partitionData(index, p) {
 			return
 		}
 		e.out.Rollback(mark)
@@ -114,7 +114,7 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 	if e.version >= 5 {
 		e.int64(-1)
 	}
-	e.aborted(nil, false)
+	e.abortedTxns(nil, false)
 	if e.version >= 11 {
 		e.int32(int32(cluster.NoBroker)) // preferred read replica
 	}
@@ -122,8 +122,8 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 	e.leaderTag(p)
 }
 
-// found encodes a partition's data. It returns false if a region cannot be read.
-func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
+// partitionData encodes a partition's data. It returns false if a region cannot be read.
+func (e *fetchEncoder) partitionData(index int32, p *fetchPartition) bool {
 	r := &p.result
 	e.int32(index)
 	e.int16(codeNone)
@@ -134,7 +134,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	if e.version >= 5 {
 		e.int64(int64(r.LogStartOffset))
 	}
-	e.aborted(r.Aborted, p.read.ReadCommitted)
+	e.abortedTxns(r.Aborted, p.read.ReadCommitted)
 	if e.version >= 11 {
 		e.int32(int32(p.preferredReplica()))
 	}
@@ -143,7 +143,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 		size += int(region.Bytes)
 	}
 	e.bytesLen(size)
-	if hosted, ok := p.partition.(Hosted); ok && size > 0 {
+	if hosted, ok := p.partition.(HostedPartition); ok && size > 0 {
 		hosted.Traffic().Out.Add(int64(size))
 		e.f.meter.Count(traffic.Consume, p.topic.ID, size)
 	}
@@ -154,7 +154,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	for len(r.Regions) > 0 {
 		region := r.Regions[0]
 		r.Regions = r.Regions[1:]
-		if err := e.out.Place(region, tier); err != nil {
+		if err := e.out.AddRegion(region, tier); err != nil {
 			e.f.h.cfg.Logger.Error("fetch failed", "error", err)
 			r.Release()
 			return false
@@ -164,7 +164,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 		return true
 	}
 	if r.Diverging == nil {
-		e.noTags()
+		e.emptyTags()
 		return true
 	}
 	e.uvarint(1) // one tag: number 0, 13 bytes
@@ -176,9 +176,9 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	return true
 }
 
-// aborted encodes the aborted transactions, or null for read_uncommitted and for
+// abortedTxns encodes the aborted transactions, or null for read_uncommitted and for
 // errors.
-func (e *fetchEncoder) aborted(txns []producerstate.AbortedTxn, committed bool) {
+func (e *fetchEncoder) abortedTxns(txns []producerstate.AbortedTxn, committed bool) {
 	if e.version < 4 {
 		return
 	}
@@ -194,12 +194,12 @@ func (e *fetchEncoder) aborted(txns []producerstate.AbortedTxn, committed bool) 
 	for _, t := range txns {
 		e.int64(int64(t.ProducerID))
 		e.int64(int64(t.First))
-		e.noTags()
+		e.emptyTags()
 	}
 }
 
 // leaderTag encodes the current leader for a client that asked the wrong broker.
-func (e *fetchEncoder) leaderTag(p *fetchPart) {
+func (e *fetchEncoder) leaderTag(p *fetchPartition) {
 	if !e.flexible {
 		return
 	}
@@ -219,21 +219,21 @@ func (e *fetchEncoder) leaderTag(p *fetchPart) {
 	e.int32(int32(leader))
 	e.int32(int32(epoch))
 	e.uvarint(0)
-	for _, id := range e.others {
+	for _, id := range e.leaderIDs {
 		if id == leader {
 			return
 		}
 	}
-	e.others = append(e.others, leader)
+	e.leaderIDs = append(e.leaderIDs, leader)
 }
 
-// leaders ends the response with the endpoints of the leaders named in it.
-func (e *fetchEncoder) leaders() {
+// leaderEndpoints ends the response with the endpoints of the leaders named in it.
+func (e *fetchEncoder) leaderEndpoints() {
 	if !e.flexible {
 		return
 	}
 	var found []endpoint
-	for _, id := range e.others {
+	for _, id := range e.leaderIDs {
 		if b, ok := endpointOf(e.f.img, id, e.f.call.Listener); ok {
 			found = append(found, b)
 		}
@@ -258,7 +258,7 @@ func (e *fetchEncoder) endpoints(brokers []endpoint) {
 		e.string(b.host)
 		e.int32(b.port)
 		e.nullableString(b.rack)
-		e.noTags()
+		e.emptyTags()
 	}
 }
 
@@ -286,7 +286,7 @@ func (e *fetchEncoder) uvarint(v int) {
 	e.out.Buf = binary.AppendUvarint(e.out.Buf, uint64(v))
 }
 
-func (e *fetchEncoder) noTags() {
+func (e *fetchEncoder) emptyTags() {
 	if e.flexible {
 		e.uvarint(0)
 	}

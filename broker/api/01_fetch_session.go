@@ -10,31 +10,31 @@ import (
 
 // fetchSession is the session of one fetch (KIP-227).
 type fetchSession struct {
-	head        fetchsession.Head
-	turn        fetchsession.Turn
+	header      fetchsession.Header
+	handle      fetchsession.Handle
 	incremental bool // this fetch continues an existing session
 }
 
 // openSession applies an incremental request's changes to its session. It returns
 // the request's top-level error code.
-func (f *fetching) openSession() int16 {
+func (f *fetchState) openSession() int16 {
 	req, s := &f.req, &f.session
-	s.head = fetchsession.Head{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13, Principal: f.call.Principal}
-	var asks []fetchsession.Ask
+	s.header = fetchsession.Header{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13, Principal: f.call.Principal}
+	var asks []fetchsession.PartitionRequest
 	var forget []fetchsession.Key
-	if !s.head.IsFull() {
-		if n := requested(req); n > 0 {
-			asks = make([]fetchsession.Ask, 0, n)
+	if !s.header.IsFull() {
+		if n := requestedPartitionCount(req); n > 0 {
+			asks = make([]fetchsession.PartitionRequest, 0, n)
 		}
 		for i := range req.Topics {
 			for j := range req.Topics[i].Partitions {
-				asks = append(asks, f.ask(&req.Topics[i], &req.Topics[i].Partitions[j]))
+				asks = append(asks, f.partitionRequest(&req.Topics[i], &req.Topics[i].Partitions[j]))
 			}
 		}
 		for i := range req.ForgottenTopics {
 			t := &req.ForgottenTopics[i]
 			for _, p := range t.Partitions {
-				if s.head.ByID {
+				if s.header.ByID {
 					forget = append(forget, fetchsession.Key{ID: cluster.TopicID(t.TopicID), Partition: p})
 				} else {
 					forget = append(forget, fetchsession.Key{Name: t.Topic, Partition: p})
@@ -43,17 +43,17 @@ func (f *fetching) openSession() int16 {
 		}
 	}
 	var err error
-	s.turn, s.incremental, err = f.h.fetches.Begin(time.Now(), s.head, asks, forget)
+	s.handle, s.incremental, err = f.h.fetches.Begin(time.Now(), s.header, asks, forget)
 	return codeOf(err)
 }
 
-// addCached adds a partition from the session. A deleted topic is reported as
+// addSessionPartition adds a partition from the session. A deleted topic is reported as
 // unknown. A recreated one gets INCONSISTENT_TOPIC_ID, so the client refreshes
 // its metadata.
-func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
+func (f *fetchState) addSessionPartition(p *fetchsession.CachedPartition, replica cluster.BrokerID) {
 	var topic *image.Topic
 	var code int16
-	if !f.session.head.ByID {
+	if !f.session.header.ByID {
 		topic, code = f.topic(false, p.Name, p.ID)
 	} else if topic, code = f.topic(true, "", p.ID); code == codeNone {
 		p.Topic = topic.Name
@@ -62,49 +62,49 @@ func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
 			code = codeInconsistentTopicID
 		}
 	}
-	f.add(&p.Ask, replica, topic, code)
+	f.addPartition(&p.PartitionRequest, replica, topic, code)
 	f.parts[len(f.parts)-1].cached = p
 }
 
-// answerSession marks unchanged partitions for omission, or creates a session if
+// updateSession marks unchanged partitions for omission, or creates a session if
 // the client asked for one. It returns the session id. A throttled fetch creates none.
-func (f *fetching) answerSession(throttled bool) int32 {
+func (f *fetchState) updateSession(throttled bool) int32 {
 	s := &f.session
 	switch {
 	case f.code != codeNone:
 	case s.incremental:
-		f.code = codeOf(s.turn.Answer(func(say func(*fetchsession.Part, fetchsession.Answer) bool) {
+		f.code = codeOf(s.handle.RecordResults(func(say func(*fetchsession.CachedPartition, fetchsession.PartitionResult) bool) {
 			for i := range f.parts {
 				p := &f.parts[i]
-				p.left = !say(p.cached, p.answer())
+				p.omitted = !say(p.cached, p.sessionResult())
 			}
 		}))
-		return s.turn.ID()
-	case f.req.Version >= 7 && s.head.Epoch == fetchsession.Initial && !throttled:
-		return f.h.fetches.Create(time.Now(), s.head, len(f.parts), f.fillSession)
+		return s.handle.ID()
+	case f.req.Version >= 7 && s.header.Epoch == fetchsession.InitialEpoch && !throttled:
+		return f.h.fetches.Create(time.Now(), s.header, len(f.parts), f.fillSession)
 	}
 	return fetchsession.NoSession
 }
 
-func (f *fetching) fillSession(add func(fetchsession.Ask, string, fetchsession.Answer)) {
+func (f *fetchState) fillSession(add func(fetchsession.PartitionRequest, string, fetchsession.PartitionResult)) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		topic := ""
 		if t, ok := f.img.TopicByID(p.key.ID); ok {
 			topic = t.Name
 		}
-		add(fetchsession.Ask{
+		add(fetchsession.PartitionRequest{
 			Key: p.key, Offset: p.read.Offset, MaxBytes: int32(p.maxBytes),
 			CurrentLeaderEpoch: p.read.CurrentLeaderEpoch, LastFetchedEpoch: p.read.LastFetchedEpoch,
-		}, topic, p.answer())
+		}, topic, p.sessionResult())
 	}
 }
 
-// answer returns the partition's response fields that the fetch session tracks.
-func (p *fetchPart) answer() fetchsession.Answer {
+// sessionResult returns the partition's response fields that the fetch session tracks.
+func (p *fetchPartition) sessionResult() fetchsession.PartitionResult {
 	r := &p.result
-	return fetchsession.Answer{
+	return fetchsession.PartitionResult{
 		HighWatermark: r.HighWatermark, LastStableOffset: r.LastStableOffset, LogStartOffset: r.LogStartOffset,
-		Data: r.Bytes > 0 || p.redirect != nil, Failed: p.code != codeNone || !p.known, Diverging: r.Diverging != nil,
+		Data: r.Bytes > 0 || p.redirect != nil, Failed: p.code != codeNone || !p.hasOffsets, Diverging: r.Diverging != nil,
 	}
 }

@@ -18,83 +18,83 @@ import (
 // A consumer that sends a leader epoch needs no help: the epoch rises with each change of
 // the advertised leader. A consumer that comes back, or was never sent to this broker, is
 // served. Its Metadata requests may show another zone, so a refusal could repeat for ever.
-func steerFetch(f *fetching, p *fetchPart) {
-	if p.topic.Bucket() && f.h.standsIn(p.topic, p.key.Partition) {
+func steerFetch(f *fetchState, p *fetchPartition) {
+	if p.topic.Bucket() && f.h.answersForLeader(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
 	}
-	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.unnamed(&f.call, f.img, p.topic, p.key.Partition) {
+	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.noLongerAdvertised(&f.call, f.img, p.topic, p.key.Partition) {
 		p.code = codeNotLeaderOrFollower
 	}
 }
 
-// unnamed reports, once, that Metadata has stopped giving this client this broker as the
+// noLongerAdvertised reports, once, that Metadata has stopped giving this client this broker as the
 // leader of a partition that it has fetched.
-func (h *Handler) unnamed(c *call, img *image.Image, t *image.Topic, index int32) bool {
+func (h *Handler) noLongerAdvertised(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
 		return false
 	}
 	memo, tp := &c.zone, cluster.TopicPartition{Topic: t.ID, Partition: index}
-	_, was := memo.named[tp]
-	switch is := h.namedLeader(*c, img, t, index) == cluster.BrokerID(h.cfg.Broker.NodeID); {
+	_, was := memo.advertised[tp]
+	switch is := h.advertisedLeader(*c, img, t, index) == cluster.BrokerID(h.cfg.Broker.NodeID); {
 	case was && !is:
-		delete(memo.named, tp)
+		delete(memo.advertised, tp)
 		return true
 	case is && !was:
-		if memo.named == nil || len(memo.named) >= 2*img.PartitionCount() { // by now most entries belong to deleted topics
-			memo.named = map[cluster.TopicPartition]struct{}{}
+		if memo.advertised == nil || len(memo.advertised) >= 2*img.PartitionCount() { // by now most entries belong to deleted topics
+			memo.advertised = map[cluster.TopicPartition]struct{}{}
 		}
-		memo.named[tp] = struct{}{}
+		memo.advertised[tp] = struct{}{}
 	}
 	return false
 }
 
 // readPart reads a partition from the local log. A follower that answers for the leader cannot validate an offset that
 // its log lacks. It returns no records, and leaves the check to checkPositionsWithLeaders.
-func readPart(f *fetching, p *fetchPart) (partition.ReadResult, error) {
+func readPart(f *fetchState, p *fetchPartition) (partition.ReadResult, error) {
 	res, err := p.partition.Read(p.read)
 	if p.read.PastEnd && (errors.Is(err, partition.ErrPastEnd) || res.Diverging != nil) {
 		res.Diverging, err = nil, nil
-		if p.position == held {
-			p.position, f.lacking = lacked, true
+		if p.position == positionInLog {
+			p.position, f.needsLeaderCheck = positionMissing, true
 		}
 	}
 	return res, err
 }
 
-// position says what a follower knows about a consumer's position.
-type position uint8
+// positionCheck says what a follower knows about a consumer's position.
+type positionCheck uint8
 
 const (
-	held   position = iota // the follower's log has the fetch offset
-	lacked                 // the follower lacks the fetch offset, so the leader must be asked
-	judged                 // the leader has been asked during this fetch
+	positionInLog   positionCheck = iota // the follower's log has the fetch offset
+	positionMissing                      // the follower lacks the fetch offset, so the leader must be asked
+	positionChecked                      // the leader has been asked during this fetch
 )
 
-// askRange asks the leaders about the fetch offsets that this follower lacks. A partition
+// checkPositionsWithLeaders asks the leaders about the fetch offsets that this follower lacks. A partition
 // with a valid offset goes on waiting for the follower to catch up. The others get the
 // answer that the leader would give, which confirmOutOfRange must then check.
-func askRange(ctx context.Context, f *fetching) {
-	var asks epochErrands
+func checkPositionsWithLeaders(ctx context.Context, f *fetchState) {
+	var asks forwardedEpochRequests
 	ends := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(f.parts))
 	for i := range f.parts {
-		if p := &f.parts[i]; p.position == lacked {
+		if p := &f.parts[i]; p.position == positionMissing {
 			epoch := p.read.LastFetchedEpoch
 			if epoch < 0 {
 				epoch = p.image.LeaderEpoch // the current epoch ends at the leader's log end
 			}
-			forwardEpoch(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			addForwardedEpoch(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),
 			})
 		}
 	}
-	f.h.askEpochEnds(ctx, asks)
-	f.lacking = false
+	f.h.forwardEpochRequests(ctx, asks)
+	f.needsLeaderCheck = false
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.position != lacked {
+		if p.position != positionMissing {
 			continue
 		}
-		p.position = judged
+		p.position = positionChecked
 		epoch, end := cluster.LeaderEpoch(ends[i].LeaderEpoch), cluster.Offset(ends[i].EndOffset)
 		switch {
 		case ends[i].ErrorCode != codeNone:
@@ -108,7 +108,7 @@ func askRange(ctx context.Context, f *fetching) {
 			p.code, f.failed = codeOffsetOutOfRange, true
 		}
 		if f.h.cfg.Leadership != nil {
-			p.doubtful, f.doubtful = true, true
+			p.needsConfirmation, f.needsConfirmation = true, true
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// lookupsAtOnce bounds one request's parallel lookups by timestamp, since each may read an
+// concurrentLookupsMax bounds one request's parallel lookups by timestamp, since each may read an
 // index from the remote tier.
-const lookupsAtOnce = 8
+const concurrentLookupsMax = 8
 
 // listOffsets looks up offsets by time or by a special timestamp.
 //
@@ -27,15 +27,15 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 		wait = 0 // this version has no timeout field; ignore the decoder's default
 	}
 	img := h.cfg.Cluster.Image()
-	ctx, cancel := timeoutOr(ctx, wait, h.layers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
+	ctx, cancel := timeoutOr(ctx, wait, h.configLayers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
 	defer cancel()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var (
 		lookups sync.WaitGroup
-		slots   = make(chan struct{}, lookupsAtOnce)
-		leaders offsetErrands
+		slots   = make(chan struct{}, concurrentLookupsMax)
+		leaders forwardedOffsetRequests
 	)
-	twice := repeated(req.Topics)
+	twice := duplicatePartitions(req.Topics)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewListOffsetsResponseTopic()
@@ -45,12 +45,12 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions))
 		for j := range asked.Partitions {
 			a := &asked.Partitions[j]
-			at := listed{asked.Topic, a.Partition}
-			if twice[at] == answered {
+			at := partitionKey{asked.Topic, a.Partition}
+			if twice[at] == duplicateAnswered {
 				continue
 			}
 			if twice[at] > 0 {
-				twice[at] = answered
+				twice[at] = duplicateAnswered
 			}
 			t.Partitions = append(t.Partitions, noOffset(a.Partition, code))
 			p := &t.Partitions[len(t.Partitions)-1]
@@ -58,10 +58,10 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			case code == codeTopicAuthorizationFailed:
 			case twice[at] > 0:
 				p.ErrorCode = codeInvalidRequest
-			case !knowsTimestamp(req.Version, a.Timestamp):
+			case !versionSupportsTimestamp(req.Version, a.Timestamp):
 				p.ErrorCode = codeUnsupportedVersion
 			case code != codeNone:
-			case req.ReplicaID != debuggingReplica && h.forwards(c, topic, a.Partition):
+			case req.ReplicaID != debuggingReplica && h.shouldForward(c, topic, a.Partition):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, a.Partition, p)
 				to.ReplicaID, to.IsolationLevel, to.TimeoutMillis = req.ReplicaID, req.IsolationLevel, forwardedTimeout(ctx)
@@ -71,7 +71,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 				lookups.Add(1)
 				go func() {
 					defer func() { <-slots; lookups.Done() }()
-					defer c.Quota.Work().End()
+					defer c.Quota.MeasureWork().End()
 					h.listOffset(ctx, req, topic, a, p)
 				}()
 			default:
@@ -82,16 +82,16 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			resp.Topics = append(resp.Topics, t)
 		}
 	}
-	h.askOffsets(ctx, req.Version, leaders)
+	h.forwardListOffsets(ctx, req.Version, leaders)
 	lookups.Wait()
 	return resp
 }
 
-type offsetErrands = errands[kmsg.ListOffsetsRequest, kmsg.ListOffsetsResponseTopicPartition]
+type forwardedOffsetRequests = requestsByLeader[kmsg.ListOffsetsRequest, kmsg.ListOffsetsResponseTopicPartition]
 
-// askOffsets sends the collected lookups to their leaders. Only a lookup by timestamp gets a long
+// forwardListOffsets sends the collected lookups to their leaders. Only a lookup by timestamp gets a long
 // timeout, since it may read the remote tier.
-func (h *Handler) askOffsets(ctx context.Context, version int16, leaders offsetErrands) {
+func (h *Handler) forwardListOffsets(ctx context.Context, version int16, leaders forwardedOffsetRequests) {
 	if len(leaders) == 0 {
 		return
 	}
@@ -104,10 +104,10 @@ func (h *Handler) askOffsets(ctx context.Context, version int16, leaders offsetE
 	}
 	if !byTime {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, quickForwardMax)
+		ctx, cancel = context.WithTimeout(ctx, quickForwardTimeout)
 		defer cancel()
 	}
-	askLeaders(ctx, h, version, leaders, func(r *kmsg.ListOffsetsResponse) (all []kmsg.ListOffsetsResponseTopicPartition) {
+	forwardToLeaders(ctx, h, version, leaders, func(r *kmsg.ListOffsetsResponse) (all []kmsg.ListOffsetsResponseTopicPartition) {
 		for _, t := range r.Topics {
 			all = append(all, t.Partitions...)
 		}
@@ -129,14 +129,14 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 		return
 	}
 	// A replica's own refusal comes first, because it may be about the leader epoch.
-	deposed := req.ReplicaID == -1 && h.deposed(topic, asked.Partition)
+	deposed := req.ReplicaID == -1 && h.mayHaveLostLeadership(topic, asked.Partition)
 	if req.Version == 0 && !deposed {
 		h.offsetsBefore(req, asked, replica, p)
 		return
 	}
 	found, err := replica.ListOffset(ctx, partition.ListOffsetRequest{
 		Timestamp: asked.Timestamp, ReadCommitted: req.IsolationLevel == 1,
-		Replica: consumerOr(req.ReplicaID), CurrentLeaderEpoch: cluster.LeaderEpoch(asked.CurrentLeaderEpoch),
+		Replica: fetcherBrokerID(req.ReplicaID), CurrentLeaderEpoch: cluster.LeaderEpoch(asked.CurrentLeaderEpoch),
 		AnyReplica: req.ReplicaID == debuggingReplica,
 	})
 	if err != nil {
@@ -157,7 +157,7 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 
 // offsetsBefore answers one partition of ListOffsets version 0.
 func (h *Handler) offsetsBefore(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition, replica Partition, p *kmsg.ListOffsetsResponseTopicPartition) {
-	found, err := replica.OffsetsBefore(asked.Timestamp, int(max(asked.MaxNumOffsets, 0)), consumerOr(req.ReplicaID))
+	found, err := replica.OffsetsBefore(asked.Timestamp, int(max(asked.MaxNumOffsets, 0)), fetcherBrokerID(req.ReplicaID))
 	if p.ErrorCode = codeOf(err); p.ErrorCode == codeOffsetNotAvailable {
 		p.ErrorCode = codeLeaderNotAvailable
 	}
@@ -166,8 +166,8 @@ func (h *Handler) offsetsBefore(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOf
 	}
 }
 
-// knowsTimestamp reports whether a version has this special timestamp.
-func knowsTimestamp(version int16, timestamp int64) bool {
+// versionSupportsTimestamp reports whether a version has this special timestamp.
+func versionSupportsTimestamp(version int16, timestamp int64) bool {
 	switch {
 	case timestamp >= partition.EarliestTimestamp:
 		return true
@@ -183,24 +183,24 @@ func knowsTimestamp(version int16, timestamp int64) bool {
 	return false
 }
 
-// listed identifies a partition in a ListOffsets request.
-type listed struct {
+// partitionKey identifies a partition in a ListOffsets request.
+type partitionKey struct {
 	topic     string
 	partition int32
 }
 
-// answered marks a duplicate partition that is already in the response.
-const answered = 2
+// duplicateAnswered marks a duplicate partition that is already in the response.
+const duplicateAnswered = 2
 
-// repeated has the partitions that are asked for more than once.
-func repeated(topics []kmsg.ListOffsetsRequestTopic) map[listed]int {
+// duplicatePartitions has the partitions that are asked for more than once.
+func duplicatePartitions(topics []kmsg.ListOffsetsRequestTopic) map[partitionKey]int {
 	if len(topics) == 1 && len(topics[0].Partitions) < 2 {
 		return nil
 	}
-	once, twice := map[listed]bool{}, map[listed]int{}
+	once, twice := map[partitionKey]bool{}, map[partitionKey]int{}
 	for i := range topics {
 		for j := range topics[i].Partitions {
-			at := listed{topics[i].Topic, topics[i].Partitions[j].Partition}
+			at := partitionKey{topics[i].Topic, topics[i].Partitions[j].Partition}
 			if once[at] {
 				twice[at] = 1
 			}

@@ -17,10 +17,10 @@ import (
 // The authorized operations without ACLs, as bit sets of Kafka's AclOperation.
 // operationsNotRequested is sent if the client did not ask for them.
 const (
-	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
-	groupOperations   int32 = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
-	notAsked          int32 = -1 << 31
+	clusterOperations      int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
+	topicOperations        int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
+	groupOperations        int32 = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
+	operationsNotRequested int32 = -1 << 31
 )
 
 // metadata lists brokers and topics.
@@ -42,28 +42,28 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 		resp.ClusterID = &id
 	}
 	resp.ControllerID = h.controllerFor(img, c.Listener)
-	resp.AuthorizedOperations = notAsked
+	resp.AuthorizedOperations = operationsNotRequested
 	if req.IncludeClusterAuthorizedOperations && req.Version <= 10 {
-		resp.AuthorizedOperations = h.operationsOnCluster(c)
+		resp.AuthorizedOperations = h.authorizedClusterOperations(c)
 	}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
-			if h.rights(c).Shows(access.Describe, access.Topic, t.Name) {
+			if h.rights(c).MayList(access.Describe, access.Topic, t.Name) {
 				resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			}
 		}
 		return resp
 	}
-	if req.Version < 12 && byID(req) {
-		return refuseIDs(req)
+	if req.Version < 12 && usesTopicIDs(req) {
+		return refuseTopicIDs(req)
 	}
-	h.describeAsked(img, c, req, resp)
+	h.describeRequestedTopics(img, c, req, resp)
 	return resp
 }
 
-// byID reports whether the request names topics by id.
-func byID(req *kmsg.MetadataRequest) bool {
+// usesTopicIDs reports whether the request names topics by id.
+func usesTopicIDs(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		if req.Topics[i].Topic == nil || req.Topics[i].TopicID != [16]byte{} {
 			return true
@@ -72,10 +72,10 @@ func byID(req *kmsg.MetadataRequest) bool {
 	return false
 }
 
-// refuseIDs refuses topic ids in Metadata 10 and 11, which have the field but may not use it.
-func refuseIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+// refuseTopicIDs refuses topic ids in Metadata 10 and 11, which have the field but may not use it.
+func refuseTopicIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.AuthorizedOperations = notAsked
+	resp.AuthorizedOperations = operationsNotRequested
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		name := asked.Topic
@@ -87,11 +87,11 @@ func refuseIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// describeAsked describes each requested topic once, in order, and auto-creates missing
+// describeRequestedTopics describes each requested topic once, in order, and auto-creates missing
 // ones if allowed. If the request has topic ids, names are ignored.
-func (h *Handler) describeAsked(img *image.Image, c call, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	seen := make(map[string]struct{}, len(req.Topics))
-	ids := byID(req)
+	ids := usesTopicIDs(req)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		key := string(asked.TopicID[:])
@@ -117,50 +117,50 @@ func (h *Handler) describeAsked(img *image.Image, c call, req *kmsg.MetadataRequ
 			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, code))
 			continue
 		}
-		if h.creating(*asked.Topic) {
-			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, h.beingCreated()))
+		if h.isAutoCreating(*asked.Topic) {
+			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, h.creationPendingCode()))
 			continue
 		}
 		if code == codeNone {
 			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			continue
 		}
-		m := missingTopic(asked.Topic, [16]byte{}, h.missing(c, *asked.Topic, req))
-		m.IsInternal = cluster.InternalTopic(*asked.Topic)
+		m := missingTopic(asked.Topic, [16]byte{}, h.handleMissingTopic(c, *asked.Topic, req))
+		m.IsInternal = cluster.IsInternalTopic(*asked.Topic)
 		if req.IncludeTopicAuthorizedOperations && m.ErrorCode != codeTopicAuthorizationFailed {
-			m.AuthorizedOperations = h.operations(c, topicOperations, access.Topic, *asked.Topic)
+			m.AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, *asked.Topic)
 		}
 		resp.Topics = append(resp.Topics, m)
 	}
 }
 
-// missing returns the error code for an unknown topic, and starts to auto-create it if
+// handleMissingTopic returns the error code for an unknown topic, and starts to auto-create it if
 // allowed. The client then retries. Internal topics are left to their coordinators, which
 // use other settings.
-func (h *Handler) missing(c call, name string, req *kmsg.MetadataRequest) int16 {
+func (h *Handler) handleMissingTopic(c call, name string, req *kmsg.MetadataRequest) int16 {
 	create := h.cfg.Broker.AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation)
-	if create && !h.mayEither(c, access.Create, access.Create, name) {
+	if create && !h.allowedOnClusterOrTopic(c, access.Create, access.Create, name) {
 		return codeTopicAuthorizationFailed
 	}
-	if invalidTopicName(name) != "" {
+	if topicNameProblem(name) != "" {
 		return codeInvalidTopic
 	}
-	if create && !cluster.InternalTopic(name) {
-		if !h.creating(name) {
-			if !c.Quota.Mutate(h.partitionsCreated(false)(request.NewTopic{Name: name, Partitions: -1}), true) {
-				return h.beingCreated() // the client retries after its throttle time
+	if create && !cluster.IsInternalTopic(name) {
+		if !h.isAutoCreating(name) {
+			if !c.Quota.ChargeMutation(h.partitionsCreated(false)(request.NewTopic{Name: name, Partitions: -1}), true) {
+				return h.creationPendingCode() // the client retries after its throttle time
 			}
 			h.auditCreation(c, name)
 		}
 		h.autoCreate(name)
-		return h.beingCreated()
+		return h.creationPendingCode()
 	}
 	return codeUnknownTopicOrPartition
 }
 
-// beingCreated is the code for a topic whose creation has started. Old brokers
+// creationPendingCode is the code for a topic whose creation has started. Old brokers
 // answered LEADER_NOT_AVAILABLE, and their clients give up on Kafka 4's answer.
-func (h *Handler) beingCreated() int16 {
+func (h *Handler) creationPendingCode() int16 {
 	if h.cfg.Broker.LegacyClients {
 		return codeLeaderNotAvailable
 	}
@@ -169,23 +169,23 @@ func (h *Handler) beingCreated() int16 {
 
 func missingTopic(name *string, id [16]byte, code int16) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
-	m.Topic, m.TopicID, m.ErrorCode, m.AuthorizedOperations = name, id, code, notAsked
+	m.Topic, m.TopicID, m.ErrorCode, m.AuthorizedOperations = name, id, code, operationsNotRequested
 	return m
 }
 
 func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
 	m.Topic, m.TopicID, m.IsInternal = &t.Name, t.ID, t.Internal
-	m.AuthorizedOperations = notAsked
+	m.AuthorizedOperations = operationsNotRequested
 	if req.IncludeTopicAuthorizedOperations {
-		m.AuthorizedOperations = h.operations(c, topicOperations, access.Topic, t.Name)
+		m.AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, t.Name)
 	}
 	m.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
-		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p, h.namedLeader(c, img, t, int32(i)))
-		q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
+		q.Leader, q.ErrorCode = h.leaderForConn(c.Conn, img, p, h.advertisedLeader(c, img, t, int32(i)))
+		q.Replicas, q.ISR, q.OfflineReplicas = int32IDs(p.Replicas), int32IDs(p.ISR), offlineReplicas(img, p)
 	}
 	return m
 }
@@ -205,8 +205,8 @@ func leaderFor(img *image.Image, leader cluster.BrokerID, listener string) (int3
 	return int32(leader), codeNone
 }
 
-// offline lists the replicas on brokers or directories that are offline.
-func offline(img *image.Image, p *image.Partition) []int32 {
+// offlineReplicas lists the replicas on brokers or directories that are offline.
+func offlineReplicas(img *image.Image, p *image.Partition) []int32 {
 	var out []int32
 	for _, id := range p.Replicas {
 		b, ok := img.Broker(id)
@@ -218,24 +218,24 @@ func offline(img *image.Image, p *image.Partition) []int32 {
 	return out
 }
 
-// creations tracks the topics that are being auto-created.
-type creations struct {
+// autoCreations tracks the topics that are being auto-created.
+type autoCreations struct {
 	mu      sync.Mutex
 	names   map[string]chan struct{} // closed when the attempt ends
 	refused ratelimit.Log            // limits the log lines about failed creations
 }
 
-// refusalEvery is how often a topic's failed auto-creation is logged. Clients retry five
+// refusalLogInterval is how often a topic's failed auto-creation is logged. Clients retry five
 // times a second for as long as they run.
-const refusalEvery = time.Minute
+const refusalLogInterval = time.Minute
 
 // autoCreate starts to create a topic with the defaults.
 func (h *Handler) autoCreate(name string) {
-	h.createSoon(request.NewTopic{Name: name, Partitions: -1, Replication: -1})
+	h.createTopicAsync(request.NewTopic{Name: name, Partitions: -1, Replication: -1})
 }
 
-// createSoon creates a topic in the background, unless its creation is already running.
-func (h *Handler) createSoon(topic request.NewTopic) {
+// createTopicAsync creates a topic in the background, unless its creation is already running.
+func (h *Handler) createTopicAsync(topic request.NewTopic) {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()
 	if _, under := h.create.names[topic.Name]; under || h.ctx.Err() != nil {
@@ -247,20 +247,20 @@ func (h *Handler) createSoon(topic request.NewTopic) {
 	}
 	h.create.names[topic.Name] = make(chan struct{})
 	h.wg.Add(1)
-	go h.createNow(topic)
+	go h.createTopicSync(topic)
 }
 
-// creating reports whether a topic is being created automatically. Metadata names
+// isAutoCreating reports whether a topic is being created automatically. Metadata names
 // no leader until its partitions accept writes, because a client without retries
 // would lose its first record.
-func (h *Handler) creating(name string) bool {
+func (h *Handler) isAutoCreating(name string) bool {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()
 	_, under := h.create.names[name]
 	return under
 }
 
-func (h *Handler) createNow(topic request.NewTopic) {
+func (h *Handler) createTopicSync(topic request.NewTopic) {
 	name := topic.Name
 	defer h.wg.Done()
 	defer func() {
@@ -271,20 +271,20 @@ func (h *Handler) createNow(topic request.NewTopic) {
 	}()
 	ctx, cancel := h.withTimeout(h.ctx, 0)
 	defer cancel()
-	res, err := submit[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
+	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
 	if err == nil && len(res.Topics) == 1 {
 		err = res.Topics[0].Err
 	}
 	switch code := codeOf(err); {
 	case code == codeNone:
 		h.cfg.Logger.Info("topic created because a client asked for it", "topic", name)
-	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.refused.Allow(name, refusalEvery):
+	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.refused.Allow(name, refusalLogInterval):
 		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute", "topic", name, "error", err)
 	}
 }
 
-// invalidTopicName says what is wrong with a topic's name, "" if nothing is.
-func invalidTopicName(name string) string {
+// topicNameProblem says what is wrong with a topic's name, "" if nothing is.
+func topicNameProblem(name string) string {
 	const longest = 249
 	switch {
 	case name == "":

@@ -12,8 +12,8 @@ import (
 // fenced broker for it, because the commands ask and place replicas on all listed ones.
 const CommandClientID = "strandline-cli"
 
-// fencings records when this node saw each broker become fenced.
-type fencings struct {
+// fenceTimes records when this node saw each broker become fenced.
+type fenceTimes struct {
 	mu sync.Mutex
 	// at is when each broker was fenced, or zero while it is unfenced. It lacks brokers never seen unfenced.
 	at map[cluster.BrokerID]time.Time

@@ -23,7 +23,7 @@ func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetComm
 	img := h.cfg.Cluster.Image()
 	byID := req.Version >= 10
 	resp := kmsg.NewPtrOffsetCommitResponse()
-	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation, NoMemberEpochs: req.Version < 9, Retention: -1}
+	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation, NoMemberEpochs: req.Version < 9, Retention: -1}
 	if req.Version < 1 {
 		commit.Generation = -1
 	}
@@ -62,7 +62,7 @@ func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetComm
 	for i, a := range asked {
 		switch {
 		case err != nil:
-			a.ErrorCode = h.commitCode(req, err)
+			a.ErrorCode = h.commitErrorCode(req, err)
 		case i < len(res.Partitions):
 			a.ErrorCode = codeOf(res.Partitions[i])
 		default:
@@ -79,7 +79,7 @@ const retentionMaxMs = 100 * 365 * 24 * 3600 * 1000
 func commitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition) group.CommitPartition {
 	c := group.CommitPartition{
 		Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: cluster.Offset(p.Offset),
-		LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), Metadata: textOf(p.Metadata),
+		LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), Metadata: stringOrEmpty(p.Metadata),
 	}
 	if c.LeaderEpoch < 0 {
 		c.LeaderEpoch = cluster.NoLeaderEpoch
@@ -87,27 +87,27 @@ func commitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartiti
 	return c
 }
 
-// commitCode maps the error of a whole commit to a code that the request's version knows.
-func (h *Handler) commitCode(req *kmsg.OffsetCommitRequest, err error) int16 {
+// commitErrorCode maps the error of a whole commit to a code that the request's version knows.
+func (h *Handler) commitErrorCode(req *kmsg.OffsetCommitRequest, err error) int16 {
 	if req.Version < 9 && errors.Is(err, group.ErrGroupIDNotFound) {
 		return codeIllegalGeneration
 	}
-	return h.groupCode(req.Key(), req.Group, err)
+	return h.groupErrorCode(req.Key(), req.Group, err)
 }
 
 func hasPartition(t *image.Topic, partition int32) bool {
 	return partition >= 0 && int(partition) < len(t.Partitions)
 }
 
-func textOf(s *string) string {
+func stringOrEmpty(s *string) string {
 	if s == nil {
 		return ""
 	}
 	return *s
 }
 
-// textOrNil returns nil for the empty string.
-func textOrNil(s string) *string {
+// stringOrNil returns nil for the empty string.
+func stringOrNil(s string) *string {
 	if s == "" {
 		return nil
 	}

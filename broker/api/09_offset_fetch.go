@@ -24,9 +24,9 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
 		type item = kmsg.OffsetFetchRequestGroup
-		req.Groups = merged(req.Groups, func(g item) string { return g.Group }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
+		req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.Group }, func(g *item, later item) { g.Topics = unionOfTopics(g.Topics, later.Topics) })
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, h.fetchGroup(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
+			resp.Groups = append(resp.Groups, h.fetchGroupOffsets(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
 		}
 		return resp
 	}
@@ -43,7 +43,7 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 	if req.Version < 2 && asked.Topics == nil {
 		asked.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 	}
-	g := h.fetchGroup(ctx, c, img, req.Version, &asked, req.RequireStable)
+	g := h.fetchGroupOffsets(ctx, c, img, req.Version, &asked, req.RequireStable)
 	resp.ErrorCode, resp.Topics = g.ErrorCode, []kmsg.OffsetFetchResponseTopic{}
 	if g.ErrorCode != codeNone && req.Version < 2 {
 		resp.ErrorCode, g.Topics = codeNone, failedTopics(asked.Topics, g.ErrorCode)
@@ -61,22 +61,22 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 	return resp
 }
 
-func (h *Handler) fetchGroup(
+func (h *Handler) fetchGroupOffsets(
 	ctx context.Context, c call, img *image.Image, version int16, asked *kmsg.OffsetFetchRequestGroup, stable bool,
 ) kmsg.OffsetFetchResponseGroup {
 	answer := kmsg.NewOffsetFetchResponseGroup()
 	answer.Group, answer.Topics = asked.Group, []kmsg.OffsetFetchResponseGroupTopic{}
-	if answer.ErrorCode = h.check(c, access.Describe, access.Group, asked.Group); answer.ErrorCode != codeNone {
+	if answer.ErrorCode = h.authorize(c, access.Describe, access.Group, asked.Group); answer.ErrorCode != codeNone {
 		return answer
 	}
 	req := group.OffsetFetchRequest{
-		MemberID: textOf(asked.MemberID), MemberEpoch: asked.MemberEpoch, RequireStable: stable, All: asked.Topics == nil,
+		MemberID: stringOrEmpty(asked.MemberID), MemberEpoch: asked.MemberEpoch, RequireStable: stable, All: asked.Topics == nil,
 	}
 	if version < 9 {
 		req.MemberEpoch = -1
 	}
 	type item = kmsg.OffsetFetchRequestGroupTopic
-	asked.Topics = merged(asked.Topics, func(t item) string { return t.Topic + string(t.TopicID[:]) },
+	asked.Topics = mergeDuplicates(asked.Topics, func(t item) string { return t.Topic + string(t.TopicID[:]) },
 		func(t *item, later item) { t.Partitions = append(t.Partitions, later.Partitions...) })
 	unknown := map[int]int16{} // error codes, by the topic's index in the request
 	for i := range asked.Topics {
@@ -98,21 +98,21 @@ func (h *Handler) fetchGroup(
 	res, err := h.cfg.Groups.FetchOffsets(ctx, asked.Group, req)
 	switch {
 	case err != nil:
-		answer.ErrorCode = h.groupCode(9, asked.Group, err)
-	case h.deposedAsCoordinator(img, asked.Group):
+		answer.ErrorCode = h.groupErrorCode(9, asked.Group, err)
+	case h.mayHaveLostGroup(img, asked.Group):
 		answer.ErrorCode = codeNotCoordinator
 	case req.All:
-		answer.Topics = slices.DeleteFunc(allTopics(img, version, res.Offsets), func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-			return !h.rights(c).Shows(access.Describe, access.Topic, t.Topic)
+		answer.Topics = slices.DeleteFunc(allTopicOffsets(img, version, res.Offsets), func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+			return !h.rights(c).MayList(access.Describe, access.Topic, t.Topic)
 		})
 	default:
-		answer.Topics = askedTopics(asked.Topics, unknown, res.Offsets)
+		answer.Topics = requestedTopicOffsets(asked.Topics, unknown, res.Offsets)
 	}
 	return answer
 }
 
-// askedTopics builds the OffsetFetch response's topics in request order.
-func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
+// requestedTopicOffsets builds the OffsetFetch response's topics in request order.
+func requestedTopicOffsets(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked))
 	for i := range asked {
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -122,9 +122,9 @@ func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int1
 		for _, partition := range asked[i].Partitions {
 			switch {
 			case bad:
-				t.Partitions = append(t.Partitions, nothingFetched(partition, code))
+				t.Partitions = append(t.Partitions, noCommittedOffset(partition, code))
 			case len(offsets) == 0: // unreachable: the coordinator returns an entry for each partition
-				t.Partitions = append(t.Partitions, nothingFetched(partition, codeUnknownServerError))
+				t.Partitions = append(t.Partitions, noCommittedOffset(partition, codeUnknownServerError))
 			default:
 				t.Partitions = append(t.Partitions, fetchedPartition(offsets[0]))
 				offsets = offsets[1:]
@@ -135,9 +135,9 @@ func askedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, unknown map[int]int1
 	return topics
 }
 
-// allTopics groups all of a group's offsets by topic. Version 10 cannot report topics
+// allTopicOffsets groups all of a group's offsets by topic. Version 10 cannot report topics
 // whose id is unknown.
-func allTopics(img *image.Image, version int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
+func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for rest := offsets; len(rest) > 0; {
 		name := rest[0].Topic
@@ -167,14 +167,14 @@ func failedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
 		t.Topic = asked[i].Topic
 		for _, partition := range asked[i].Partitions {
-			t.Partitions = append(t.Partitions, nothingFetched(partition, code))
+			t.Partitions = append(t.Partitions, noCommittedOffset(partition, code))
 		}
 		topics = append(topics, t)
 	}
 	return topics
 }
 
-func nothingFetched(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
+func noCommittedOffset(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: partition, Offset: int64(cluster.NoOffset), LeaderEpoch: int32(cluster.NoLeaderEpoch), Metadata: kmsg.StringPtr(""), ErrorCode: code,
 	}

@@ -42,23 +42,23 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 	if req.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
-	denials := each(keys, func(key string) int16 { return h.checkCoordinator(c, kind, key) })
+	denials := mapSlice(keys, func(key string) int16 { return h.authorizeCoordinatorKey(c, kind, key) })
 	var obstacle outcome
 	if kind == coordinatorTransaction && slices.Contains(denials, codeNone) {
-		if code, text := h.startTransactions(req.Version); code != codeNone {
-			obstacle = refused(code, text)
+		if code, text := h.ensureTransactionsLevel(req.Version); code != codeNone {
+			obstacle = errorOutcome(code, text)
 		} else {
 			h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicFor)
 		}
 	}
 	img := h.cfg.Cluster.Image()
 	for i, key := range keys {
-		e, o := nowhere, obstacle
+		e, o := noEndpoint, obstacle
 		if denials[i] != codeNone {
-			o = denied(denials[i])
+			o = deniedOutcome(denials[i])
 		} else if o.code == codeNone {
 			e, o.code = h.coordinatorOf(img, c, kind, key)
-			if o.text = coordinatorText(o.code); req.Version >= 4 && kind >= coordinatorGroup && kind <= coordinatorShare {
+			if o.text = coordinatorErrorMessage(o.code); req.Version >= 4 && kind >= coordinatorGroup && kind <= coordinatorShare {
 				o.text = kmsg.StringPtr("")
 			}
 		}
@@ -73,18 +73,18 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 	return resp
 }
 
-// checkCoordinator checks the ACLs for a group id or transactional id. Other key types are refused later.
-func (h *Handler) checkCoordinator(c call, kind int8, key string) int16 {
+// authorizeCoordinatorKey checks the ACLs for a group id or transactional id. Other key types are refused later.
+func (h *Handler) authorizeCoordinatorKey(c call, kind int8, key string) int16 {
 	switch kind {
 	case coordinatorGroup:
-		return h.check(c, access.Describe, access.Group, key)
+		return h.authorize(c, access.Describe, access.Group, key)
 	case coordinatorTransaction:
-		return h.check(c, access.Describe, access.TransactionalID, key)
+		return h.authorize(c, access.Describe, access.TransactionalID, key)
 	}
 	return codeNone
 }
 
-func coordinatorText(code int16) *string {
+func coordinatorErrorMessage(code int16) *string {
 	switch code {
 	case codeNone:
 		return kmsg.StringPtr("NONE")
@@ -94,8 +94,8 @@ func coordinatorText(code int16) *string {
 	return kmsg.StringPtr(coordinatorNotAvailableText)
 }
 
-// nowhere is the endpoint returned when there is no coordinator.
-var nowhere = endpoint{id: int32(cluster.NoBroker), port: -1}
+// noEndpoint is the endpoint returned when there is no coordinator.
+var noEndpoint = endpoint{id: int32(cluster.NoBroker), port: -1}
 
 // coordinatorOf finds the coordinator of one key.
 func (h *Handler) coordinatorOf(img *image.Image, c call, kind int8, key string) (endpoint, int16) {
@@ -105,23 +105,23 @@ func (h *Handler) coordinatorOf(img *image.Image, c call, kind int8, key string)
 	case coordinatorTransaction:
 		topic = txn.Topic
 	default:
-		return nowhere, codeInvalidRequest
+		return noEndpoint, codeInvalidRequest
 	}
 	t, ok := img.Topic(topic)
 	if !ok && kind == coordinatorGroup {
-		h.createSoon(groupsTopicFor(img, h.cfg.Broker))
+		h.createTopicAsync(groupsTopicFor(img, h.cfg.Broker))
 	}
-	if !ok || h.creating(topic) || len(t.Partitions) == 0 {
-		return nowhere, codeCoordinatorNotAvailable
+	if !ok || h.isAutoCreating(topic) || len(t.Partitions) == 0 {
+		return noEndpoint, codeCoordinatorNotAvailable
 	}
 	p := t.Partitions[cluster.CoordinatorPartition(key, int32(len(t.Partitions)))]
-	leader, code := h.leaderOn(c.Conn, img, p, p.Leader)
+	leader, code := h.leaderForConn(c.Conn, img, p, p.Leader)
 	if code != codeNone {
-		return nowhere, codeCoordinatorNotAvailable
+		return noEndpoint, codeCoordinatorNotAvailable
 	}
 	e, ok := endpointOf(img, cluster.BrokerID(leader), c.Listener)
 	if !ok {
-		return nowhere, codeCoordinatorNotAvailable
+		return noEndpoint, codeCoordinatorNotAvailable
 	}
 	return e, codeNone
 }

@@ -20,8 +20,8 @@ import (
 func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	client := c.client()
 	join := group.JoinRequest{
-		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), RequireMemberID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
-		NewMemberID: group.NewMemberID(client.ID, textOf(req.InstanceID), randomText()), Client: client, ProtocolType: req.ProtocolType,
+		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), RequireMemberID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
+		NewMemberID: group.NewMemberID(client.ID, stringOrEmpty(req.InstanceID), randomUUID()), Client: client, ProtocolType: req.ProtocolType,
 		SessionTimeout: milliseconds(req.SessionTimeoutMillis), RebalanceTimeout: milliseconds(req.RebalanceTimeoutMillis),
 	}
 	if req.Version < 1 {
@@ -34,15 +34,15 @@ func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequ
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.MemberID, resp.Generation = res.MemberID, -1
 	if err != nil {
-		resp.ErrorCode = h.groupCode(req.Key(), req.Group, err)
+		resp.ErrorCode = h.groupErrorCode(req.Key(), req.Group, err)
 		resp.Protocol = protocolName(req.Version, "")
 		return resp
 	}
-	resp.Generation, resp.ProtocolType, resp.Protocol = res.Generation, textOrNil(res.ProtocolType), protocolName(req.Version, res.Protocol)
+	resp.Generation, resp.ProtocolType, resp.Protocol = res.Generation, stringOrNil(res.ProtocolType), protocolName(req.Version, res.Protocol)
 	resp.LeaderID, resp.SkipAssignment = res.Leader, res.SkipAssignment
 	for _, m := range res.Members {
 		out := kmsg.NewJoinGroupResponseMember()
-		out.MemberID, out.InstanceID, out.ProtocolMetadata = m.MemberID, textOrNil(m.InstanceID), m.Metadata
+		out.MemberID, out.InstanceID, out.ProtocolMetadata = m.MemberID, stringOrNil(m.InstanceID), m.Metadata
 		resp.Members = append(resp.Members, out)
 	}
 	return resp
@@ -53,13 +53,13 @@ func protocolName(version int16, name string) *string {
 	if version < 7 {
 		return &name
 	}
-	return textOrNil(name)
+	return stringOrNil(name)
 }
 
 func milliseconds(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// randomText is a random UUID in the form that Java writes.
-func randomText() string {
+// randomUUID is a random UUID in the form that Java writes.
+func randomUUID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:])
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80

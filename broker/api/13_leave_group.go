@@ -20,7 +20,7 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	}
 	for i := range req.Members {
 		m := &req.Members[i]
-		leave.Members = append(leave.Members, group.LeavingMember{MemberID: m.MemberID, InstanceID: textOf(m.InstanceID)})
+		leave.Members = append(leave.Members, group.LeavingMember{MemberID: m.MemberID, InstanceID: stringOrEmpty(m.InstanceID)})
 	}
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	res, err := h.cfg.Groups.Leave(ctx, req.Group, leave)
@@ -33,7 +33,7 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	}
 	switch {
 	case err != nil:
-		resp.ErrorCode = h.groupCode(req.Key(), req.Group, err)
+		resp.ErrorCode = h.groupErrorCode(req.Key(), req.Group, err)
 	case req.Version < 3:
 		for _, m := range res.Members {
 			resp.ErrorCode = codeOf(m.Err)
@@ -41,7 +41,7 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	default:
 		for _, m := range res.Members {
 			out := kmsg.NewLeaveGroupResponseMember()
-			out.MemberID, out.InstanceID, out.ErrorCode = m.MemberID, textOrNil(m.InstanceID), codeOf(m.Err)
+			out.MemberID, out.InstanceID, out.ErrorCode = m.MemberID, stringOrNil(m.InstanceID), codeOf(m.Err)
 			resp.Members = append(resp.Members, out)
 		}
 	}

@@ -16,13 +16,13 @@ import (
 func (h *Handler) syncGroup(ctx context.Context, _ call, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.MemberAssignment = []byte{}
-	if req.Version >= 5 && (textOf(req.ProtocolType) == "" || textOf(req.Protocol) == "") {
+	if req.Version >= 5 && (stringOrEmpty(req.ProtocolType) == "" || stringOrEmpty(req.Protocol) == "") {
 		resp.ErrorCode = codeInconsistentGroupProtocol
 		return resp
 	}
 	sync := group.SyncRequest{
-		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation,
-		ProtocolType: textOf(req.ProtocolType), Protocol: textOf(req.Protocol),
+		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation,
+		ProtocolType: stringOrEmpty(req.ProtocolType), Protocol: stringOrEmpty(req.Protocol),
 	}
 	for i := range req.GroupAssignment {
 		a := &req.GroupAssignment[i]
@@ -30,10 +30,10 @@ func (h *Handler) syncGroup(ctx context.Context, _ call, req *kmsg.SyncGroupRequ
 	}
 	res, err := h.cfg.Groups.Sync(ctx, req.Group, sync)
 	if err != nil {
-		resp.ErrorCode = h.groupCode(req.Key(), req.Group, err)
+		resp.ErrorCode = h.groupErrorCode(req.Key(), req.Group, err)
 		return resp
 	}
-	resp.ProtocolType, resp.Protocol = textOrNil(res.ProtocolType), textOrNil(res.Protocol)
+	resp.ProtocolType, resp.Protocol = stringOrNil(res.ProtocolType), stringOrNil(res.Protocol)
 	if res.Assignment != nil {
 		resp.MemberAssignment = res.Assignment
 	}

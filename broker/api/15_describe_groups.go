@@ -19,11 +19,11 @@ func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.Describe
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	c.eachGroup(len(req.Groups), func(i int) {
+	c.forEachGroupParallel(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id
-		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+		if g.ErrorCode = h.authorize(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
 			return
 		}
 		d, err := h.cfg.GroupAdmin.Describe(ctx, id)
@@ -31,16 +31,16 @@ func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.Describe
 		case err == nil:
 			describeGroup(g, d)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}
 		case errors.Is(err, group.ErrGroupIDNotFound):
 			if g.State = string(group.Dead); req.Version >= 6 {
 				g.ErrorCode, g.ErrorMessage = codeOf(err), kmsg.StringPtr(fmt.Sprintf("Group %s not found.", id))
 			} else if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}
 		default:
-			g.ErrorCode = h.groupCode(req.Key(), id, err)
+			g.ErrorCode = h.groupErrorCode(req.Key(), id, err)
 		}
 	})
 	return resp
@@ -50,7 +50,7 @@ func describeGroup(g *kmsg.DescribeGroupsResponseGroup, d group.Description) {
 	g.State, g.ProtocolType, g.Protocol = string(d.State), d.ProtocolType, d.Protocol
 	for _, m := range d.Members {
 		out := kmsg.NewDescribeGroupsResponseGroupMember()
-		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.MemberID, textOrNil(m.InstanceID), m.Client.ID, m.Client.Host
+		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.MemberID, stringOrNil(m.InstanceID), m.Client.ID, m.Client.Host
 		out.ProtocolMetadata, out.MemberAssignment = m.Metadata, m.Assignment
 		g.Members = append(g.Members, out)
 	}

@@ -24,14 +24,14 @@ func (h *Handler) listGroups(ctx context.Context, c call, req *kmsg.ListGroupsRe
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := h.cfg.GroupAdmin.List(ctx, filter)
 	if err != nil {
-		resp.ErrorCode = h.groupCode(req.Key(), "", err)
+		resp.ErrorCode = h.groupErrorCode(req.Key(), "", err)
 		return resp
 	}
 	resp.Groups = make([]kmsg.ListGroupsResponseGroup, 0, len(list))
 	rights := h.rights(c)
-	all := rights.Shows(access.Describe, access.Cluster, access.ClusterName)
+	all := rights.MayList(access.Describe, access.Cluster, access.ClusterName)
 	for _, l := range list {
-		if !all && !rights.Shows(access.Describe, access.Group, l.GroupID) {
+		if !all && !rights.MayList(access.Describe, access.Group, l.GroupID) {
 			continue
 		}
 		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{

@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// softwareName matches a valid client software name (KIP-511).
-var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+// softwareNamePattern matches a valid client software name (KIP-511).
+var softwareNamePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // apiVersions answers with the table of APIs.
 func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
@@ -32,13 +32,13 @@ func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRe
 func (h *Handler) refuseVersion(api *wire.API, q *wire.Request, out *wire.Out) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.LowestAdvertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
 	h.cfg.Errors.add(q.Key, resp.ErrorCode)
 	respond(out, &wire.Request{Key: q.Key, CorrelationID: q.CorrelationID}, resp)
 }
 
 func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
-	if req.Version >= 3 && (!softwareName.MatchString(req.ClientSoftwareName) || !softwareName.MatchString(req.ClientSoftwareVersion)) {
+	if req.Version >= 3 && (!softwareNamePattern.MatchString(req.ClientSoftwareName) || !softwareNamePattern.MatchString(req.ClientSoftwareVersion)) {
 		return codeInvalidRequest
 	}
 	if req.Version < 5 {
@@ -58,7 +58,7 @@ func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
 
 func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16) {
 	for _, a := range Supported() {
-		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: a.Max})
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.LowestAdvertised(h.cfg.Broker.LegacyClients), MaxVersion: a.Max})
 	}
 	img := h.cfg.Cluster.Image()
 	resp.FinalizedFeaturesEpoch = int64(img.Index())
@@ -81,25 +81,25 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 	}
 }
 
-type namedRange struct {
+type namedFeatureRange struct {
 	name string
 	request.FeatureRange
 }
 
 // supportedFeatures returns the feature ranges that the broker registered with.
-func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedRange {
+func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedFeatureRange {
 	b, ok := img.Broker(id)
 	if !ok {
 		return nil
 	}
-	var all []namedRange
+	var all []namedFeatureRange
 	for _, name := range sortedKeys(b.Features) {
 		if r := b.Features[name]; r.Max > 0 {
 			r.Max = max(r.Max, img.Features()[name]) // the finalised level can rise after the broker has registered
 			if name == image.VersionFeature {
 				r.Max = image.SupportedFeatures()[name].Max // a lone broker registers only the level in use
 			}
-			all = append(all, namedRange{name, r})
+			all = append(all, namedFeatureRange{name, r})
 		}
 	}
 	return all

@@ -36,26 +36,26 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
 		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would say that describing is not allowed
 		if count[t.Topic] > 1 {
-			if count[t.Topic] == seenTwice {
+			if count[t.Topic] == duplicateNameAnswered {
 				continue
 			}
-			count[t.Topic] = seenTwice
-			setCreated(&out, refused(codeInvalidRequest, "Duplicate topic name."))
-		} else if !h.mayEither(c, access.Create, access.Create, t.Topic) {
-			setCreated(&out, denied(codeTopicAuthorizationFailed))
+			count[t.Topic] = duplicateNameAnswered
+			setCreateOutcome(&out, errorOutcome(codeInvalidRequest, "Duplicate topic name."))
+		} else if !h.allowedOnClusterOrTopic(c, access.Create, access.Create, t.Topic) {
+			setCreateOutcome(&out, deniedOutcome(codeTopicAuthorizationFailed))
 		} else if n, bad := newTopic(t); bad.code != codeNone {
-			setCreated(&out, bad)
+			setCreateOutcome(&out, bad)
 		} else {
 			asked, at = append(asked, n), append(at, len(resp.Topics))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	quota := mutationQuota[request.NewTopic]{c.Conn, req.Version >= 6, h.partitionsCreated(req.ValidateOnly)}
-	asked, at = quota.admit(asked, at, func(i int, o outcome) { setCreated(&resp.Topics[i], o) })
+	asked, at = quota.admit(asked, at, func(i int, o outcome) { setCreateOutcome(&resp.Topics[i], o) })
 	if len(asked) == 0 {
 		return resp
 	}
-	res, err := submit[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: asked, ValidateOnly: req.ValidateOnly})
+	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: asked, ValidateOnly: req.ValidateOnly})
 	if err == nil && len(res.Topics) != len(asked) {
 		err = fmt.Errorf("controller answered %d topics for %d", len(res.Topics), len(asked))
 	}
@@ -64,36 +64,36 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		out := &resp.Topics[at[i]]
 		switch {
 		case err != nil:
-			setCreated(out, outcomeOf(err))
+			setCreateOutcome(out, outcomeOf(err))
 		case res.Topics[i].Err != nil:
-			setCreated(out, outcomeOf(res.Topics[i].Err))
-		case !h.rights(c).Shows(access.DescribeConfigs, access.Topic, n.Name):
+			setCreateOutcome(out, outcomeOf(res.Topics[i].Err))
+		case !h.rights(c).MayList(access.DescribeConfigs, access.Topic, n.Name):
 			out.TopicID, out.ConfigErrorCode = res.Topics[i].ID, codeTopicAuthorizationFailed
 		default:
 			h.describeCreated(img, out, n, res.Topics[i])
 		}
-		quota.settle(n, out.ErrorCode)
+		quota.refundIfRefused(n, out.ErrorCode)
 	}
 	return resp
 }
 
-// seenTwice marks a repeated name that has been answered.
-const seenTwice = 1 << 30
+// duplicateNameAnswered marks a repeated name that has been answered.
+const duplicateNameAnswered = 1 << 30
 
-func setCreated(out *kmsg.CreateTopicsResponseTopic, o outcome) {
+func setCreateOutcome(out *kmsg.CreateTopicsResponseTopic, o outcome) {
 	out.ErrorCode, out.ErrorMessage = o.code, o.text
 }
 
 // newTopic converts a requested topic and validates its form.
 func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 	n := request.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: map[string]string{}}
-	if bad := invalidTopicName(t.Topic); bad != "" {
-		return n, refused(codeInvalidTopic, bad)
+	if bad := topicNameProblem(t.Topic); bad != "" {
+		return n, errorOutcome(codeInvalidTopic, bad)
 	}
 	for i := range t.Configs {
 		c := &t.Configs[i]
 		if c.Value == nil {
-			return n, refused(codeInvalidConfig, "Null value not supported for topic configs: "+c.Name)
+			return n, errorOutcome(codeInvalidConfig, "Null value not supported for topic configs: "+c.Name)
 		}
 		n.Configs[c.Name] = *c.Value
 	}
@@ -101,19 +101,19 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 		return n, outcome{}
 	}
 	if t.ReplicationFactor != -1 {
-		return n, refused(codeInvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return n, errorOutcome(codeInvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	}
 	if t.NumPartitions != -1 {
-		return n, refused(codeInvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return n, errorOutcome(codeInvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
 	}
 	assignment := append([]kmsg.CreateTopicsRequestTopicReplicaAssignment(nil), t.ReplicaAssignment...)
 	sort.Slice(assignment, func(i, j int) bool { return assignment[i].Partition < assignment[j].Partition })
 	for i := range assignment {
 		switch p := assignment[i].Partition; {
 		case i > 0 && p == assignment[i-1].Partition:
-			return n, refused(codeInvalidReplicaAssignment, fmt.Sprintf("Found multiple manual partition assignments for partition %d", p))
+			return n, errorOutcome(codeInvalidReplicaAssignment, fmt.Sprintf("Found multiple manual partition assignments for partition %d", p))
 		case p != int32(i):
-			return n, refused(codeInvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return n, errorOutcome(codeInvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
 		n.Assignment = append(n.Assignment, brokerIDs(assignment[i].Replicas))
 	}
@@ -124,32 +124,32 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic) {
 	out.TopicID = made.ID
 	out.NumPartitions, out.ReplicationFactor = made.Partitions, made.Replication
-	layers := h.layers(img, nil)
+	layers := h.configLayers(img, nil)
 	layers.Topic = asked.Configs
 	if t, ok := img.TopicByID(made.ID); ok {
-		layers = h.layers(img, t)
+		layers = h.configLayers(img, t)
 	} else {
 		layers.Static, layers.MinISRByDefault = img.WithDefaults(layers.Static), config.DefaultMinISR(int(made.Replication))
-		layers.TieredByDefault = config.TierOf(layers, h.cfg.Broker.TierByDefault, h.cfg.Broker.TierCompactedByDefault && img.CompactionObstacle() == "")
+		layers.TieredByDefault = config.IsTieredByDefault(layers, h.cfg.Broker.TierByDefault, h.cfg.Broker.TierCompactedByDefault && img.CompactionUnsupportedReason() == "")
 	}
 	for _, v := range config.DescribeTopic(layers) {
 		if v.Key.Internal && v.Source != config.SourceTopic {
 			continue
 		}
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value = v.Name, valueOf(v.Value, v.Null)
+		c.Name, c.Value = v.Name, nullableValue(v.Value, v.Null)
 		c.ReadOnly, c.Source, c.IsSensitive = v.ReadOnly, int8(v.Source), v.Sensitive
 		out.Configs = append(out.Configs, c)
 	}
 }
 
-// layers returns the configuration sources of a topic, or of this broker if t is nil.
-func (h *Handler) layers(img *image.Image, t *image.Topic) config.Layers {
-	return Layers(&h.cfg.Broker, img, t)
+// configLayers returns the configuration sources of a topic, or of this broker if t is nil.
+func (h *Handler) configLayers(img *image.Image, t *image.Topic) config.Layers {
+	return ConfigLayers(&h.cfg.Broker, img, t)
 }
 
-// Layers returns the configuration sources of a topic on a broker, or of the broker if t is nil.
-func Layers(b *config.Broker, img *image.Image, t *image.Topic) config.Layers {
+// ConfigLayers returns the configuration sources of a topic on a broker, or of the broker if t is nil.
+func ConfigLayers(b *config.Broker, img *image.Image, t *image.Topic) config.Layers {
 	l := config.Layers{
 		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),
 		Cluster: img.BrokerConfig(cluster.NoBroker),
@@ -162,7 +162,7 @@ func Layers(b *config.Broker, img *image.Image, t *image.Topic) config.Layers {
 	return l
 }
 
-func valueOf(v string, null bool) *string {
+func nullableValue(v string, null bool) *string {
 	if null {
 		return nil
 	}

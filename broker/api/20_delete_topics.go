@@ -25,7 +25,7 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 		at    []int
 		seen  = map[request.TopicRef]int{} // each topic's index in the response
 	)
-	for _, t := range namedTopics(req) {
+	for _, t := range topicsToDelete(req) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		ref := request.TopicRef{ID: cluster.TopicID(t.TopicID)}
@@ -34,12 +34,12 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 		}
 		bad := h.checkDelete(req.Version, t, ref)
 		if bad.code == codeNone {
-			bad = h.checkDeleteRight(c, img, ref, &out)
+			bad = h.authorizeDelete(c, img, ref, &out)
 		}
 		if bad.code == codeNone {
 			if first, twice := seen[ref]; twice {
-				refuseTwice(&resp.Topics[first], ref, "Duplicate topic "+map[bool]string{true: "name.", false: "id."}[ref.Name != ""])
-				asked, at = without(asked, at, first)
+				refuseDuplicateTopic(&resp.Topics[first], ref, "Duplicate topic "+map[bool]string{true: "name.", false: "id."}[ref.Name != ""])
+				asked, at = withoutTopicAt(asked, at, first)
 				continue
 			}
 			found, known := img.Topic(ref.Name)
@@ -54,8 +54,8 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 				}
 				if first, twice := seen[other]; twice {
 					resp.Topics[first].Topic, resp.Topics[first].TopicID = &found.Name, found.ID
-					setDeleted(&resp.Topics[first], refused(codeInvalidRequest, "The provided topic name maps to an ID that was already supplied."))
-					asked, at = without(asked, at, first)
+					setDeleteOutcome(&resp.Topics[first], errorOutcome(codeInvalidRequest, "The provided topic name maps to an ID that was already supplied."))
+					asked, at = withoutTopicAt(asked, at, first)
 					continue
 				}
 				out.Topic, out.TopicID = &found.Name, found.ID
@@ -63,27 +63,27 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 			seen[ref] = len(resp.Topics)
 			asked, at = append(asked, ref), append(at, len(resp.Topics))
 		}
-		setDeleted(&out, bad)
+		setDeleteOutcome(&out, bad)
 		resp.Topics = append(resp.Topics, out)
 	}
 	quota := mutationQuota[request.TopicRef]{c.Conn, req.Version >= 5, partitionsDeleted(img)}
-	asked, at = quota.admit(asked, at, func(i int, o outcome) { setDeleted(&resp.Topics[i], o) })
+	asked, at = quota.admit(asked, at, func(i int, o outcome) { setDeleteOutcome(&resp.Topics[i], o) })
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.outcomes(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
+	for i, err := range h.submitItems(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
 		out := &resp.Topics[at[i]]
 		o := outcomeOf(err)
-		quota.settle(asked[i], o.code)
+		quota.refundIfRefused(asked[i], o.code)
 		switch o.code {
 		case codeNone:
 			continue
 		case codeUnknownTopicOrPartition:
-			o = refused(o.code, textUnknownTopic)
+			o = errorOutcome(o.code, textUnknownTopic)
 		case codeUnknownTopicID:
-			o = refused(o.code, textUnknownTopicID)
+			o = errorOutcome(o.code, textUnknownTopicID)
 		}
-		setDeleted(out, o)
+		setDeleteOutcome(out, o)
 		// For an unknown topic, echo only the name or id from the request.
 		out.TopicID = asked[i].ID
 		if asked[i].Name == "" {
@@ -93,7 +93,7 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 	return resp
 }
 
-func namedTopics(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
+func topicsToDelete(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	if req.Version >= 6 {
 		return req.Topics
 	}
@@ -109,22 +109,22 @@ func namedTopics(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic 
 func (h *Handler) checkDelete(version int16, t kmsg.DeleteTopicsRequestTopic, ref request.TopicRef) outcome {
 	switch {
 	case !h.cfg.Broker.DeleteTopicEnable && version < 3:
-		return refused(codeInvalidRequest, textDeletionOff)
+		return errorOutcome(codeInvalidRequest, textDeletionOff)
 	case !h.cfg.Broker.DeleteTopicEnable:
-		return refused(codeTopicDeletionDisabled, textDeletionOff)
+		return errorOutcome(codeTopicDeletionDisabled, textDeletionOff)
 	case t.Topic != nil && !ref.ID.IsZero():
-		return refused(codeInvalidRequest, "You may not specify both topic name and topic id.")
+		return errorOutcome(codeInvalidRequest, "You may not specify both topic name and topic id.")
 	case t.Topic == nil && ref.ID.IsZero():
-		return refused(codeInvalidRequest, "Neither topic name nor id were specified.")
+		return errorOutcome(codeInvalidRequest, "Neither topic name nor id were specified.")
 	case t.Topic != nil && ref.Name == "":
-		return refused(codeUnknownTopicOrPartition, textUnknownTopic)
+		return errorOutcome(codeUnknownTopicOrPartition, textUnknownTopic)
 	}
 	return outcome{}
 }
 
-// checkDeleteRight refuses a topic that the caller may not delete. A caller that may
+// authorizeDelete refuses a topic that the caller may not delete. A caller that may
 // describe it learns the name of an id, and that a name is unknown.
-func (h *Handler) checkDeleteRight(c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic) outcome {
+func (h *Handler) authorizeDelete(c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic) outcome {
 	rights := h.rights(c)
 	if rights.Has(access.Delete, access.Cluster, access.ClusterName) {
 		return outcome{}
@@ -133,37 +133,37 @@ func (h *Handler) checkDeleteRight(c call, img *image.Image, ref request.TopicRe
 	t, code := topicFor(img, name == "", name, ref.ID)
 	switch {
 	case code == codeUnknownTopicID: // the controller may know the id, but its name is unchecked
-		return refused(code, textUnknownTopicID)
+		return errorOutcome(code, textUnknownTopicID)
 	case code == codeNone:
 		name = t.Name
 	}
-	visible := rights.Shows(access.Describe, access.Topic, name)
+	visible := rights.MayList(access.Describe, access.Topic, name)
 	switch {
 	case rights.May(access.Delete, access.Topic, name) && (visible || ref.Name == ""):
 		return outcome{}
 	case visible && code != codeNone:
-		return refused(code, textUnknownTopic)
+		return errorOutcome(code, textUnknownTopic)
 	case visible:
 		out.Topic = &name
 	}
-	return denied(codeTopicAuthorizationFailed)
+	return deniedOutcome(codeTopicAuthorizationFailed)
 }
 
-func setDeleted(out *kmsg.DeleteTopicsResponseTopic, o outcome) {
+func setDeleteOutcome(out *kmsg.DeleteTopicsResponseTopic, o outcome) {
 	out.ErrorCode, out.ErrorMessage = o.code, o.text
 }
 
-// refuseTwice sets the error for a topic that is listed twice, under the name or id that the client used.
-func refuseTwice(out *kmsg.DeleteTopicsResponseTopic, ref request.TopicRef, text string) {
-	setDeleted(out, refused(codeInvalidRequest, text))
+// refuseDuplicateTopic sets the error for a topic that is listed twice, under the name or id that the client used.
+func refuseDuplicateTopic(out *kmsg.DeleteTopicsResponseTopic, ref request.TopicRef, text string) {
+	setDeleteOutcome(out, errorOutcome(codeInvalidRequest, text))
 	out.TopicID = ref.ID
 	if ref.Name == "" {
 		out.Topic = nil
 	}
 }
 
-// without removes from asked and at the topic whose index in the response is i.
-func without(asked []request.TopicRef, at []int, i int) ([]request.TopicRef, []int) {
+// withoutTopicAt removes from asked and at the topic whose index in the response is i.
+func withoutTopicAt(asked []request.TopicRef, at []int, i int) ([]request.TopicRef, []int) {
 	for k := range at {
 		if at[k] == i {
 			return append(asked[:k], asked[k+1:]...), append(at[:k], at[k+1:]...)

@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// deletionsAtOnce bounds the partitions of one request that wait for their followers.
-const deletionsAtOnce = 256
+// concurrentDeletionsMax bounds the partitions of one request that wait for their followers.
+const concurrentDeletionsMax = 256
 
 // deleteRecords moves log start offsets forward. Success means that the new offset is durable.
 func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
@@ -20,8 +20,8 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	var deletions sync.WaitGroup
-	var leaders errands[kmsg.DeleteRecordsRequest, kmsg.DeleteRecordsResponseTopicPartition]
-	slots := make(chan struct{}, deletionsAtOnce)
+	var leaders requestsByLeader[kmsg.DeleteRecordsRequest, kmsg.DeleteRecordsResponseTopicPartition]
+	slots := make(chan struct{}, concurrentDeletionsMax)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDeleteRecordsResponseTopic()
@@ -34,7 +34,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		for j := range asked.Partitions {
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
-			if code == codeNone && h.forwards(c, topic, a.Partition) {
+			if code == codeNone && h.shouldForward(c, topic, a.Partition) {
 				p.ErrorCode = codeRequestTimedOut // if the leader does not answer, the records may still be deleted
 				to := leaders.add(topic, a.Partition, p)
 				to.TimeoutMillis = forwardedTimeout(ctx)
@@ -48,18 +48,18 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 			switch {
 			case p.ErrorCode != codeNone:
 			case len(topic.Partitions[a.Partition].Replicas) == 1:
-				p.LowWatermark, p.ErrorCode = h.deleteTo(ctx, replica, topic.Name, a)
+				p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a)
 			default:
 				slots <- struct{}{}
 				deletions.Go(func() {
-					p.LowWatermark, p.ErrorCode = h.deleteTo(ctx, replica, topic.Name, a)
+					p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a)
 					<-slots
 				})
 			}
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DeleteRecordsResponse) (all []kmsg.DeleteRecordsResponseTopicPartition) {
+	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DeleteRecordsResponse) (all []kmsg.DeleteRecordsResponseTopicPartition) {
 		for _, t := range r.Topics {
 			all = append(all, t.Partitions...)
 		}
@@ -69,7 +69,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 	return resp
 }
 
-func (h *Handler) deleteTo(ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition) (int64, int16) {
+func (h *Handler) deleteRecordsBefore(ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition) (int64, int16) {
 	// -1 is the high watermark; nothing else below 0 is an offset.
 	if asked.Offset < int64(cluster.NoOffset) {
 		return int64(cluster.NoOffset), codeOffsetOutOfRange

@@ -15,9 +15,9 @@ import (
 // perhaps another broker.
 const producerIDWait = 5 * time.Second
 
-// producerIDs hands out producer ids from the block that the controller gave this broker.
-type producerIDs struct {
-	turn chan struct{} // holds a value while one request uses the block
+// producerIDBlock hands out producer ids from the block that the controller gave this broker.
+type producerIDBlock struct {
+	lock chan struct{} // holds a value while one request uses the block
 	next cluster.ProducerID
 	left int32
 }
@@ -31,7 +31,7 @@ type producerIDs struct {
 func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = int64(cluster.NoProducerID), int16(cluster.NoProducerEpoch)
-	if resp.ErrorCode = h.checkProducer(c, req.TransactionalID); resp.ErrorCode != codeNone {
+	if resp.ErrorCode = h.authorizeProducer(c, req.TransactionalID); resp.ErrorCode != codeNone {
 		return resp
 	}
 	known, epoch := req.ProducerID != int64(cluster.NoProducerID), req.ProducerEpoch != int16(cluster.NoProducerEpoch)
@@ -42,12 +42,12 @@ func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProd
 	case req.Version >= 3 && known != epoch:
 		resp.ErrorCode = codeInvalidRequest
 		return resp
-	case req.TransactionalID != nil && h.cfg.Cluster.Image().TransactionsObstacle() != "":
+	case req.TransactionalID != nil && h.cfg.Cluster.Image().TransactionsUnsupportedReason() != "":
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	case req.TransactionalID != nil:
 		p, err := h.cfg.Transactions.Init(ctx, *req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch), req.TransactionTimeoutMillis)
-		resp.ErrorCode = h.coordinatorCode(*req.TransactionalID, err, req.Version >= 4)
+		resp.ErrorCode = h.txnErrorCode(*req.TransactionalID, err, req.Version >= 4)
 		resp.ProducerID, resp.ProducerEpoch = int64(p.ID), int16(p.Epoch)
 		return resp
 	}
@@ -61,15 +61,15 @@ func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProd
 	return resp
 }
 
-// checkProducer checks the ACLs for InitProducerId.
-func (h *Handler) checkProducer(c call, transactionalID *string) int16 {
+// authorizeProducer checks the ACLs for InitProducerId.
+func (h *Handler) authorizeProducer(c call, transactionalID *string) int16 {
 	if transactionalID != nil {
-		return h.check(c, access.Write, access.TransactionalID, *transactionalID)
+		return h.authorize(c, access.Write, access.TransactionalID, *transactionalID)
 	}
 	if h.rights(c).HasSome(access.Write, access.Topic) {
 		return codeNone
 	}
-	return h.check(c, access.IdempotentWrite, access.Cluster, access.ClusterName)
+	return h.authorize(c, access.IdempotentWrite, access.Cluster, access.ClusterName)
 }
 
 // NewProducerID returns the next producer id. It holds the lock while it requests a new
@@ -78,14 +78,14 @@ func (h *Handler) NewProducerID(ctx context.Context) (cluster.ProducerID, error)
 	ctx, cancel := context.WithTimeout(ctx, producerIDWait)
 	defer cancel()
 	select {
-	case h.ids.turn <- struct{}{}:
-		defer func() { <-h.ids.turn }()
+	case h.ids.lock <- struct{}{}:
+		defer func() { <-h.ids.lock }()
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
 	// After a recovery, restored logs may hold the ids of an earlier block.
 	if h.ids.left == 0 || h.cfg.Cluster.Image().NextProducerID()-h.ids.next >= cluster.ProducerIDGap {
-		block, err := submit[request.ProducerIDBlock](ctx, h, request.AllocateProducerIDs{
+		block, err := submitToController[request.ProducerIDBlock](ctx, h, request.AllocateProducerIDs{
 			Broker: cluster.BrokerID(h.cfg.Broker.NodeID), Epoch: h.cfg.BrokerEpoch(),
 		})
 		if err != nil {

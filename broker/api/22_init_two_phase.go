@@ -16,9 +16,9 @@ const twoPhaseVersion = 6
 // initProducerIDOrTwoPhase serves InitProducerId including version 6, whose two-phase
 // commit options it refuses with Kafka's codes. kmsg lacks the version, so the fields that
 // it adds to version 5 are coded here. Serve has checked the lengths.
-func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wire.Out) (Deferred, error) {
+func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 	if c.Version != twoPhaseVersion {
-		return answer((*Handler).initProducerID)(h, ctx, c, out)
+		return syncHandler((*Handler).initProducerID)(h, ctx, c, out)
 	}
 	const timeoutAndProducerBytes, noTags = 4 + 8 + 2, 0
 	idBytes, at := binary.Uvarint(c.Body) // the id's length plus one; 0 is null

@@ -16,7 +16,7 @@ import (
 func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
-	var leaders epochErrands
+	var leaders forwardedEpochRequests
 	epochEnd := Partition.EpochEnd
 	if req.ReplicaID < 0 {
 		epochEnd = Partition.ConsumerEpochEnd
@@ -26,7 +26,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		t.Topic = asked.Topic
 		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
-		if !h.mayEither(c, access.ClusterAction, access.Describe, asked.Topic) {
+		if !h.allowedOnClusterOrTopic(c, access.ClusterAction, access.Describe, asked.Topic) {
 			code = codeTopicAuthorizationFailed
 		}
 		t.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(asked.Partitions))
@@ -34,12 +34,12 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
-			if code == codeNone && h.forwards(c, topic, a.Partition) {
-				forwardEpoch(&leaders, req.ReplicaID, topic, p, *a)
+			if code == codeNone && h.shouldForward(c, topic, a.Partition) {
+				addForwardedEpoch(&leaders, req.ReplicaID, topic, p, *a)
 			} else if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
-				if p.ErrorCode == codeNone && (h.outdated(topic.Partitions[a.Partition]) || h.leftBehind(topic.Partitions[a.Partition])) {
+				if p.ErrorCode == codeNone && (h.leaderMayBeStale(topic.Partitions[a.Partition]) || h.isOutOfISR(topic.Partitions[a.Partition])) {
 					p.ErrorCode = codeNotLeaderOrFollower
 				}
 				if p.ErrorCode == codeNone {
@@ -52,24 +52,24 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	h.askEpochEnds(ctx, leaders)
+	h.forwardEpochRequests(ctx, leaders)
 	return resp
 }
 
-type epochErrands = errands[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
+type forwardedEpochRequests = requestsByLeader[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
 
-func forwardEpoch(leaders *epochErrands, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
+func addForwardedEpoch(leaders *forwardedEpochRequests, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
 	result.ErrorCode = codeNotLeaderOrFollower
 	to := leaders.add(t, asked.Partition, result)
 	to.ReplicaID = replicaID
 	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked}})
 }
 
-func (h *Handler) askEpochEnds(ctx context.Context, leaders epochErrands) {
+func (h *Handler) forwardEpochRequests(ctx context.Context, leaders forwardedEpochRequests) {
 	const version = 4 // this version has every field of the earlier ones
-	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
+	ctx, cancel := context.WithTimeout(ctx, quickForwardTimeout)
 	defer cancel()
-	askLeaders(ctx, h, version, leaders, func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {
+	forwardToLeaders(ctx, h, version, leaders, func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {
 		for _, t := range r.Topics {
 			all = append(all, t.Partitions...)
 		}

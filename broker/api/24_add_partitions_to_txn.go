@@ -20,7 +20,7 @@ import (
 func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= 4 {
-		if resp.ErrorCode = h.check(c, access.ClusterAction, access.Cluster, access.ClusterName); resp.ErrorCode != codeNone {
+		if resp.ErrorCode = h.authorize(c, access.ClusterAction, access.Cluster, access.ClusterName); resp.ErrorCode != codeNone {
 			return resp
 		}
 		ctx, cancel := h.withTimeout(ctx, 0)
@@ -51,7 +51,7 @@ func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartit
 			partitions = append(partitions, txn.Partition{Topic: topic.Topic, Partition: p})
 		}
 	}
-	codes := h.addCodes(ctx, c, t, partitions)
+	codes := h.addOrVerifyPartitions(ctx, c, t, partitions)
 	result := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for _, topic := range t.Topics {
 		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
@@ -63,19 +63,19 @@ func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartit
 	return result
 }
 
-// addCodes adds or verifies the partitions, and returns a code for each.
-func (h *Handler) addCodes(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition) []int16 {
+// addOrVerifyPartitions adds or verifies the partitions, and returns a code for each.
+func (h *Handler) addOrVerifyPartitions(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition) []int16 {
 	version := c.Version
 	if version < 4 && !h.rights(c).May(access.Write, access.TransactionalID, t.TransactionalID) {
 		return slices.Repeat([]int16{codeTxnIDAuthorizationFailed}, len(partitions))
 	}
-	codes := h.refusePartitions(c, partitions)
+	codes := h.checkTxnPartitions(c, partitions)
 	if slices.Contains(codes, codeUnknownTopicOrPartition) {
 		// The client may have learnt of a new topic before this broker.
 		waiting, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if h.cfg.CatchUp(waiting) == nil {
-			codes = h.refusePartitions(c, partitions)
+			codes = h.checkTxnPartitions(c, partitions)
 		}
 	}
 	if codes != nil {
@@ -84,25 +84,25 @@ func (h *Handler) addCodes(ctx context.Context, c call, t kmsg.AddPartitionsToTx
 	p := txnProducer(t.ProducerID, t.ProducerEpoch)
 	if version < 4 {
 		err := h.cfg.Transactions.Add(ctx, t.TransactionalID, p, 0, partitions)
-		return slices.Repeat([]int16{h.coordinatorCode(t.TransactionalID, err, version >= 2)}, len(partitions))
+		return slices.Repeat([]int16{h.txnErrorCode(t.TransactionalID, err, version >= 2)}, len(partitions))
 	}
 	codes = make([]int16, len(partitions))
 	for i, err := range h.cfg.Transactions.Verify(ctx, txnroute.Verification{
 		TransactionalID: t.TransactionalID, ProducerID: p.ID, ProducerEpoch: p.Epoch, Add: !t.VerifyOnly, Partitions: partitions,
 	}) {
-		codes[i] = h.coordinatorCode(t.TransactionalID, err, true)
+		codes[i] = h.txnErrorCode(t.TransactionalID, err, true)
 	}
 	return codes
 }
 
-// refusePartitions returns nil if all partitions may join a transaction, and
+// checkTxnPartitions returns nil if all partitions may join a transaction, and
 // otherwise a code for each.
-func (h *Handler) refusePartitions(c call, partitions []txn.Partition) (codes []int16) {
+func (h *Handler) checkTxnPartitions(c call, partitions []txn.Partition) (codes []int16) {
 	img := h.cfg.Cluster.Image()
 	for i, p := range partitions {
 		code := codeUnknownTopicOrPartition
 		switch t, ok := img.Topic(p.Topic); {
-		case cluster.InternalTopic(p.Topic) && (c.Version < 4 || p.Topic != groupsTopic),
+		case cluster.IsInternalTopic(p.Topic) && (c.Version < 4 || p.Topic != groupsTopic),
 			c.Version < 4 && !h.rights(c).May(access.Write, access.Topic, p.Topic):
 			code = codeTopicAuthorizationFailed
 		case ok && p.Partition >= 0 && int(p.Partition) < len(t.Partitions):

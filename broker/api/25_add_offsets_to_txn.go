@@ -22,6 +22,6 @@ func (h *Handler) addOffsetsToTxn(ctx context.Context, _ call, req *kmsg.AddOffs
 	}
 	offsets := txn.Partition{Topic: groupsTopic, Partition: cluster.CoordinatorPartition(req.Group, int32(len(t.Partitions)))}
 	err := h.cfg.Transactions.Add(ctx, req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch), 0, []txn.Partition{offsets})
-	resp.ErrorCode = h.coordinatorCode(req.TransactionalID, err, req.Version >= 2)
+	resp.ErrorCode = h.txnErrorCode(req.TransactionalID, err, req.Version >= 2)
 	return resp
 }

@@ -19,7 +19,7 @@ func (h *Handler) endTxn(ctx context.Context, _ call, req *kmsg.EndTxnRequest) *
 	}
 	next, err := h.cfg.Transactions.End(ctx, req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch), version, req.Commit)
 	resp := kmsg.NewPtrEndTxnResponse()
-	resp.ErrorCode = h.coordinatorCode(req.TransactionalID, err, req.Version >= 2)
+	resp.ErrorCode = h.txnErrorCode(req.TransactionalID, err, req.Version >= 2)
 	resp.ProducerID, resp.ProducerEpoch = int64(next.ID), int16(next.Epoch)
 	return resp
 }

@@ -19,7 +19,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	acks := map[*int16]PendingAck{} // keyed by a pointer to the partition's error code in resp
-	var leaders errands[kmsg.WriteTxnMarkersRequest, kmsg.WriteTxnMarkersResponseMarkerTopicPartition]
+	var leaders requestsByLeader[kmsg.WriteTxnMarkersRequest, kmsg.WriteTxnMarkersResponseMarkerTopicPartition]
 	img, rights := h.cfg.Cluster.Image(), h.rights(c)
 	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
 	for _, asked := range req.Markers {
@@ -35,7 +35,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					results[i].Partition, results[i].ErrorCode = index, codeClusterAuthorizationFailed
 					continue
 				}
-				if topic, ok := img.Topic(t.Topic); ok && h.forwards(c, topic, index) {
+				if topic, ok := img.Topic(t.Topic); ok && h.shouldForward(c, topic, index) {
 					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // if the leader does not answer, the marker may still be written
 					to, one := leaders.add(topic, index, &results[i]), asked
 					one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{index}}}
@@ -51,7 +51,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 		}
 		resp.Markers = append(resp.Markers, m)
 	}
-	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.WriteTxnMarkersResponse) (all []kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
+	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.WriteTxnMarkersResponse) (all []kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
 		for _, m := range r.Markers {
 			for _, t := range m.Topics {
 				all = append(all, t.Partitions...)
@@ -64,7 +64,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 		case <-ack.Done():
 		case <-ctx.Done():
 		}
-		if *code = codeRequestTimedOut; !(waiting{ack: ack}).pending() {
+		if *code = codeRequestTimedOut; !(partitionAck{ack: ack}).pending() {
 			*code = codeOf(ack.Err())
 		}
 	}

@@ -19,7 +19,7 @@ import (
 func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation, Retention: -1}
+	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation, Retention: -1}
 	var asked []*kmsg.TxnOffsetCommitResponseTopicPartition // parallel to commit.Partitions
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -50,7 +50,7 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 		ID: req.TransactionalID, ProducerID: cluster.ProducerID(req.ProducerID), ProducerEpoch: cluster.ProducerEpoch(req.ProducerEpoch),
 		Adds: req.Version >= 5,
 	}, commit)
-	code := h.txnCommitCode(req, err)
+	code := h.txnCommitErrorCode(req, err)
 	for i, a := range asked {
 		if a.ErrorCode = code; i < len(res.Partitions) && err == nil {
 			a.ErrorCode = codeOf(res.Partitions[i])
@@ -59,9 +59,9 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 	return resp
 }
 
-// txnCommitCode answers a commit that failed as a whole with a code that its version knows.
-func (h *Handler) txnCommitCode(req *kmsg.TxnOffsetCommitRequest, err error) int16 {
-	code := h.groupCode(req.Key(), req.Group, err)
+// txnCommitErrorCode answers a commit that failed as a whole with a code that its version knows.
+func (h *Handler) txnCommitErrorCode(req *kmsg.TxnOffsetCommitRequest, err error) int16 {
+	code := h.groupErrorCode(req.Key(), req.Group, err)
 	switch {
 	case errors.Is(err, txn.ErrProducerFenced):
 		return codeInvalidProducerEpoch

@@ -37,7 +37,7 @@ func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeAC
 }
 
 // noAuthorizer answers the ACL APIs on a broker that checks no ACLs.
-var noAuthorizer = refused(codeSecurityDisabled,
+var noAuthorizer = errorOutcome(codeSecurityDisabled,
 	"No authorizer is configured: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer on the brokers.")
 
 // aclFilter checks a filter. A null string matches every value.

@@ -24,7 +24,7 @@ func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeC
 		asked := &req.Resources[i]
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
-		values, bad := h.valuesOf(c, img, asked)
+		values, bad := h.configValues(c, img, asked)
 		r.ErrorCode, r.ErrorMessage = bad.code, kmsg.StringPtr("")
 		if bad.text != nil {
 			r.ErrorMessage = bad.text
@@ -43,47 +43,47 @@ func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeC
 	return resp
 }
 
-func (h *Handler) valuesOf(c call, img *image.Image, asked *kmsg.DescribeConfigsRequestResource) ([]config.Value, outcome) {
-	if bad := h.checkConfig(c, access.DescribeConfigs, asked.ResourceType, asked.ResourceName); bad.code != codeNone {
+func (h *Handler) configValues(c call, img *image.Image, asked *kmsg.DescribeConfigsRequestResource) ([]config.Value, outcome) {
+	if bad := h.authorizeConfig(c, access.DescribeConfigs, asked.ResourceType, asked.ResourceName); bad.code != codeNone {
 		return nil, bad
 	}
 	switch asked.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
-		if bad := invalidTopicName(asked.ResourceName); bad != "" {
-			return nil, refused(codeInvalidTopic, bad)
+		if bad := topicNameProblem(asked.ResourceName); bad != "" {
+			return nil, errorOutcome(codeInvalidTopic, bad)
 		}
 		t, ok := img.Topic(asked.ResourceName)
 		if !ok {
 			return nil, outcome{code: codeUnknownTopicOrPartition}
 		}
-		return config.DescribeTopic(h.layers(img, t)), outcome{}
+		return config.DescribeTopic(h.configLayers(img, t)), outcome{}
 	case kmsg.ConfigResourceTypeBroker:
-		layers := h.layers(img, nil)
+		layers := h.configLayers(img, nil)
 		if asked.ResourceName == "" {
 			return config.DescribeCluster(layers.Cluster), outcome{}
 		}
 		id, err := strconv.ParseInt(asked.ResourceName, 10, 32)
 		if err != nil {
-			return nil, refused(codeInvalidRequest, "Broker id must be an integer, but it is: "+asked.ResourceName)
+			return nil, errorOutcome(codeInvalidRequest, "Broker id must be an integer, but it is: "+asked.ResourceName)
 		}
 		if int32(id) != h.cfg.Broker.NodeID {
-			return nil, refused(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d or empty string, but received %d", h.cfg.Broker.NodeID, id))
+			return nil, errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d or empty string, but received %d", h.cfg.Broker.NodeID, id))
 		}
 		return config.DescribeBroker(layers), outcome{}
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		return h.describeLoggers(asked.ResourceName)
 	case groupResource:
 		if asked.ResourceName == "" {
-			return nil, refused(codeInvalidRequest, "Group name must not be empty")
+			return nil, errorOutcome(codeInvalidRequest, "Group name must not be empty")
 		}
-		return config.DescribeGroup(img.GroupConfig(asked.ResourceName), h.layers(img, nil)), outcome{}
+		return config.DescribeGroup(img.GroupConfig(asked.ResourceName), h.configLayers(img, nil)), outcome{}
 	}
-	return nil, refused(codeInvalidRequest, textInvalidRequest)
+	return nil, errorOutcome(codeInvalidRequest, textInvalidRequest)
 }
 
 func describeValue(v config.Value, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.Value = v.Name, valueOf(v.Value, v.Null)
+	c.Name, c.Value = v.Name, nullableValue(v.Value, v.Null)
 	c.ReadOnly, c.IsSensitive, c.Source = v.ReadOnly, v.Sensitive, kmsg.ConfigSource(v.Source)
 	c.ConfigType = kmsg.ConfigType(v.Key.Type)
 	if req.IncludeDocumentation && v.Key.Doc != "" {
@@ -92,7 +92,7 @@ func describeValue(v config.Value, req *kmsg.DescribeConfigsRequest) kmsg.Descri
 	if req.IncludeSynonyms {
 		for _, s := range v.Synonyms {
 			y := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			y.Name, y.Value, y.Source = s.Name, valueOf(s.Value, s.Null), kmsg.ConfigSource(s.Source)
+			y.Name, y.Value, y.Source = s.Name, nullableValue(s.Value, s.Null), kmsg.ConfigSource(s.Source)
 			c.ConfigSynonyms = append(c.ConfigSynonyms, y)
 		}
 	}

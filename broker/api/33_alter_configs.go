@@ -34,7 +34,7 @@ func (h *Handler) configReplacement(r *kmsg.AlterConfigsRequestResource) configC
 	for i := range r.Configs {
 		k := &r.Configs[i]
 		if seen[k.Name] && c.bad.code == codeNone {
-			c.bad = refused(codeInvalidRequest, "Error due to duplicate config keys")
+			c.bad = errorOutcome(codeInvalidRequest, "Error due to duplicate config keys")
 		}
 		seen[k.Name] = true
 		if k.Value == nil {
@@ -44,7 +44,7 @@ func (h *Handler) configReplacement(r *kmsg.AlterConfigsRequestResource) configC
 		c.Ops = append(c.Ops, request.ConfigOp{Key: k.Name, Op: request.ConfigSet, Value: *k.Value})
 	}
 	if len(null) > 0 && c.bad.code == codeNone {
-		c.bad = refused(codeInvalidRequest, "Null value not supported for : "+strings.Join(null, ", "))
+		c.bad = errorOutcome(codeInvalidRequest, "Null value not supported for : "+strings.Join(null, ", "))
 	}
 	return c
 }

@@ -31,7 +31,7 @@ func (h *Handler) alterReplicaLogDirs(_ context.Context, _ call, req *kmsg.Alter
 				out := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				out.Partition = p
 				switch {
-				case invalidTopicName(t.Topic) != "":
+				case topicNameProblem(t.Topic) != "":
 					out.ErrorCode = codeInvalidTopic
 				case !h.cfg.LogDirs.Known(d.Dir):
 					out.ErrorCode = codeLogDirNotFound

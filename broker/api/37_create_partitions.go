@@ -27,11 +27,11 @@ func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.Create
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = t.Topic
 		switch {
-		case count[t.Topic] == seenTwice:
+		case count[t.Topic] == duplicateNameAnswered:
 			continue
 		case count[t.Topic] > 1:
-			count[t.Topic] = seenTwice
-			bad := refused(codeInvalidRequest, "Duplicate topic name.")
+			count[t.Topic] = duplicateNameAnswered
+			bad := errorOutcome(codeInvalidRequest, "Duplicate topic name.")
 			out.ErrorCode, out.ErrorMessage = bad.code, bad.text
 		case !h.rights(c).May(access.Alter, access.Topic, t.Topic):
 			out.ErrorCode = codeTopicAuthorizationFailed
@@ -49,9 +49,9 @@ func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.Create
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.outcomes(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
+	for i, err := range h.submitItems(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
 		o := outcomeOf(err)
-		quota.settle(asked[i], o.code)
+		quota.refundIfRefused(asked[i], o.code)
 		if o.code == codeUnknownTopicOrPartition {
 			o.text = nil
 		}

@@ -16,8 +16,8 @@ import (
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
 func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
-	if req.ElectionType == Action && h.cfg.Act != nil {
-		return h.act(ctx, c, req)
+	if req.ElectionType == ActionElectionType && h.cfg.RunAction != nil {
+		return h.runAction(ctx, c, req)
 	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -56,13 +56,13 @@ func (h *Handler) elect(ctx context.Context, kind request.ElectionKind, topics [
 			elections = append(elections, request.Election{Topic: t.Topic, Partition: partition})
 		}
 	}
-	if int8(kind) == NamedElection && nominate(elections, topics) {
+	if int8(kind) == NamedElection && setLeaderCandidates(elections, topics) {
 		kind = request.ElectNamed
 	} else if kind != request.ElectPreferred && kind != request.ElectUnclean {
 		err := request.Refuse(request.ErrInvalidRequest, "Election type %d is neither preferred (0) nor unclean (1).", kind)
 		return slices.Repeat([]error{err}, len(elections)), err
 	}
-	return h.outcomesOrFailure(ctx, request.ElectLeaders{Kind: kind, Partitions: elections}, len(elections))
+	return h.submitItemsOrFail(ctx, request.ElectLeaders{Kind: kind, Partitions: elections}, len(elections))
 }
 
 func everyPartition(img *image.Image) []kmsg.ElectLeadersRequestTopic {

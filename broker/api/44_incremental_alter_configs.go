@@ -41,11 +41,11 @@ func (h *Handler) configEdit(r *kmsg.IncrementalAlterConfigsRequestResource) con
 		case c.bad.code != codeNone:
 			return c
 		case seen[k.Name]:
-			c.bad = refused(codeInvalidRequest, "Error due to duplicate config keys")
+			c.bad = errorOutcome(codeInvalidRequest, "Error due to duplicate config keys")
 		case op.Op < request.ConfigSet || op.Op > request.ConfigSubtract:
-			c.bad = refused(codeInvalidRequest, fmt.Sprintf("Unknown operation %d for key %s", k.Op, k.Name))
+			c.bad = errorOutcome(codeInvalidRequest, fmt.Sprintf("Unknown operation %d for key %s", k.Op, k.Name))
 		case k.Value == nil && op.Op != request.ConfigDelete:
-			c.bad = refused(codeInvalidRequest, "Null value not supported for : "+k.Name)
+			c.bad = errorOutcome(codeInvalidRequest, "Null value not supported for : "+k.Name)
 		}
 		seen[k.Name] = true
 		if k.Value != nil {

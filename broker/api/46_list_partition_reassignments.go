@@ -41,7 +41,7 @@ func listMoves(resp *kmsg.ListPartitionReassignmentsResponse, t *image.Topic, pa
 		}
 		if p := t.Partitions[number]; len(p.Adding)+len(p.Removing) > 0 {
 			out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
-				Partition: number, Replicas: ids(p.Replicas), AddingReplicas: ids(p.Adding), RemovingReplicas: ids(p.Removing),
+				Partition: number, Replicas: int32IDs(p.Replicas), AddingReplicas: int32IDs(p.Adding), RemovingReplicas: int32IDs(p.Removing),
 			})
 		}
 	}

@@ -38,7 +38,7 @@ func (h *Handler) offsetDelete(ctx context.Context, c call, req *kmsg.OffsetDele
 	}
 	res, err := h.cfg.GroupAdmin.DeleteOffsets(ctx, req.Group, asked)
 	if err != nil {
-		resp.ErrorCode, resp.Topics = h.groupCode(req.Key(), req.Group, err), nil
+		resp.ErrorCode, resp.Topics = h.groupErrorCode(req.Key(), req.Group, err), nil
 		return resp
 	}
 	for i, a := range at {

@@ -29,8 +29,8 @@ func entityName(entityType string, name *string) access.Name {
 	return access.NameOf(*name)
 }
 
-// mixesAddress reports whether a quota entity combines an IP address with a user or a client id.
-func mixesAddress(e access.Entity) bool {
+// mixesIPWithClient reports whether a quota entity combines an IP address with a user or a client id.
+func mixesIPWithClient(e access.Entity) bool {
 	return e.IP.Kind != access.Absent && e != access.Entity{IP: e.IP}
 }
 
@@ -85,7 +85,7 @@ func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome)
 		case c.EntityType == "":
 			return f, invalidRequest("The entity type is empty.")
 		case i < 0:
-			return f, refused(codeUnsupportedVersion, "The entity types are user, client-id and ip.")
+			return f, errorOutcome(codeUnsupportedVersion, "The entity types are user, client-id and ip.")
 		case parts[i].Kind != access.Absent:
 			return f, invalidRequest("The filter names the entity type %s twice.", c.EntityType)
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
@@ -95,7 +95,7 @@ func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome)
 		}
 		*parts[i], f.anyName[i] = entityName(c.EntityType, c.Match), c.MatchType == kmsg.QuotasMatchTypeAny
 	}
-	if mixesAddress(f.want) {
+	if mixesIPWithClient(f.want) {
 		return f, invalidRequest("A filter cannot combine ip with user or client-id.")
 	}
 	return f, outcome{}

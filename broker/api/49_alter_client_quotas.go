@@ -39,7 +39,7 @@ func (h *Handler) alterClientQuotas(ctx context.Context, _ call, req *kmsg.Alter
 			change.Rows = append(change.Rows, row)
 		}
 	}
-	stored := outcomeOf(h.accessObstacle())
+	stored := outcomeOf(h.checkAccessLevel())
 	if !req.ValidateOnly {
 		_, stored = h.changeAccess(ctx, change)
 	}
@@ -73,7 +73,7 @@ func quotaEntity(asked []kmsg.AlterClientQuotasRequestEntryEntity) (e access.Ent
 	switch {
 	case len(asked) == 0:
 		return e, invalidRequest("The entity is empty.")
-	case mixesAddress(e):
+	case mixesIPWithClient(e):
 		return e, invalidRequest("An entity cannot combine ip with user or client-id.")
 	case e.IP.Kind == access.Named && notAddress != nil:
 		return e, invalidRequest("%.200q is not an IP address. Host names are not resolved.", e.IP.Name)

@@ -32,7 +32,7 @@ func (h *Handler) alterCredentials(ctx context.Context, _ call, req *kmsg.AlterU
 		o := cmp.Or(c.outcome, stored)
 		if o.code == codeNone {
 			if c.row == c.row.Deletion() && !done.Changed[0] {
-				o = refused(codeResourceNotFound, "The user has no credential for this mechanism.")
+				o = errorOutcome(codeResourceNotFound, "The user has no credential for this mechanism.")
 			}
 			done.Changed = done.Changed[1:]
 		}
@@ -46,7 +46,7 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []cr
 	position := map[string]int{}
 	add := func(c credentialChange) {
 		if i, twice := position[c.user]; twice {
-			changes[i].outcome = cmp.Or(changes[i].outcome, refused(codeDuplicateResource, "A request may change only one credential of a user."))
+			changes[i].outcome = cmp.Or(changes[i].outcome, errorOutcome(codeDuplicateResource, "A request may change only one credential of a user."))
 			return
 		}
 		position[c.user], changes = len(changes), append(changes, c)
@@ -69,9 +69,9 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []cr
 func checkUser(name string, m access.Mechanism) outcome {
 	switch {
 	case name == "" || len(name) > accessNameMax:
-		return refused(codeUnacceptableCredential, "The user name is empty or too long.")
+		return errorOutcome(codeUnacceptableCredential, "The user name is empty or too long.")
 	case !m.Known():
-		return refused(codeUnsupportedMechanism, "The mechanisms are SCRAM-SHA-256 and SCRAM-SHA-512.")
+		return errorOutcome(codeUnsupportedMechanism, "The mechanisms are SCRAM-SHA-256 and SCRAM-SHA-512.")
 	}
 	return outcome{}
 }
@@ -79,11 +79,11 @@ func checkUser(name string, m access.Mechanism) outcome {
 func checkUpsertion(u kmsg.AlterUserSCRAMCredentialsRequestUpsertion) outcome {
 	switch {
 	case u.Iterations < access.MinIterations:
-		return refused(codeUnacceptableCredential, "Too few iterations: the least is 4096.")
+		return errorOutcome(codeUnacceptableCredential, "Too few iterations: the least is 4096.")
 	case u.Iterations > access.MaxIterations:
-		return refused(codeUnacceptableCredential, "Too many iterations: the most is 16384.")
+		return errorOutcome(codeUnacceptableCredential, "Too many iterations: the most is 16384.")
 	case len(u.SaltedPassword) == 0 || len(u.Salt) > accessNameMax:
-		return refused(codeUnacceptableCredential, "The salted password is empty, or the salt is too long.")
+		return errorOutcome(codeUnacceptableCredential, "The salted password is empty, or the salt is too long.")
 	}
 	return outcome{}
 }

@@ -41,7 +41,7 @@ func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQu
 			case err != nil || q.Leader == cluster.NoBroker:
 				p.ErrorCode, text = codeLeaderNotAvailable, "The metadata quorum has no leader at present."
 			default:
-				quorumOf(&p, q)
+				fillQuorum(&p, q)
 				resp.Nodes = h.quorumNodes(q)
 			}
 			if req.Version >= 2 {
@@ -54,7 +54,7 @@ func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQu
 	return resp
 }
 
-func quorumOf(p *kmsg.DescribeQuorumResponseTopicPartition, q watch.Quorum) {
+func fillQuorum(p *kmsg.DescribeQuorumResponseTopicPartition, q watch.Quorum) {
 	p.LeaderID, p.LeaderEpoch, p.HighWatermark = int32(q.Leader), int32(q.Epoch), int64(q.Committed)+1
 	for _, r := range q.Replicas {
 		state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()

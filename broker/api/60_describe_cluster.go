@@ -20,8 +20,8 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType, resp.ControllerID = brokerEndpoints, -1
-	resp.ClusterAuthorizedOperations = notAsked
-	h.addPage(ctx, c, req, resp)
+	resp.ClusterAuthorizedOperations = operationsNotRequested
+	h.addStatusResponse(ctx, c, req, resp)
 	switch req.EndpointType {
 	case brokerEndpoints:
 	case controllerEndpoints:
@@ -35,7 +35,7 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	}
 	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.controllerFor(img, c.Listener)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = h.operationsOnCluster(c)
+		resp.ClusterAuthorizedOperations = h.authorizedClusterOperations(c)
 	}
 	for _, b := range img.Brokers() {
 		e, ok := endpointOn(b, c.Listener)

@@ -15,19 +15,19 @@ import (
 func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()
-	var leaders errands[kmsg.DescribeProducersRequest, kmsg.DescribeProducersResponseTopicPartition]
+	var leaders requestsByLeader[kmsg.DescribeProducersRequest, kmsg.DescribeProducersResponseTopicPartition]
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDescribeProducersResponseTopic()
 		t.Topic = asked.Topic
 		topic, code := h.permittedTopic(c, access.Read, img, false, asked.Topic, [16]byte{})
 		bad := outcome{code: code}
-		if text := invalidTopicName(asked.Topic); text != "" {
-			bad = refused(codeInvalidTopic, text)
+		if text := topicNameProblem(asked.Topic); text != "" {
+			bad = errorOutcome(codeInvalidTopic, text)
 		} else if code == codeTopicAuthorizationFailed {
-			bad = denied(code)
+			bad = deniedOutcome(code)
 		} else if code != codeNone {
-			bad = refused(code, textUnknownTopic)
+			bad = errorOutcome(code, textUnknownTopic)
 		}
 		t.Partitions = make([]kmsg.DescribeProducersResponseTopicPartition, len(asked.Partitions))
 		for j, n := range asked.Partitions {
@@ -35,22 +35,22 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 			p.Partition, p.ErrorCode, p.ErrorMessage = n, bad.code, bad.text
 			switch {
 			case bad.code != codeNone:
-			case h.forwards(c, topic, n) && h.namedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
+			case h.shouldForward(c, topic, n) && h.advertisedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, n, p)
 				to.Topics = append(to.Topics, kmsg.DescribeProducersRequestTopic{Topic: asked.Topic, Partitions: []int32{n}})
 			default:
 				var replica Partition
 				if replica, p.ErrorCode = h.replica(topic, n); p.ErrorCode == codeNone {
-					producersOf(p, replica)
+					fillProducers(p, replica)
 				}
 			}
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
+	ctx, cancel := context.WithTimeout(ctx, quickForwardTimeout)
 	defer cancel()
-	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DescribeProducersResponse) (all []kmsg.DescribeProducersResponseTopicPartition) {
+	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DescribeProducersResponse) (all []kmsg.DescribeProducersResponseTopicPartition) {
 		for _, t := range r.Topics {
 			all = append(all, t.Partitions...)
 		}
@@ -59,7 +59,7 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 	return resp
 }
 
-func producersOf(p *kmsg.DescribeProducersResponseTopicPartition, replica Partition) {
+func fillProducers(p *kmsg.DescribeProducersResponseTopicPartition, replica Partition) {
 	entries, err := replica.Producers()
 	if err != nil {
 		o := outcomeOf(err)

@@ -15,17 +15,17 @@ func (h *Handler) describeTransactions(ctx context.Context, c call, req *kmsg.De
 	defer cancel()
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	for _, id := range req.TransactionalIDs {
-		if code := h.check(c, access.Describe, access.TransactionalID, id); code != codeNone {
+		if code := h.authorize(c, access.Describe, access.TransactionalID, id); code != codeNone {
 			resp.TransactionStates = append(resp.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code})
 			continue
 		}
 		m, err := h.cfg.Transactions.Describe(ctx, id)
-		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: h.coordinatorCode(id, err, true)}
+		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: h.txnErrorCode(id, err, true)}
 		if err == nil {
 			out.State, out.TimeoutMillis, out.StartTimestamp = m.State.String(), m.TimeoutMs, m.StartMs
 			out.ProducerID, out.ProducerEpoch = int64(m.Producer.ID), int16(m.Producer.Epoch)
 			for _, t := range m.Topics() {
-				if !h.rights(c).Shows(access.Describe, access.Topic, t.Topic) {
+				if !h.rights(c).MayList(access.Describe, access.Topic, t.Topic) {
 					continue
 				}
 				out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: t.Topic, Partitions: t.Partitions})

@@ -24,12 +24,12 @@ func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTr
 	}
 	list, err := h.cfg.Transactions.List(ctx, filter)
 	if err != nil {
-		resp.ErrorCode = h.coordinatorCode("", err, true)
+		resp.ErrorCode = h.txnErrorCode("", err, true)
 		return resp
 	}
 	resp.UnknownStateFilters = unknown
 	for _, l := range list {
-		if !h.rights(c).Shows(access.Describe, access.TransactionalID, l.ID) {
+		if !h.rights(c).MayList(access.Describe, access.TransactionalID, l.ID) {
 			continue
 		}
 		resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
@@ -60,8 +60,8 @@ func transactionFilter(req *kmsg.ListTransactionsRequest) (f txn.Filter, unknown
 	if req.Version >= 1 && req.DurationFilterMillis >= 0 {
 		f.OlderThanMs = &req.DurationFilterMillis
 	}
-	if pattern := textOf(req.TransactionalIDPattern); pattern != "" {
-		f.Pattern, err = consumer.Compile(pattern)
+	if pattern := stringOrEmpty(req.TransactionalIDPattern); pattern != "" {
+		f.Pattern, err = consumer.CompileRegex(pattern)
 	}
 	slices.Sort(unknown)
 	return f, slices.Compact(unknown), err

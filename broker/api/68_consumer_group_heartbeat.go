@@ -12,9 +12,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// consumerProtocol reports whether groups may use the protocol of KIP-848: group.version
+// consumerProtocolEnabled reports whether groups may use the protocol of KIP-848: group.version
 // is finalised, and group.coordinator.rebalance.protocols has it.
-func (h *Handler) consumerProtocol() bool {
+func (h *Handler) consumerProtocolEnabled() bool {
 	return h.cfg.Broker.Groups.ConsumerEnabled && h.cfg.Cluster.Image().Features()[image.GroupFeature] > 0
 }
 
@@ -24,7 +24,7 @@ func (h *Handler) consumerProtocol() bool {
 // own, and adds regular expressions.
 func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	beat := group.ConsumerHeartbeatRequest{
-		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID,
+		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID,
 		RebalanceTimeout: -1, SubscribedTopics: req.SubscribedTopicNames, SubscribedRegex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
 	}
 	if req.RebalanceTimeoutMillis >= 0 {
@@ -40,7 +40,7 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 		beat.Owned = append(beat.Owned, group.TopicPartitions{Topic: req.Topics[i].TopicID, Partitions: req.Topics[i].Partitions})
 	}
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	if !h.consumerProtocol() {
+	if !h.consumerProtocolEnabled() {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -62,11 +62,11 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 		return resp
 	}
 	if h.cfg.Authorizer != nil {
-		beat.Hidden = func(topic string) bool { return !rights.Shows(access.Describe, access.Topic, topic) }
+		beat.Hidden = func(topic string) bool { return !rights.MayList(access.Describe, access.Topic, topic) }
 	}
 	res, err := h.cfg.Groups.ConsumerHeartbeat(ctx, req.Group, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(messageOf(err))
+		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())

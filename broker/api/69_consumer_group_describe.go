@@ -18,8 +18,8 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.C
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
-	served := h.consumerProtocol()
-	c.eachGroup(len(req.Groups), func(i int) {
+	served := h.consumerProtocolEnabled()
+	c.forEachGroupParallel(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id
@@ -27,27 +27,27 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.C
 			g.ErrorCode = codeUnsupportedVersion
 			return
 		}
-		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+		if g.ErrorCode = h.authorize(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
 			return
 		}
 		d, err := h.cfg.GroupAdmin.DescribeConsumer(ctx, id)
 		if err != nil {
-			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
+			if g.ErrorCode = h.groupErrorCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
 				g.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id)) // Kafka's exact message
 			}
-		} else if !h.mayDescribeAssigned(c, d) {
+		} else if !h.mayDescribeAssignedTopics(c, d) {
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
 		} else {
 			describeConsumers(g, d)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}
 		}
 	})
 	return resp
 }
 
-func (h *Handler) mayDescribeAssigned(c call, d consumer.Description) bool {
+func (h *Handler) mayDescribeAssignedTopics(c call, d consumer.Description) bool {
 	checked, all := map[string]bool{}, true
 	for _, m := range d.Members {
 		for _, t := range slices.Concat(m.Assigned, m.Target) {
@@ -70,7 +70,7 @@ func describeConsumers(g *kmsg.ConsumerGroupDescribeResponseGroup, d consumer.De
 	g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
 	for _, m := range d.Members {
 		out := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		out.MemberID, out.InstanceID, out.RackID, out.MemberEpoch = m.MemberID, textOrNil(m.InstanceID), textOrNil(m.RackID), m.Epoch
+		out.MemberID, out.InstanceID, out.RackID, out.MemberEpoch = m.MemberID, stringOrNil(m.InstanceID), stringOrNil(m.RackID), m.Epoch
 		out.ClientID, out.ClientHost = m.Client.ID, m.Client.Host
 		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, kmsg.StringPtr(m.SubscribedRegex)
 		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned), namedPartitions(m.Target)

@@ -43,15 +43,15 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 			start = first
 		}
 		listed := len(resp.Topics)
-		more := addPage(img, resp, name, t, start, &left)
+		more := addPartitionsUpToLimit(img, resp, name, t, start, &left)
 		if len(resp.Topics) > listed {
-			resp.Topics[listed].AuthorizedOperations = h.operations(c, topicOperations, access.Topic, name)
+			resp.Topics[listed].AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, name)
 		}
 		return more
 	}
 	if len(req.Topics) == 0 {
 		for t := range img.TopicsFrom(from) {
-			if h.rights(c).Shows(access.Describe, access.Topic, t.Name) && !page(t.Name, t) {
+			if h.rights(c).MayList(access.Describe, access.Topic, t.Name) && !page(t.Name, t) {
 				break
 			}
 		}
@@ -71,16 +71,16 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 	return resp
 }
 
-// addPage adds a topic's partitions to the response. At the partition limit, it sets the
+// addPartitionsUpToLimit adds a topic's partitions to the response. At the partition limit, it sets the
 // next cursor and returns false.
-func addPage(img *image.Image, resp *kmsg.DescribeTopicPartitionsResponse, name string, t *image.Topic, start int32, left *int) bool {
+func addPartitionsUpToLimit(img *image.Image, resp *kmsg.DescribeTopicPartitionsResponse, name string, t *image.Topic, start int32, left *int) bool {
 	if *left == 0 {
 		resp.NextCursor = cursorAt(name, 0)
 		return false
 	}
 	if t == nil {
 		code := codeUnknownTopicOrPartition
-		if invalidTopicName(name) != "" {
+		if topicNameProblem(name) != "" {
 			code = codeInvalidTopic
 		}
 		resp.Topics = append(resp.Topics, missingPartitions(name, code))
@@ -106,14 +106,14 @@ func describePartition(img *image.Image, p *image.Partition, index int32) kmsg.D
 	if p.Leader == cluster.NoBroker {
 		q.ErrorCode = codeLeaderNotAvailable
 	}
-	q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
-	q.EligibleLeaderReplicas, q.LastKnownELR = notNull(ids(p.ELR)), notNull(ids(p.LastKnownELR))
+	q.Replicas, q.ISR, q.OfflineReplicas = int32IDs(p.Replicas), int32IDs(p.ISR), offlineReplicas(img, p)
+	q.EligibleLeaderReplicas, q.LastKnownELR = emptyIfNil(int32IDs(p.ELR)), emptyIfNil(int32IDs(p.LastKnownELR))
 	return q
 }
 
 func missingPartitions(name string, code int16) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, notAsked
+	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, operationsNotRequested
 	return t
 }
 
@@ -123,7 +123,7 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 	return &c
 }
 
-func notNull(s []int32) []int32 {
+func emptyIfNil(s []int32) []int32 {
 	if s == nil {
 		return []int32{}
 	}

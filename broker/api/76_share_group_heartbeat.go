@@ -17,7 +17,7 @@ const shareMemberIDMax = 36
 // shareGroupHeartbeat joins a share group, renews a membership or ends it.
 func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	if !h.shareGroupsOn() {
+	if !h.shareGroupsEnabled() {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -34,14 +34,14 @@ func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.Sha
 		MemberID: req.MemberID, MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID, SubscribedTopics: req.SubscribedTopicNames,
 	}
 	if resp.ErrorCode == codeNone && req.MemberEpoch == group.JoinEpoch && beat.Check() == nil {
-		resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds()
+		resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp
 	}
 	res, err := h.cfg.ShareGroups.ShareHeartbeat(ctx, req.GroupID, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err))
+		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())

@@ -14,7 +14,7 @@ func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.Shar
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	req.GroupIDs = distinct(req.GroupIDs)
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
-	c.eachGroup(len(req.GroupIDs), func(i int) {
+	c.forEachGroupParallel(len(req.GroupIDs), func(i int) {
 		g, id := &resp.Groups[i], req.GroupIDs[i]
 		g.Default()
 		g.GroupID = id
@@ -23,15 +23,15 @@ func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.Shar
 		}
 		switch d, err := h.cfg.ShareGroups.DescribeShare(ctx, id); {
 		case err != nil:
-			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
+			if g.ErrorCode = h.groupErrorCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
 				g.ErrorMessage = new(messageOf(err))
 			}
-		case !h.mayDescribeShared(c, d):
+		case !h.mayDescribeShareTopics(c, d):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
 		default:
 			describeShareMembers(g, d)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}
 		}
 	})
@@ -39,13 +39,13 @@ func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.Shar
 }
 
 func (h *Handler) mayDescribeShareGroup(c call, id string) int16 {
-	if !h.shareGroupsOn() {
+	if !h.shareGroupsEnabled() {
 		return codeUnsupportedVersion
 	}
-	return h.check(c, access.Describe, access.Group, id)
+	return h.authorize(c, access.Describe, access.Group, id)
 }
 
-func (h *Handler) mayDescribeShared(c call, d share.Description) bool {
+func (h *Handler) mayDescribeShareTopics(c call, d share.Description) bool {
 	checked, all := map[string]bool{}, true
 	for _, m := range d.Members {
 		for _, t := range m.Assigned {
@@ -62,7 +62,7 @@ func describeShareMembers(g *kmsg.ShareGroupDescribeResponseGroup, d share.Descr
 	g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = string(d.State), d.Epoch, d.AssignmentEpoch, share.Assignor
 	for _, m := range d.Members {
 		out := kmsg.ShareGroupDescribeResponseGroupMember{
-			MemberID: m.MemberID, RackID: textOrNil(m.RackID), MemberEpoch: m.Epoch,
+			MemberID: m.MemberID, RackID: stringOrNil(m.RackID), MemberEpoch: m.Epoch,
 			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopicNames: m.SubscribedTopics,
 		}
 		for _, t := range m.Assigned {

@@ -19,20 +19,20 @@ import (
 // recordLimitMode is the ShareAcquireMode in which MaxRecords is exact.
 const recordLimitMode = 1
 
-// shareFetching is a ShareFetch in progress.
-type shareFetching struct {
-	sharing
+// shareFetchState is a ShareFetch in progress.
+type shareFetchState struct {
+	shareRequest
 	meter traffic.Client
 	fetch queuecoord.Fetch
 }
 
-func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred, error) {
+func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (DeferredResponse, error) {
 	var req kmsg.ShareFetchRequest
 	if err := h.decode(&c.Request, &req, false); err != nil {
 		return nil, err
 	}
-	defer c.Quota.Finish()
-	f := &shareFetching{meter: h.meterOf(c, c.from.Zone)}
+	defer c.Quota.ChargeWork()
+	f := &shareFetchState{meter: h.trafficCounter(c, c.from.Zone)}
 	f.fetch.Deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if !f.begin(h, c, req.GroupID, req.MemberID) {
 		return f, nil
@@ -47,7 +47,7 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 			for _, b := range asked.AcknowledgementBatches {
 				p.addAcks(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
 			}
-			p.named, added = true, append(added, p.TopicPartition)
+			p.inRequest, added = true, append(added, p.TopicPartition)
 		}
 	}
 	for _, t := range req.ForgottenTopicsData {
@@ -61,61 +61,61 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 	f.acknowledge(req.ShareSessionEpoch)
 	order, err := f.session.Update(added, forgotten)
 	if f.outcome = outcomeOf(err); err == nil && !req.IsRenewAck {
-		f.plan(&req, order)
+		f.planFetch(&req, order)
 	}
 	return f, nil
 }
 
 // openSession finds or opens the session. ctx ends with the connection.
-func (f *shareFetching) openSession(ctx context.Context, req *kmsg.ShareFetchRequest) outcome {
+func (f *shareFetchState) openSession(ctx context.Context, req *kmsg.ShareFetchRequest) outcome {
 	acknowledges := func(t kmsg.ShareFetchRequestTopic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p kmsg.ShareFetchRequestTopicPartition) bool { return len(p.AcknowledgementBatches) > 0 })
 	}
 	var err error
 	switch {
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
-		return refused(codeInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 if IsRenewAck is true.")
+		return errorOutcome(codeInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 if IsRenewAck is true.")
 	case req.ShareSessionEpoch != queuecoord.OpenEpoch:
-		f.session, err = f.h.cfg.Queues.Continue(f.group, *req.MemberID, req.ShareSessionEpoch)
+		f.session, err = f.h.cfg.Queues.ContinueSession(f.group, *req.MemberID, req.ShareSessionEpoch)
 	case slices.ContainsFunc(req.Topics, acknowledges):
-		return refused(codeInvalidRequest, "A request that opens a share session must not carry acknowledgements.")
+		return errorOutcome(codeInvalidRequest, "A request that opens a share session must not carry acknowledgements.")
 	default:
-		f.session, err = f.h.cfg.Queues.Open(ctx, f.group, *req.MemberID)
+		f.session, err = f.h.cfg.Queues.OpenSession(ctx, f.group, *req.MemberID)
 	}
 	return outcomeOf(err)
 }
 
-// plan lists the partitions to fetch, and the limits.
-func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicPartition) {
+// planFetch lists the partitions to fetch, and the limits.
+func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster.TopicPartition) {
 	maxBytes := max(int(req.MaxBytes), 0)
 	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
 		maxBytes = min(maxBytes, most)
 	}
-	maxBytes = f.call.Quota.FetchMax(maxBytes)
-	f.fetch.Want = queuecoord.Want{Records: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, Bytes: maxBytes, MinOneBatch: true}
+	maxBytes = f.call.Quota.CapFetchBytes(maxBytes)
+	f.fetch.Want = queuecoord.FetchLimits{Records: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, Bytes: maxBytes, MinOneBatch: true}
 	if req.MaxBytes <= 0 {
 		f.fetch.Want.Records = 0
 	}
-	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.attempt
+	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.recheckAndAcquire
 	for _, tp := range order {
 		p := f.part(tp)
-		if p.code = p.refusal; p.code == codeNone && f.h.unnamed(&f.call, f.img, p.topic, tp.Partition) {
+		if p.code = p.refusal; p.code == codeNone && f.h.noLongerAdvertised(&f.call, f.img, p.topic, tp.Partition) {
 			p.code = codeNotLeaderOrFollower
 		}
 		if p.code == codeNone {
-			f.fetch.Parts = append(f.fetch.Parts, &p.Part)
+			f.fetch.Parts = append(f.fetch.Parts, &p.FetchPartition)
 		} else {
 			f.fetch.Deadline = time.Time{}
 		}
 	}
 }
 
-// attempt repeats the checks whose results can change during a long poll, and then acquires records.
-func (f *shareFetching) attempt(acquire func()) {
+// recheckAndAcquire repeats the checks whose results can change during a long poll, and then acquires records.
+func (f *shareFetchState) recheckAndAcquire(acquire func()) {
 	img := f.h.cfg.Cluster.Image()
 	revocable := f.h.cfg.Authorizer != nil && img.Access().ACLs != f.img.Access().ACLs
 	if revocable && !f.h.rights(f.call).May(access.Read, access.Group, f.group) {
-		f.outcome = denied(codeGroupAuthorizationFailed)
+		f.outcome = deniedOutcome(codeGroupAuthorizationFailed)
 	}
 	for _, part := range f.fetch.Parts {
 		p := f.byName[part.TopicPartition]
@@ -124,16 +124,16 @@ func (f *shareFetching) attempt(acquire func()) {
 			p.Err = ErrDenied
 		case revocable && !f.h.rights(f.call).May(access.Read, access.Topic, p.topic.Name):
 			p.Err, p.code = ErrDenied, codeTopicAuthorizationFailed
-		case f.h.outdated(state) || f.h.floorInDoubt(img, p.topic, state):
+		case f.h.leaderMayBeStale(state) || f.h.compactionFloorMayBeStale(img, p.topic, state):
 			p.Err = partition.ErrNotLeader
 		}
 	}
-	defer f.call.Quota.Work().End()
+	defer f.call.Quota.MeasureWork().End()
 	acquire()
 }
 
 // Complete waits for records, and then for the saves of the acknowledgements.
-func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
+func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 	switch {
 	case f.outcome.code == codeShareSessionLimitReached: // clients retry this error without a back-off
 		select {
@@ -141,7 +141,7 @@ func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 		case <-f.call.Draining:
 		case <-ctx.Done():
 		}
-	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.Deliver(0):
+	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.ChargeShareFetch(0):
 		f.session.Fetch(ctx, &f.fetch)
 	}
 	if f.awaitAcks(ctx); f.outcome.code != codeNone {
@@ -156,9 +156,9 @@ func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 		}
 	}
 	if bytes > 0 {
-		f.call.Quota.Deliver(bytes)
+		f.call.Quota.ChargeShareFetch(bytes)
 	}
-	defer f.call.Quota.Work().End()
+	defer f.call.Quota.MeasureWork().End()
 	if err := f.write(out); err != nil {
 		f.h.cfg.Logger.Error("share fetch failed", "error", err)
 		return err
@@ -168,7 +168,7 @@ func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
 
 // write encodes the response, and takes over every region (A1). After an error the connection
 // must be closed, which releases the records.
-func (f *shareFetching) write(out *wire.Out) (err error) {
+func (f *shareFetchState) write(out *wire.Out) (err error) {
 	e := fetchEncoder{out: out, flexible: true}
 	code := func(o outcome) {
 		f.h.cfg.Errors.add(wire.KeyShareFetch, o.code)
@@ -178,8 +178,8 @@ func (f *shareFetching) write(out *wire.Out) (err error) {
 	out.Begin(f.call.CorrelationID, true)
 	e.int32(f.call.Quota.ThrottleMillis())
 	code(f.outcome)
-	e.int32(f.lockMillis())
-	topics := byTopic(slices.DeleteFunc(f.parts, func(p *sharePart) bool { return !p.named && p.code == codeNone && p.Bytes == 0 }))
+	e.int32(f.lockTimeoutMillis())
+	topics := byTopic(slices.DeleteFunc(f.parts, func(p *sharePartition) bool { return !p.inRequest && p.code == codeNone && p.Bytes == 0 }))
 	e.arrayLen(len(topics))
 	for _, parts := range topics {
 		out.Buf = append(out.Buf, parts[0].Topic[:]...)
@@ -188,22 +188,22 @@ func (f *shareFetching) write(out *wire.Out) (err error) {
 			e.int32(p.Partition)
 			code(outcome{code: p.code})
 			code(p.acked)
-			leader, epoch := f.hint(p)
+			leader, epoch := f.leaderHint(p)
 			e.int32(leader)
 			e.int32(epoch)
-			e.noTags()
-			err = errors.Join(err, f.records(&e, p))
-			e.noTags()
+			e.emptyTags()
+			err = errors.Join(err, f.encodeRecords(&e, p))
+			e.emptyTags()
 		}
-		e.noTags()
+		e.emptyTags()
 	}
 	e.endpoints(f.leaders)
-	e.noTags()
+	e.emptyTags()
 	out.End()
 	return err
 }
 
-func (f *shareFetching) records(e *fetchEncoder, p *sharePart) (err error) {
+func (f *shareFetchState) encodeRecords(e *fetchEncoder, p *sharePartition) (err error) {
 	e.bytesLen(p.Bytes)
 	if p.Bytes > 0 {
 		p.Traffic.Out.Add(int64(p.Bytes))
@@ -214,14 +214,14 @@ func (f *shareFetching) records(e *fetchEncoder, p *sharePart) (err error) {
 		tier = wire.RemoteTier
 	}
 	for _, region := range p.Regions {
-		err = errors.Join(err, e.out.Place(region, tier))
+		err = errors.Join(err, e.out.AddRegion(region, tier))
 	}
 	e.arrayLen(len(p.Deliveries))
 	for _, d := range p.Deliveries {
 		e.int64(int64(d.First))
 		e.int64(int64(d.End - 1))
 		e.int16(d.Count)
-		e.noTags()
+		e.emptyTags()
 	}
 	return err
 }

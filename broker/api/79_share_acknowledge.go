@@ -15,11 +15,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// shareMemberMax is the length of the longest member id, a UUID.
-const shareMemberMax = 36
+// shareSessionMemberIDMax is the length of the longest member id, a UUID.
+const shareSessionMemberIDMax = 36
 
-// sharing is what ShareFetch and ShareAcknowledge have in common. Version 2 of both adds renewals.
-type sharing struct {
+// shareRequest is what ShareFetch and ShareAcknowledge have in common. Version 2 of both adds renewals.
+type shareRequest struct {
 	h       *Handler
 	call    call
 	img     *image.Image
@@ -27,37 +27,37 @@ type sharing struct {
 	outcome outcome // top-level error code and message
 	session *queuecoord.Session
 	// parts has each partition once, in the order in which the request first names it.
-	parts   []*sharePart
-	byName  map[cluster.TopicPartition]*sharePart
+	parts   []*sharePartition
+	byName  map[cluster.TopicPartition]*sharePartition
 	leaders []endpoint // endpoints of the leaders named in the response
 }
 
-// sharePart is one partition of a request or its session.
-type sharePart struct {
-	queuecoord.Part
+// sharePartition is one partition of a request or its session.
+type sharePartition struct {
+	queuecoord.FetchPartition
 	// topic is nil if the partition cannot be served here. refusal then says why.
 	topic   *image.Topic
 	refusal int16
-	// named says that the request itself names the partition.
-	named   bool
-	acks    []queue.Ack
-	pending *queuecoord.Pending
+	// inRequest says that the request itself names the partition.
+	inRequest bool
+	acks      []queue.Ack
+	pending   *queuecoord.PendingCall
 	// code is the outcome of the fetch, and acked that of the acknowledgements.
 	code  int16
 	acked outcome
 }
 
 // begin checks the group and the member. It reports whether the request may go on.
-func (s *sharing) begin(h *Handler, c call, groupID, member *string) bool {
-	*s = sharing{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePart{}}
-	s.call.detach()
+func (s *shareRequest) begin(h *Handler, c call, groupID, member *string) bool {
+	*s = shareRequest{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePartition{}}
+	s.call.detachFromFrame()
 	switch {
 	case groupID == nil || len(*groupID) > math.MaxInt16:
-		s.outcome = refused(codeInvalidRequest, "Invalid group id in the request.")
-	case h.check(c, access.Read, access.Group, *groupID) != codeNone:
-		s.outcome = denied(codeGroupAuthorizationFailed)
-	case member == nil || *member == "" || len(*member) > shareMemberMax:
-		s.outcome = refused(codeInvalidRequest, "Invalid member id in the request.")
+		s.outcome = errorOutcome(codeInvalidRequest, "Invalid group id in the request.")
+	case h.authorize(c, access.Read, access.Group, *groupID) != codeNone:
+		s.outcome = deniedOutcome(codeGroupAuthorizationFailed)
+	case member == nil || *member == "" || len(*member) > shareSessionMemberIDMax:
+		s.outcome = errorOutcome(codeInvalidRequest, "Invalid member id in the request.")
 	case h.cfg.Queues == nil:
 		s.outcome = outcome{code: codeUnsupportedVersion}
 	default:
@@ -67,19 +67,19 @@ func (s *sharing) begin(h *Handler, c call, groupID, member *string) bool {
 }
 
 // part returns the request's entry for a partition. Only the connection's reader may call it.
-func (s *sharing) part(tp cluster.TopicPartition) *sharePart {
+func (s *shareRequest) part(tp cluster.TopicPartition) *sharePartition {
 	p := s.byName[tp]
 	if p != nil {
 		return p
 	}
-	p = &sharePart{Part: queuecoord.Part{TopicPartition: tp}}
+	p = &sharePartition{FetchPartition: queuecoord.FetchPartition{TopicPartition: tp}}
 	s.byName[tp], s.parts = p, append(s.parts, p)
 	switch topic, code := s.h.permittedTopic(s.call, access.Read, s.img, true, "", tp.Topic); {
 	case code != codeNone:
 		p.refusal = code
 	case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 		p.refusal = codeUnknownTopicOrPartition
-	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.standsIn(topic, tp.Partition):
+	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.answersForLeader(topic, tp.Partition):
 		p.refusal = codeNotLeaderOrFollower
 	default:
 		p.topic = topic
@@ -88,7 +88,7 @@ func (s *sharing) part(tp cluster.TopicPartition) *sharePart {
 }
 
 // addAcks adds one range of acknowledgements.
-func (p *sharePart) addAcks(first, last int64, types []int8, mayRenew bool) {
+func (p *sharePartition) addAcks(first, last int64, types []int8, mayRenew bool) {
 	if p.acked.code != codeNone {
 		return
 	}
@@ -101,7 +101,7 @@ func (p *sharePart) addAcks(first, last int64, types []int8, mayRenew bool) {
 
 // acknowledge sends the acknowledgements to their queues. Then it closes the session if
 // the epoch is the final one.
-func (s *sharing) acknowledge(epoch int32) {
+func (s *shareRequest) acknowledge(epoch int32) {
 	for _, p := range s.parts {
 		if len(p.acks) > 0 && p.acked.code == codeNone {
 			p.pending = new(s.session.Acknowledge(p.TopicPartition, p.acks))
@@ -113,7 +113,7 @@ func (s *sharing) acknowledge(epoch int32) {
 }
 
 // awaitAcks waits until the acknowledgements are saved, or have failed.
-func (s *sharing) awaitAcks(ctx context.Context) {
+func (s *shareRequest) awaitAcks(ctx context.Context) {
 	for _, p := range s.parts {
 		if p.pending != nil {
 			p.acked = outcomeOf(p.pending.Wait(ctx))
@@ -121,8 +121,8 @@ func (s *sharing) awaitAcks(ctx context.Context) {
 	}
 }
 
-// hint returns the current leader to send with a partition's error, and records its endpoint for the response.
-func (s *sharing) hint(p *sharePart) (id, epoch int32) {
+// leaderHint returns the current leader to send with a partition's error, and records its endpoint for the response.
+func (s *shareRequest) leaderHint(p *sharePartition) (id, epoch int32) {
 	if p.code != codeNotLeaderOrFollower && p.acked.code != codeNotLeaderOrFollower {
 		return 0, 0
 	}
@@ -138,8 +138,8 @@ func (s *sharing) hint(p *sharePart) (id, epoch int32) {
 	return int32(leader), int32(leaderEpoch)
 }
 
-// lockMillis is the response's AcquisitionLockTimeoutMs.
-func (s *sharing) lockMillis() int32 {
+// lockTimeoutMillis is the response's AcquisitionLockTimeoutMs.
+func (s *shareRequest) lockTimeoutMillis() int32 {
 	if s.outcome.code != codeNone {
 		return 0
 	}
@@ -147,7 +147,7 @@ func (s *sharing) lockMillis() int32 {
 }
 
 // byTopic groups partitions by topic, in order of first appearance.
-func byTopic(parts []*sharePart) (topics [][]*sharePart) {
+func byTopic(parts []*sharePartition) (topics [][]*sharePartition) {
 	at := map[cluster.TopicID]int{}
 	for _, p := range parts {
 		i, ok := at[p.Topic]
@@ -160,23 +160,23 @@ func byTopic(parts []*sharePart) (topics [][]*sharePart) {
 }
 
 // Abandon does nothing: a request that has not begun to wait holds no regions.
-func (*sharing) Abandon() {}
+func (*shareRequest) Abandon() {}
 
-// acknowledging is a ShareAcknowledge in progress.
-type acknowledging struct{ sharing }
+// shareAcknowledgeState is a ShareAcknowledge in progress.
+type shareAcknowledgeState struct{ shareRequest }
 
-func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Deferred, error) {
+func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (DeferredResponse, error) {
 	var req kmsg.ShareAcknowledgeRequest
 	if err := h.decode(&c.Request, &req, false); err != nil {
 		return nil, err
 	}
-	defer c.Quota.Finish()
-	a := new(acknowledging)
+	defer c.Quota.ChargeWork()
+	a := new(shareAcknowledgeState)
 	if !a.begin(h, c, req.GroupID, req.MemberID) {
 		return a, nil
 	}
 	var err error
-	if a.session, err = h.cfg.Queues.Continue(a.group, *req.MemberID, req.ShareSessionEpoch); err != nil {
+	if a.session, err = h.cfg.Queues.ContinueSession(a.group, *req.MemberID, req.ShareSessionEpoch); err != nil {
 		a.outcome = outcomeOf(err)
 		return a, nil //nolint:nilerr // the response carries the error
 	}
@@ -196,19 +196,19 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 }
 
 // Complete waits until the acknowledgements are saved, and writes the response.
-func (a *acknowledging) Complete(ctx context.Context, out *wire.Out) error {
+func (a *shareAcknowledgeState) Complete(ctx context.Context, out *wire.Out) error {
 	a.awaitAcks(ctx)
 	resp := &kmsg.ShareAcknowledgeResponse{
-		ThrottleMillis: a.call.Quota.ThrottleMillis(), ErrorCode: a.outcome.code, ErrorMessage: a.outcome.text, AcquisitionLockTimeoutMillis: a.lockMillis(),
+		ThrottleMillis: a.call.Quota.ThrottleMillis(), ErrorCode: a.outcome.code, ErrorMessage: a.outcome.text, AcquisitionLockTimeoutMillis: a.lockTimeoutMillis(),
 	}
-	resp.Topics = each(byTopic(a.parts), func(parts []*sharePart) kmsg.ShareAcknowledgeResponseTopic {
-		return kmsg.ShareAcknowledgeResponseTopic{TopicID: parts[0].Topic, Partitions: each(parts, func(p *sharePart) kmsg.ShareAcknowledgeResponseTopicPartition {
+	resp.Topics = mapSlice(byTopic(a.parts), func(parts []*sharePartition) kmsg.ShareAcknowledgeResponseTopic {
+		return kmsg.ShareAcknowledgeResponseTopic{TopicID: parts[0].Topic, Partitions: mapSlice(parts, func(p *sharePartition) kmsg.ShareAcknowledgeResponseTopicPartition {
 			r := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition, ErrorCode: p.acked.code, ErrorMessage: p.acked.text}
-			r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = a.hint(p)
+			r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = a.leaderHint(p)
 			return r
 		})}
 	})
-	resp.NodeEndpoints = each(a.leaders, func(e endpoint) kmsg.ShareAcknowledgeResponseNodeEndpoint {
+	resp.NodeEndpoints = mapSlice(a.leaders, func(e endpoint) kmsg.ShareAcknowledgeResponseNodeEndpoint {
 		return kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.id, Host: e.host, Port: e.port, Rack: e.rack}
 	})
 	a.h.cfg.Errors.addResponse(resp)

@@ -15,9 +15,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// streamsProtocol reports whether Streams groups are switched on.
-func (h *Handler) streamsProtocol() bool {
-	return h.cfg.Broker.Groups.Streams.Enabled && h.groupKindOn(image.StreamsFeature)
+// streamsProtocolEnabled reports whether Streams groups are switched on.
+func (h *Handler) streamsProtocolEnabled() bool {
+	return h.cfg.Broker.Groups.Streams.Enabled && h.groupKindEnabled(image.StreamsFeature)
 }
 
 // streamsGroupHeartbeat joins a Streams group (KIP-1071), renews a membership or ends it.
@@ -33,13 +33,13 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 		return resp
 	}
 	if beat.Topology != nil {
-		if resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds(); resp.ErrorCode != codeNone {
+		if resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel(); resp.ErrorCode != codeNone {
 			return resp
 		}
 	}
 	res, err := h.cfg.Groups.StreamsHeartbeat(ctx, req.Group, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(messageOf(err))
+		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = req.MemberID, res.MemberEpoch, res.EndpointEpoch
@@ -59,36 +59,36 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = taskIDs(a.Active), taskIDs(a.Standby), taskIDs(nil)
 	}
 	if res.Endpoints != nil {
-		resp.PartitionsByUserEndpoint = each(res.Endpoints, endpointPartitions)
+		resp.PartitionsByUserEndpoint = mapSlice(res.Endpoints, endpointPartitions)
 	}
 	return resp
 }
 
 // checkStreamsRequest checks the caller's rights on the topics, and what a streams.Request cannot express.
 func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
-	if !h.streamsProtocol() {
-		return refused(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
+	if !h.streamsProtocolEnabled() {
+		return errorOutcome(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
 	}
 	if topology != nil {
 		names := topology.Topics()
 		for _, name := range names {
-			if cluster.InternalTopic(name) {
-				return refused(codeStreamsInvalidTopology, "A topology cannot use the broker's own topic "+name+".")
-			} else if bad := invalidTopicName(name); bad != "" {
-				return refused(codeStreamsInvalidTopology, bad)
+			if cluster.IsInternalTopic(name) {
+				return errorOutcome(codeStreamsInvalidTopology, "A topology cannot use the broker's own topic "+name+".")
+			} else if bad := topicNameProblem(name); bad != "" {
+				return errorOutcome(codeStreamsInvalidTopology, bad)
 			}
 		}
 		if !h.mayDescribeTopics(c, names) {
-			return denied(codeTopicAuthorizationFailed)
+			return deniedOutcome(codeTopicAuthorizationFailed)
 		}
 		for _, s := range req.Topology.Subtopologies {
 			if len(s.SourceTopicRegex) > 0 {
-				return refused(codeInvalidRequest, "A Streams group cannot read topics by a pattern. Name the topics, or use group.protocol=classic.")
+				return errorOutcome(codeInvalidRequest, "A Streams group cannot read topics by a pattern. Name the topics, or use group.protocol=classic.")
 			}
 		}
 	}
 	if absent := req.ActiveTasks == nil; absent != (req.StandbyTasks == nil) || absent != (req.WarmupTasks == nil) {
-		return refused(codeInvalidRequest, "If one task-type is non-null, all must be non-null.")
+		return errorOutcome(codeInvalidRequest, "If one task-type is non-null, all must be non-null.")
 	}
 	return outcome{}
 }
@@ -111,7 +111,7 @@ func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []str
 		if t.Replication == 0 {
 			asked.ReplicationFactor = -1
 		}
-		asked.Configs = each(t.Configs, func(p streams.Pair) kmsg.CreateTopicsRequestTopicConfig {
+		asked.Configs = mapSlice(t.Configs, func(p streams.KeyValue) kmsg.CreateTopicsRequestTopicConfig {
 			return kmsg.CreateTopicsRequestTopicConfig{Name: p.Key, Value: &p.Value}
 		})
 		req.Topics = append(req.Topics, asked)
@@ -122,7 +122,7 @@ func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []str
 	var failed []string
 	for _, t := range resp.Topics {
 		if t.ErrorCode != codeNone && t.ErrorCode != codeTopicAlreadyExists && t.ErrorCode != codeRequestTimedOut {
-			failed = append(failed, fmt.Sprintf("%s (%.500s)", t.Topic, textOf(t.ErrorMessage)))
+			failed = append(failed, fmt.Sprintf("%s (%.500s)", t.Topic, stringOrEmpty(t.ErrorMessage)))
 		}
 	}
 	switch {
@@ -138,40 +138,40 @@ func streamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest) streams.Requ
 	beat := streams.Request{
 		MemberID: req.MemberID, InstanceID: req.InstanceID, MemberEpoch: req.MemberEpoch, EndpointEpoch: req.EndpointInformationEpoch,
 		Client: c.client(), RackID: req.RackID, RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
-		ProcessID: req.ProcessID, Offsets: taskOffsetsIn(req.TaskOffsets), EndOffsets: taskOffsetsIn(req.TaskEndOffsets), Shutdown: req.ShutdownApplication,
+		ProcessID: req.ProcessID, Offsets: taskOffsetsFromWire(req.TaskOffsets), EndOffsets: taskOffsetsFromWire(req.TaskEndOffsets), Shutdown: req.ShutdownApplication,
 	}
 	if t := req.Topology; t != nil {
-		beat.Topology = &streams.Topology{Epoch: t.Epoch, Subtopologies: each(t.Subtopologies, subtopologyIn)}
+		beat.Topology = &streams.Topology{Epoch: t.Epoch, Subtopologies: mapSlice(t.Subtopologies, subtopologyFromWire)}
 	}
 	if req.ActiveTasks != nil { // a client runs a warm-up task as a standby
-		beat.Owned = &streams.Assignment{Active: tasksIn(req.ActiveTasks), Standby: tasksIn(slices.Concat(req.StandbyTasks, req.WarmupTasks))}
+		beat.Owned = &streams.Assignment{Active: tasksFromWire(req.ActiveTasks), Standby: tasksFromWire(slices.Concat(req.StandbyTasks, req.WarmupTasks))}
 	}
 	if e := req.UserEndpoint; e != nil {
 		beat.Endpoint = &streams.Endpoint{Host: e.Host, Port: e.Port}
 	}
 	if req.ClientTags != nil {
-		beat.Tags = each(req.ClientTags, func(t kmsg.StreamsGroupHeartbeatRequestClientTag) streams.Pair {
-			return streams.Pair{Key: t.Key, Value: t.Value}
+		beat.Tags = mapSlice(req.ClientTags, func(t kmsg.StreamsGroupHeartbeatRequestClientTag) streams.KeyValue {
+			return streams.KeyValue{Key: t.Key, Value: t.Value}
 		})
 	}
 	return beat
 }
 
-func subtopologyIn(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) streams.Subtopology {
+func subtopologyFromWire(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) streams.Subtopology {
 	topic := func(t kmsg.TopicInfo) streams.InternalTopic {
-		configs := each(t.Configs, func(c kmsg.TopicInfoConfig) streams.Pair { return streams.Pair{Key: c.Key, Value: c.Value} })
+		configs := mapSlice(t.Configs, func(c kmsg.TopicInfoConfig) streams.KeyValue { return streams.KeyValue{Key: c.Key, Value: c.Value} })
 		return streams.InternalTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: configs}
 	}
 	return streams.Subtopology{
 		ID: s.SubtopologyID, Sources: s.SourceTopics, Sinks: s.RepartitionSinkTopics,
-		Repartitions: each(s.RepartitionSourceTopics, topic), Changelogs: each(s.StateChangelogTopics, topic),
-		Copartitions: each(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
+		Repartitions: mapSlice(s.RepartitionSourceTopics, topic), Changelogs: mapSlice(s.StateChangelogTopics, topic),
+		Copartitions: mapSlice(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
 			return streams.Copartition{Sources: g.SourceTopics, Repartitions: g.RepartitionSourceTopics}
 		}),
 	}
 }
 
-func tasksIn(list []kmsg.TaskIDs) (tasks []streams.Task) {
+func tasksFromWire(list []kmsg.TaskIDs) (tasks []streams.Task) {
 	for _, ids := range list {
 		for _, p := range ids.Partitions {
 			tasks = append(tasks, streams.Task{Subtopology: ids.SubtopologyID, Partition: p})
@@ -180,11 +180,11 @@ func tasksIn(list []kmsg.TaskIDs) (tasks []streams.Task) {
 	return tasks
 }
 
-func taskOffsetsIn(list []kmsg.TaskOffset) []streams.TaskOffset {
+func taskOffsetsFromWire(list []kmsg.TaskOffset) []streams.TaskOffset {
 	if list == nil {
 		return nil
 	}
-	return each(list, func(o kmsg.TaskOffset) streams.TaskOffset {
+	return mapSlice(list, func(o kmsg.TaskOffset) streams.TaskOffset {
 		return streams.TaskOffset{Task: streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition}, Offset: o.Offset}
 	})
 }
@@ -209,7 +209,7 @@ func endpointPartitions(e streams.EndpointPartitions) kmsg.StreamsGroupHeartbeat
 	)
 	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{
 		UserEndpoint:      kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
-		ActivePartitions:  each(e.Active, func(p streams.Partitions) active { return active{Topic: p.Topic, Partitions: p.Partitions} }),
-		StandbyPartitions: each(e.Standby, func(p streams.Partitions) standby { return standby{Topic: p.Topic, Partitions: p.Partitions} }),
+		ActivePartitions:  mapSlice(e.Active, func(p streams.Partitions) active { return active{Topic: p.Topic, Partitions: p.Partitions} }),
+		StandbyPartitions: mapSlice(e.Standby, func(p streams.Partitions) standby { return standby{Topic: p.Topic, Partitions: p.Partitions} }),
 	}
 }

@@ -20,47 +20,47 @@ func (h *Handler) streamsGroupDescribe(ctx context.Context, c call, req *kmsg.St
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
-	c.eachGroup(len(req.Groups), func(i int) {
+	c.forEachGroupParallel(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id
-		if !h.streamsProtocol() {
+		if !h.streamsProtocolEnabled() {
 			g.ErrorCode = codeUnsupportedVersion
 			return
 		}
-		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+		if g.ErrorCode = h.authorize(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
 			return
 		}
 		d, err := h.cfg.GroupAdmin.DescribeStreams(ctx, id)
 		switch {
 		case err != nil:
-			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), id, err), new(messageOf(err))
+			g.ErrorCode, g.ErrorMessage = h.groupErrorCode(req.Key(), id, err), new(messageOf(err))
 			return
 		case !h.mayDescribeTopics(c, d.Topology.Topics()):
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group uses a topic that the client may not describe.")
 			return
 		}
 		g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, new(streams.Assignor)
-		g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: each(d.Topology.Subtopologies, subtopologyOut)}
-		g.Members = each(d.Members, streamsMember)
+		g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: mapSlice(d.Topology.Subtopologies, subtopologyToWire)}
+		g.Members = mapSlice(d.Members, streamsMember)
 		if req.IncludeTopologyDescription {
 			g.TopologyDescriptionStatus = descriptionNotStored
 		}
 		if req.IncludeAuthorizedOperations {
-			g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+			g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 		}
 	})
 	return resp
 }
 
-func subtopologyOut(s streams.Subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
+func subtopologyToWire(s streams.Subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
 	topic := func(t streams.InternalTopic) kmsg.TopicInfo {
-		configs := each(t.Configs, func(p streams.Pair) kmsg.TopicInfoConfig { return kmsg.TopicInfoConfig{Key: p.Key, Value: p.Value} })
+		configs := mapSlice(t.Configs, func(p streams.KeyValue) kmsg.TopicInfoConfig { return kmsg.TopicInfoConfig{Key: p.Key, Value: p.Value} })
 		return kmsg.TopicInfo{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication, Configs: configs}
 	}
 	return kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
 		SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.Sinks,
-		StateChangelogTopics: each(s.Changelogs, topic), RepartitionSourceTopics: each(s.Repartitions, topic),
+		StateChangelogTopics: mapSlice(s.Changelogs, topic), RepartitionSourceTopics: mapSlice(s.Repartitions, topic),
 	}
 }
 
@@ -71,8 +71,8 @@ func streamsMember(m streams.MemberDescription) kmsg.StreamsGroupDescribeRespons
 	}
 	out := kmsg.StreamsGroupDescribeResponseGroupMember{
 		MemberID: m.MemberID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.Client.ID, ClientHost: m.Client.Host,
-		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: each(m.Offsets, offset), TaskEndOffsets: each(m.EndOffsets, offset),
-		ClientTags:       each(m.Tags, func(p streams.Pair) tag { return tag{Key: p.Key, Value: p.Value} }),
+		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: mapSlice(m.Offsets, offset), TaskEndOffsets: mapSlice(m.EndOffsets, offset),
+		ClientTags:       mapSlice(m.Tags, func(p streams.KeyValue) tag { return tag{Key: p.Key, Value: p.Value} }),
 		Assignment:       kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Assigned.Active), StandbyTasks: taskIDs(m.Assigned.Standby)},
 		TargetAssignment: kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Target.Active), StandbyTasks: taskIDs(m.Target.Standby)},
 	}

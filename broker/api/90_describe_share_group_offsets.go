@@ -28,9 +28,9 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	type item = kmsg.DescribeShareGroupOffsetsRequestGroup
-	req.Groups = merged(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
+	req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = unionOfTopics(g.Topics, later.Topics) })
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
-	starts, ends := h.newLogOffsets(partition.EarliestTimestamp), h.newLogOffsets(partition.LatestTimestamp)
+	starts, ends := h.newOffsetLookup(partition.EarliestTimestamp), h.newOffsetLookup(partition.LatestTimestamp)
 	var lags []func()
 	for i, asked := range req.Groups {
 		g := &resp.Groups[i]
@@ -40,7 +40,7 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 		}
 		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)
 		if err != nil {
-			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), g.GroupID, err), new(messageOf(err))
+			g.ErrorCode, g.ErrorMessage = h.groupErrorCode(req.Key(), g.GroupID, err), new(messageOf(err))
 			continue
 		}
 		queues := make(map[cluster.TopicPartition]group.Queue, len(stored))
@@ -48,7 +48,7 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 			queues[cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition}] = q.Queue
 		}
 		if asked.Topics == nil {
-			asked.Topics = h.shownQueues(c, img, stored)
+			asked.Topics = h.describableQueues(c, img, stored)
 		}
 		for _, t := range asked.Topics {
 			topic, out := h.shareOffsetsOf(c, img, t)
@@ -60,15 +60,15 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 					continue
 				}
 				if p.StartOffset, p.LeaderEpoch = int64(q.Start), int32(max(q.LeaderEpoch, 0)); req.Version >= 1 && q.Start >= 0 {
-					start, end := starts.ask(ctx, topic, p.Partition), ends.ask(ctx, topic, p.Partition)
+					start, end := starts.lookUp(ctx, topic, p.Partition), ends.lookUp(ctx, topic, p.Partition)
 					lags = append(lags, func() { setLag(p, q, start, end) })
 				}
 			}
 		}
 	}
 	var asking sync.WaitGroup
-	asking.Go(func() { h.askOffsets(ctx, endOffsetsVersion, starts.leaders) })
-	h.askOffsets(ctx, endOffsetsVersion, ends.leaders)
+	asking.Go(func() { h.forwardListOffsets(ctx, offsetLookupVersion, starts.leaders) })
+	h.forwardListOffsets(ctx, offsetLookupVersion, ends.leaders)
 	asking.Wait()
 	for _, set := range lags {
 		set()
@@ -76,11 +76,11 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	return resp
 }
 
-// shownQueues lists the partitions of the queues, less the topics that the client may not describe.
-func (h *Handler) shownQueues(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
+// describableQueues lists the partitions of the queues, less the topics that the client may not describe.
+func (h *Handler) describableQueues(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
 	for _, q := range queues {
 		t, ok := img.TopicByID(q.Topic)
-		if !ok || !h.rights(c).Shows(access.Describe, access.Topic, t.Name) {
+		if !ok || !h.rights(c).MayList(access.Describe, access.Topic, t.Name) {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Name {
@@ -102,7 +102,7 @@ func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeSh
 	for _, n := range asked.Partitions {
 		p := shareOffsetsPartition{Partition: n, StartOffset: int64(cluster.NoOffset), Lag: -1}
 		if code == codeTopicAuthorizationFailed {
-			p.ErrorCode, p.ErrorMessage = code, usualMessage(code)
+			p.ErrorCode, p.ErrorMessage = code, defaultErrorMessage(code)
 		}
 		out.Partitions = append(out.Partitions, p)
 	}
@@ -112,48 +112,48 @@ func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeSh
 // setLag sets a share partition's lag, excluding records deleted since the queue's last save.
 func setLag(p *shareOffsetsPartition, q group.Queue, start, end *kmsg.ListOffsetsResponseTopicPartition) {
 	p.ErrorCode = cmp.Or(end.ErrorCode, start.ErrorCode)
-	if p.ErrorMessage = usualMessage(p.ErrorCode); p.ErrorCode == codeNone {
-		q = queue.Trimmed(q, cluster.Offset(start.Offset)).Stored()
+	if p.ErrorMessage = defaultErrorMessage(p.ErrorCode); p.ErrorCode == codeNone {
+		q = queue.NewTrimmed(q, cluster.Offset(start.Offset)).Stored()
 		p.StartOffset, p.Lag = int64(q.Start), q.Lag(cluster.Offset(end.Offset))
 	}
 }
 
-// usualMessage is Kafka's message for a code; nil for codeNone.
-func usualMessage(code int16) *string {
+// defaultErrorMessage is Kafka's message for a code; nil for codeNone.
+func defaultErrorMessage(code int16) *string {
 	if code == codeNone {
 		return nil
 	}
 	return new(kerr.TypedErrorForCode(code).Description)
 }
 
-// endOffsetsVersion is the version of ListOffsets that offsetLookup sends.
-const endOffsetsVersion = 7
+// offsetLookupVersion is the version of ListOffsets that offsetLookup sends.
+const offsetLookupVersion = 7
 
-// endOffsets finds the high watermarks or the log start offsets of partitions, each once.
-type endOffsets struct {
+// offsetLookup finds the high watermarks or the log start offsets of partitions, each once.
+type offsetLookup struct {
 	h         *Handler
-	of        map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition
-	leaders   offsetErrands
+	results   map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition
+	leaders   forwardedOffsetRequests
 	timestamp int64
 }
 
-func (h *Handler) newLogOffsets(timestamp int64) *endOffsets {
-	return &endOffsets{h: h, timestamp: timestamp, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
+func (h *Handler) newOffsetLookup(timestamp int64) *offsetLookup {
+	return &offsetLookup{h: h, timestamp: timestamp, results: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 }
 
-// ask returns the result for a partition. It is final once forwardListOffsets has run on e.leaders.
-func (e *endOffsets) ask(ctx context.Context, t *image.Topic, n int32) *kmsg.ListOffsetsResponseTopicPartition {
+// lookUp returns the result for a partition. It is final once forwardListOffsets has run on e.leaders.
+func (e *offsetLookup) lookUp(ctx context.Context, t *image.Topic, n int32) *kmsg.ListOffsetsResponseTopicPartition {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
-	if result := e.of[tp]; result != nil {
+	if result := e.results[tp]; result != nil {
 		return result
 	}
 	result := new(noOffset(n, codeLeaderNotAvailable))
-	e.of[tp] = result
+	e.results[tp] = result
 	item := kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: e.timestamp}
 	switch leader := t.Partitions[n].Leader; {
 	case leader == cluster.BrokerID(e.h.cfg.Broker.NodeID):
 		result.ErrorCode = codeNone
-		e.h.listOffset(ctx, &kmsg.ListOffsetsRequest{Version: endOffsetsVersion, ReplicaID: -1}, t, &item, result)
+		e.h.listOffset(ctx, &kmsg.ListOffsetsRequest{Version: offsetLookupVersion, ReplicaID: -1}, t, &item, result)
 	case leader != cluster.NoBroker && e.h.cfg.AskLeader != nil:
 		req := e.leaders.add(t, n, result)
 		req.ReplicaID = -1

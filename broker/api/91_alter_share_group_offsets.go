@@ -17,27 +17,27 @@ import (
 func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	switch {
-	case !h.shareGroupsOn():
+	case !h.shareGroupsEnabled():
 		resp.ErrorCode = codeUnsupportedVersion
 	case req.GroupID == "":
-		resp.ErrorCode, resp.ErrorMessage = codeInvalidGroupID, usualMessage(codeInvalidGroupID)
+		resp.ErrorCode, resp.ErrorMessage = codeInvalidGroupID, defaultErrorMessage(codeInvalidGroupID)
 	default:
-		resp.ErrorCode, resp.ErrorMessage = h.allowGroupKinds()
+		resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp
 	}
 	img := h.cfg.Cluster.Image()
-	ends := h.newLogOffsets(partition.LatestTimestamp)
+	ends := h.newOffsetLookup(partition.LatestTimestamp)
 	for _, t := range req.Topics {
 		topic, exists := img.Topic(t.Topic)
 		for _, p := range t.Partitions {
 			if exists && hasPartition(topic, p.Partition) && p.StartOffset > 0 {
-				ends.ask(ctx, topic, p.Partition)
+				ends.lookUp(ctx, topic, p.Partition)
 			}
 		}
 	}
-	h.askOffsets(ctx, endOffsetsVersion, ends.leaders)
+	h.forwardListOffsets(ctx, offsetLookupVersion, ends.leaders)
 	var queues []group.StoredQueue
 	for _, t := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
@@ -54,19 +54,19 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 			case p.StartOffset < int64(cluster.NoOffset):
 				code = codeInvalidRequest
 			case p.StartOffset > 0:
-				end := ends.ask(ctx, topic, p.Partition)
+				end := ends.lookUp(ctx, topic, p.Partition)
 				code, q.Start, q.SavedEpoch = end.ErrorCode, min(q.Start, cluster.Offset(end.Offset)), cluster.LeaderEpoch(end.LeaderEpoch)
 			}
 			if code == codeNone {
 				queues = append(queues, group.StoredQueue{QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: q})
 			}
 			out.Partitions = append(out.Partitions,
-				kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: usualMessage(code)})
+				kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: defaultErrorMessage(code)})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	if err := h.changeQueues(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	return resp
 }

@@ -12,7 +12,7 @@ import (
 // deleteShareGroupOffsets deletes an empty share group's queues of whole topics.
 func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	if !h.shareGroupsOn() {
+	if !h.shareGroupsEnabled() {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -20,7 +20,7 @@ func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg
 	topics := map[cluster.TopicID]bool{}
 	for _, t := range req.Topics {
 		topic, code := h.permittedTopic(c, access.Read, img, false, t.Topic, [16]byte{})
-		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, ErrorCode: code, ErrorMessage: usualMessage(code)}
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, ErrorCode: code, ErrorMessage: defaultErrorMessage(code)}
 		if code == codeNone {
 			out.TopicID, topics[topic.ID] = topic.ID, true
 		}
@@ -32,7 +32,7 @@ func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg
 		return err
 	})
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.ErrorCode == codeNone && !had[t.TopicID] {

@@ -33,11 +33,11 @@ func (h *Handler) forgetController(ctx context.Context, id cluster.BrokerID) out
 	case err != nil:
 		return outcomeOf(err)
 	case quorum.Leader == id && id != cluster.NoBroker:
-		return refused(codeInvalidRequest, "Controller cannot unregister itself while it is active.")
+		return errorOutcome(codeInvalidRequest, "Controller cannot unregister itself while it is active.")
 	case slices.ContainsFunc(quorum.Replicas, func(r watch.QuorumReplica) bool { return r.Node == id && r.Voter }):
-		return refused(codeInvalidRequest, fmt.Sprintf("Node %d is a voter. Remove it from the voters first.", id))
+		return errorOutcome(codeInvalidRequest, fmt.Sprintf("Node %d is a voter. Remove it from the voters first.", id))
 	case !known || !slices.Contains(node.Roles, config.RoleController):
-		return refused(codeControllerIDNotRegistered, fmt.Sprintf("Controller ID %d is not currently registered.", id))
+		return errorOutcome(codeControllerIDNotRegistered, fmt.Sprintf("Controller ID %d is not currently registered.", id))
 	case broker:
 		return outcome{}
 	}

@@ -13,8 +13,8 @@ import (
 // This file holds what the APIs for ACLs, SCRAM credentials and client quotas share.
 
 const (
-	// accessCatchUpMax bounds the wait for the controller before a listing.
-	accessCatchUpMax = time.Second
+	// accessCatchUpTimeout bounds the wait for the controller before a listing.
+	accessCatchUpTimeout = time.Second
 	// accessNameMax is the longest string that every version and client can read back.
 	accessNameMax = math.MaxInt16
 )
@@ -22,16 +22,16 @@ const (
 // latestAccess returns the ACLs, users and quotas, including the changes made through
 // other brokers. Without a controller, it returns this broker's copy.
 func (h *Handler) latestAccess(ctx context.Context) access.Tables {
-	ctx, cancel := context.WithTimeout(ctx, accessCatchUpMax)
+	ctx, cancel := context.WithTimeout(ctx, accessCatchUpTimeout)
 	defer cancel()
 	_ = h.cfg.CatchUp(ctx)
 	return h.cfg.Cluster.Image().Access()
 }
 
-// accessObstacle refuses changes to ACLs, users and quotas while a node lacks their format
+// checkAccessLevel refuses changes to ACLs, users and quotas while a node lacks their format
 // level. An old controller would only answer that it does not know the request.
-func (h *Handler) accessObstacle() error {
-	if why := h.cfg.Cluster.Image().AccessObstacle(); why != "" {
+func (h *Handler) checkAccessLevel() error {
+	if why := h.cfg.Cluster.Image().AccessUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	return nil
@@ -42,12 +42,12 @@ func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess)
 	if len(change.Rows)+len(change.DeleteACLs) == 0 {
 		return done, outcome{}
 	}
-	if err := h.accessObstacle(); err != nil {
+	if err := h.checkAccessLevel(); err != nil {
 		return done, outcomeOf(err)
 	}
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
-	done, err := submit[request.AccessChanged](ctx, h, change)
+	done, err := submitToController[request.AccessChanged](ctx, h, change)
 	if err == nil && (len(done.Changed) != len(change.Rows) || len(done.Deleted) != len(change.DeleteACLs)) {
 		err = fmt.Errorf("controller answered %d rows and %d filters", len(done.Changed), len(done.Deleted))
 	}
@@ -56,5 +56,5 @@ func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess)
 
 // invalidRequest returns INVALID_REQUEST with a formatted message.
 func invalidRequest(format string, args ...any) outcome {
-	return refused(codeInvalidRequest, fmt.Sprintf(format, args...))
+	return errorOutcome(codeInvalidRequest, fmt.Sprintf(format, args...))
 }

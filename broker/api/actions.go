@@ -6,13 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Action makes an ElectLeaders v2 request run an admin action instead of an election.
+// ActionElectionType makes an ElectLeaders v2 request run an admin action instead of an election.
 // ExtensionTag holds the action's path in the request, and its outcome in the response.
-const Action int8 = 0x41
+const ActionElectionType int8 = 0x41
 
-func (h *Handler) act(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) runAction(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
-	resp.UnknownTags.Set(OwnTag, h.cfg.Act(ctx, h.rights(c), string(OwnTagOf(&req.UnknownTags))))
+	resp.UnknownTags.Set(ExtensionTag, h.cfg.RunAction(ctx, h.rights(c), string(ExtensionTagOf(&req.UnknownTags))))
 	return resp
 }
 

@@ -16,7 +16,7 @@ import (
 
 // auditChange logs the items of a request that changed the cluster, or may have.
 func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
-	if !h.audits(c) {
+	if !h.shouldAudit(c) {
 		return
 	}
 	log := func(code int16, format string, args ...any) {
@@ -31,29 +31,29 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 		h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
 	}
 	// Each audit function lists the fields that it logs, so that no secret can slip in.
-	topicChanges(req, resp, log)
-	clusterChanges(req, resp, log)
-	partitionChanges(req, resp, log)
-	queueChanges(req, resp, log)
-	accessChanges(req, resp, log)
+	auditTopicChanges(req, resp, log)
+	auditClusterChanges(req, resp, log)
+	auditPartitionChanges(req, resp, log)
+	auditQueueChanges(req, resp, log)
+	auditAccessChanges(req, resp, log)
 }
 
 // auditCreation logs that a Metadata request starts to create a topic.
 func (h *Handler) auditCreation(c call, topic string) {
-	if rights := h.rights(c); h.audits(c) {
+	if rights := h.rights(c); h.shouldAudit(c) {
 		h.cfg.Audit.Change(rights.Caller, rights.API, "topic "+topic, "STARTED")
 	}
 }
 
-// audits is false for anonymous clients of a broker without an authorizer.
-func (h *Handler) audits(c call) bool {
+// shouldAudit is false for anonymous clients of a broker without an authorizer.
+func (h *Handler) shouldAudit(c call) bool {
 	return h.cfg.Audit != nil && (h.cfg.Authorizer != nil || c.Principal != Anonymous)
 }
 
-// changeLog writes one changed item and its error code to the audit log.
-type changeLog func(code int16, format string, args ...any)
+// auditFunc writes one changed item and its error code to the audit log.
+type auditFunc func(code int16, format string, args ...any)
 
-func topicChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+func auditTopicChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		for _, t := range resp.Topics {
@@ -61,7 +61,7 @@ func topicChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 		}
 	case *kmsg.DeleteTopicsResponse:
 		for _, t := range resp.Topics {
-			log(t.ErrorCode, "topic %s with id %s", textOf(t.Topic), cluster.TopicID(t.TopicID))
+			log(t.ErrorCode, "topic %s with id %s", stringOrEmpty(t.Topic), cluster.TopicID(t.TopicID))
 		}
 	case *kmsg.CreatePartitionsResponse:
 		for _, t := range resp.Topics {
@@ -73,26 +73,26 @@ func topicChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 		}
 	case *kmsg.AlterConfigsResponse:
 		for i, r := range req.(*kmsg.AlterConfigsRequest).Resources {
-			keys := each(r.Configs, func(k kmsg.AlterConfigsRequestResourceConfig) string { return k.Name })
+			keys := mapSlice(r.Configs, func(k kmsg.AlterConfigsRequestResourceConfig) string { return k.Name })
 			log(resp.Resources[i].ErrorCode, "%s %q, keys %s", r.ResourceType, r.ResourceName, keys)
 		}
 	case *kmsg.IncrementalAlterConfigsResponse:
 		for i, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
-			keys := each(r.Configs, func(k kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return k.Name })
+			keys := mapSlice(r.Configs, func(k kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return k.Name })
 			log(resp.Resources[i].ErrorCode, "%s %q, keys %s", r.ResourceType, r.ResourceName, keys)
 		}
 	}
 }
 
-func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+func auditClusterChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.UpdateFeaturesResponse:
 		for _, u := range req.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
 			log(resp.ErrorCode, "feature %s to level %d", u.Feature, u.MaxVersionLevel)
 		}
 	case *kmsg.ElectLeadersResponse:
-		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == Action {
-			path, query, _ := strings.Cut(string(OwnTagOf(&req.UnknownTags)), "?")
+		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == ActionElectionType {
+			path, query, _ := strings.Cut(string(ExtensionTagOf(&req.UnknownTags)), "?")
 			if values, _ := url.ParseQuery(query); values.Has("broker") {
 				path += fmt.Sprintf(", broker %q", values.Get("broker"))
 			}
@@ -117,7 +117,7 @@ func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 	}
 }
 
-func queueChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+func auditQueueChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		req := req.(*kmsg.AlterShareGroupOffsetsRequest)
@@ -133,7 +133,7 @@ func queueChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 	}
 }
 
-func partitionChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+func auditPartitionChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.DeleteRecordsResponse:
 		for _, t := range resp.Topics {
@@ -168,7 +168,7 @@ func partitionChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 	}
 }
 
-func accessChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+func auditAccessChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.CreateACLsResponse:
 		for i, a := range req.(*kmsg.CreateACLsRequest).Creations {
@@ -191,12 +191,12 @@ func accessChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 		}
 	case *kmsg.AlterClientQuotasResponse:
 		for _, e := range resp.Entries {
-			log(e.ErrorCode, "quotas of %s", each(e.Entity, func(part kmsg.AlterClientQuotasResponseEntryEntity) string {
-				return part.Type + "=" + textOf(part.Name)
+			log(e.ErrorCode, "quotas of %s", mapSlice(e.Entity, func(part kmsg.AlterClientQuotasResponseEntryEntity) string {
+				return part.Type + "=" + stringOrEmpty(part.Name)
 			}))
 		}
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
-		deleted := each(req.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
+		deleted := mapSlice(req.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
 		slices.Sort(deleted)
 		for _, r := range resp.Results {
 			_, deletion := slices.BinarySearch(deleted, r.User)

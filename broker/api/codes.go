@@ -123,8 +123,8 @@ const (
 	codeControllerIDNotRegistered  int16 = 136
 )
 
-// codes maps errors to Kafka's codes. The first match by errors.Is wins.
-var codes = []struct {
+// errorCodes maps errors to Kafka's codes. The first match by errors.Is wins.
+var errorCodes = []struct {
 	err  error
 	code int16
 }{
@@ -253,7 +253,7 @@ func codeOf(err error) int16 {
 	if err == nil {
 		return codeNone
 	}
-	for _, c := range codes {
+	for _, c := range errorCodes {
 		if errors.Is(err, c.err) {
 			return c.code
 		}
@@ -275,14 +275,14 @@ type outcome struct {
 	text *string
 }
 
-func refused(code int16, text string) outcome { return outcome{code, &text} }
+func errorOutcome(code int16, text string) outcome { return outcome{code, &text} }
 
 // outcomeOf returns the Kafka error code and message for an error.
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return outcome{}
 	}
-	return refused(codeOf(err), messageOf(err))
+	return errorOutcome(codeOf(err), messageOf(err))
 }
 
 // messageOf is an error's message for a client. It leaves out the cause of a failed disk,
@@ -294,18 +294,18 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-// groupCode returns the Kafka code for a group request's error. A request that ended
+// groupErrorCode returns the Kafka code for a group request's error. A request that ended
 // before its reply gets a retriable code. key is the API key.
-func (h *Handler) groupCode(key int16, groupID string, err error) int16 {
+func (h *Handler) groupErrorCode(key int16, groupID string, err error) int16 {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return codeCoordinatorNotAvailable
 	}
 	code := codeOf(err)
 	if code == codeUnknownServerError {
-		h.cfg.Logger.Error("a request about a group failed", "key", key, "group", groupID[:min(len(groupID), groupShown)], "error", err)
+		h.cfg.Logger.Error("a request about a group failed", "key", key, "group", groupID[:min(len(groupID), loggedGroupIDBytesMax)], "error", err)
 	}
 	return code
 }
 
-// groupShown bounds the bytes of a group id in a log line.
-const groupShown = 200
+// loggedGroupIDBytesMax bounds the bytes of a group id in a log line.
+const loggedGroupIDBytesMax = 200

@@ -42,12 +42,12 @@ func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) conf
 	case kmsg.ConfigResourceTypeTopic:
 		c.Kind = request.TopicResource
 		if name == "" {
-			c.bad = refused(codeInvalidRequest, "Default topic resources are not allowed.")
+			c.bad = errorOutcome(codeInvalidRequest, "Default topic resources are not allowed.")
 		}
 	case groupResource:
 		c.Kind = request.GroupResource
 		if name == "" {
-			c.bad = refused(codeInvalidRequest, "Default group resources are not allowed.")
+			c.bad = errorOutcome(codeInvalidRequest, "Default group resources are not allowed.")
 		}
 	case kmsg.ConfigResourceTypeBroker:
 		c.Kind = request.BrokerResource
@@ -56,12 +56,12 @@ func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) conf
 		}
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			c.bad = refused(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
+			c.bad = errorOutcome(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
 		} else if int32(id) != h.cfg.Broker.NodeID {
-			c.bad = refused(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
+			c.bad = errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
 		}
 	default:
-		c.bad = refused(codeInvalidRequest, fmt.Sprintf("Unknown resource type %d", kind))
+		c.bad = errorOutcome(codeInvalidRequest, fmt.Sprintf("Unknown resource type %d", kind))
 	}
 	return c
 }
@@ -78,10 +78,10 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	for i := range changes {
 		c := &changes[i]
 		if count[c.resource] > 1 {
-			c.bad = refused(codeInvalidRequest, "Each resource must appear at most once.")
+			c.bad = errorOutcome(codeInvalidRequest, "Each resource must appear at most once.")
 		}
 		if c.bad.code == codeNone {
-			c.bad = h.checkConfig(from, access.AlterConfigs, c.resource.kind, c.resource.name)
+			c.bad = h.authorizeConfig(from, access.AlterConfigs, c.resource.kind, c.resource.name)
 		}
 		if c.bad.code == codeNone {
 			c.bad = h.checkCordons(c.AlterConfig)
@@ -92,7 +92,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		}
 		if c.bad.code == codeNone && h.cfg.KeyStores != nil {
 			if err := h.cfg.KeyStores.Check(c.AlterConfig); err != nil {
-				c.bad = refused(codeInvalidRequest, err.Error())
+				c.bad = errorOutcome(codeInvalidRequest, err.Error())
 			}
 		}
 		if out[i] = c.bad; c.bad.code == codeNone {
@@ -104,14 +104,14 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	}
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
-	for i, err := range h.outcomes(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
+	for i, err := range h.submitItems(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {
-			o = refused(o.code, "The topic '"+asked[i].Name+"' does not exist.")
+			o = errorOutcome(o.code, "The topic '"+asked[i].Name+"' does not exist.")
 		}
 		if o.code == codeNone && !validateOnly && h.cfg.KeyStores != nil {
 			if err := h.cfg.KeyStores.Apply(asked[i]); err != nil {
-				o = refused(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
+				o = errorOutcome(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
 			}
 		}
 		if o.code == codeNone && !validateOnly {

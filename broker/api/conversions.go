@@ -2,24 +2,24 @@ package api
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Conversions counts the records that were stored or served in another format or codec
+// ConversionCounts counts the records that were stored or served in another format or codec
 // than they were produced in. Nil counts nothing.
-type Conversions struct {
-	records [conversionKinds]prometheus.Counter
+type ConversionCounts struct {
+	records [conversionKindCount]prometheus.Counter
 }
 
-type conversion int
+type conversionKind int
 
 const (
-	conversionUp    conversion = iota // produced in message format v0 or v1
-	conversionDown                    // fetched in message format v0 or v1
-	conversionCodec                   // stored with the topic's codec
-	conversionKinds
+	conversionUp    conversionKind = iota // produced in message format v0 or v1
+	conversionDown                        // fetched in message format v0 or v1
+	conversionCodec                       // stored with the topic's codec
+	conversionKindCount
 )
 
-// NewConversions makes the collectors and registers them.
-func NewConversions(reg prometheus.Registerer) *Conversions {
-	c := &Conversions{}
+// NewConversionCounts makes the collectors and registers them.
+func NewConversionCounts(reg prometheus.Registerer) *ConversionCounts {
+	c := &ConversionCounts{}
 	records := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_converted_records_total",
 		Help: "Converted records by kind: up (produced in message format v0 or v1), down (fetched in v0 or v1), codec (recompressed for compression.type).",
@@ -31,7 +31,7 @@ func NewConversions(reg prometheus.Registerer) *Conversions {
 	return c
 }
 
-func (c *Conversions) add(kind conversion, records int) {
+func (c *ConversionCounts) add(kind conversionKind, records int) {
 	if c != nil && records > 0 {
 		c.records[kind].Add(float64(records))
 	}

@@ -15,7 +15,7 @@ func (h *Handler) checkCordons(c request.AlterConfig) outcome {
 		adds := op.Op == request.ConfigSet || op.Op == request.ConfigAppend
 		if c.Kind == request.BrokerResource && c.Name != "" && op.Key == config.CordonKey && adds {
 			if err := h.cfg.Broker.CheckCordons(op.Value); err != nil {
-				return refused(codeInvalidRequest, err.Error())
+				return errorOutcome(codeInvalidRequest, err.Error())
 			}
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"strandline/metadata/access"
 )
 
-// nameIn returns the cluster's name, or the group or transactional id of a request.
+// resourceNameOf returns the cluster's name, or the group or transactional id of a request.
 // kmsg gives these fields the same name in every request.
-func nameIn(req kmsg.Request, resource access.ResourceType) (string, bool) {
+func resourceNameOf(req kmsg.Request, resource access.ResourceType) (string, bool) {
 	field := "Group"
 	switch resource {
 	case access.Cluster:
@@ -26,10 +26,10 @@ func nameIn(req kmsg.Request, resource access.ResourceType) (string, bool) {
 	return name.String(), name.Kind() == reflect.String
 }
 
-// denial answers a request that is denied as a whole. The code goes to the top level, and
+// deniedResponse answers a request that is denied as a whole. The code goes to the top level, and
 // to each item where Kafka puts it there. It returns nil if the response has neither.
-func denial(req kmsg.Request, code int16) kmsg.Response {
-	resp, text := req.ResponseKind(), denied(code).text
+func deniedResponse(req kmsg.Request, code int16) kmsg.Response {
+	resp, text := req.ResponseKind(), deniedOutcome(code).text
 	top := reflect.ValueOf(resp).Elem()
 	if field := top.FieldByName("ErrorMessage"); field.IsValid() {
 		field.Set(reflect.ValueOf(text))
@@ -50,8 +50,8 @@ func denial(req kmsg.Request, code int16) kmsg.Response {
 	return resp
 }
 
-// each maps the items of a request to those of its response.
-func each[A, B any](items []A, fn func(A) B) []B {
+// mapSlice maps the items of a request to those of its response.
+func mapSlice[A, B any](items []A, fn func(A) B) []B {
 	out := make([]B, len(items))
 	for i, item := range items {
 		out[i] = fn(item)
@@ -63,29 +63,29 @@ func each[A, B any](items []A, fn func(A) B) []B {
 func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
-		resp.(*kmsg.OffsetCommitResponse).Topics = each(req.Topics, func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
-			return kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: each(t.Partitions,
+		resp.(*kmsg.OffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
+			return kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: mapSlice(t.Partitions,
 				func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
 					return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
 				})}
 		})
 	case *kmsg.TxnOffsetCommitRequest:
-		resp.(*kmsg.TxnOffsetCommitResponse).Topics = each(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
-			return kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: each(t.Partitions,
+		resp.(*kmsg.TxnOffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
+			return kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: mapSlice(t.Partitions,
 				func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
 					return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
 				})}
 		})
 	case *kmsg.ElectLeadersRequest:
-		resp.(*kmsg.ElectLeadersResponse).Topics = each(req.Topics, func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
-			return kmsg.ElectLeadersResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions, func(p int32) kmsg.ElectLeadersResponseTopicPartition {
+		resp.(*kmsg.ElectLeadersResponse).Topics = mapSlice(req.Topics, func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
+			return kmsg.ElectLeadersResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions, func(p int32) kmsg.ElectLeadersResponseTopicPartition {
 				return kmsg.ElectLeadersResponseTopicPartition{Partition: p, ErrorCode: code, ErrorMessage: text}
 			})}
 		})
 	case *kmsg.AlterPartitionAssignmentsRequest:
-		resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics = each(req.Topics,
+		resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics = mapSlice(req.Topics,
 			func(t kmsg.AlterPartitionAssignmentsRequestTopic) kmsg.AlterPartitionAssignmentsResponseTopic {
-				return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions,
+				return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions,
 					func(p kmsg.AlterPartitionAssignmentsRequestTopicPartition) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
 						return kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: text}
 					})}
@@ -94,7 +94,7 @@ func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) b
 		resp := resp.(*kmsg.AlterReplicaLogDirsResponse)
 		for _, d := range req.Dirs {
 			for _, t := range d.Topics {
-				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions,
+				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions,
 					func(p int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
 						return kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code}
 					})})
@@ -110,27 +110,27 @@ func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) b
 func denyAccessItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
 	switch req := req.(type) {
 	case *kmsg.CreateACLsRequest:
-		resp.(*kmsg.CreateACLsResponse).Results = each(req.Creations, func(kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
+		resp.(*kmsg.CreateACLsResponse).Results = mapSlice(req.Creations, func(kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
 			return kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: text}
 		})
 	case *kmsg.DeleteACLsRequest:
-		resp.(*kmsg.DeleteACLsResponse).Results = each(req.Filters, func(kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
+		resp.(*kmsg.DeleteACLsResponse).Results = mapSlice(req.Filters, func(kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
 			return kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: text}
 		})
 	case *kmsg.AlterClientQuotasRequest:
-		resp.(*kmsg.AlterClientQuotasResponse).Entries = each(req.Entries, func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
-			return kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: text, Entity: each(e.Entity,
+		resp.(*kmsg.AlterClientQuotasResponse).Entries = mapSlice(req.Entries, func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
+			return kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: text, Entity: mapSlice(e.Entity,
 				func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
 					return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
 				})}
 		})
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
-		resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results = each(req.Users,
+		resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results = mapSlice(req.Users,
 			func(kmsg.DescribeUserSCRAMCredentialsRequestUser) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 				return kmsg.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: code, ErrorMessage: text}
 			})
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
-		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = each(alteredUsers(req), func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
+		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = mapSlice(alteredUsers(req), func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
 			return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: code, ErrorMessage: text}
 		})
 	default:

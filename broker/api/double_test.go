@@ -76,8 +76,8 @@ func (d *double) RemoveWaiter(w *partition.Waiter) {
 	delete(d.waiters, w)
 }
 
-func (d *double) BeginVerification(producerstate.TxnWrite) (producerstate.Guard, error) {
-	return producerstate.Guard{}, d.failure
+func (d *double) BeginVerification(producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
+	return producerstate.VerificationGuard{}, d.failure
 }
 
 func (d *double) AppendMarker(partition.Marker) (*partition.PendingAck, error) { return nil, d.failure }

@@ -71,9 +71,9 @@ func (h *Handler) controllerFor(img *image.Image, listener string) int32 {
 	return found
 }
 
-// ids returns broker ids as int32s for kmsg. The result is read-only, like the image that
+// int32IDs returns broker ids as int32s for kmsg. The result is read-only, like the image that
 // it comes from.
-func ids(brokers []cluster.BrokerID) []int32 {
+func int32IDs(brokers []cluster.BrokerID) []int32 {
 	if len(brokers) == 0 {
 		return nil
 	}

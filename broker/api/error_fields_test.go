@@ -14,7 +14,7 @@ func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
 	for _, api := range Supported() {
 		require.NotEmpty(t, counts.fields[api.Key], api.Name)
 	}
-	for _, c := range codes {
+	for _, c := range errorCodes {
 		require.Equal(t, c.code, kerr.TypedErrorForCode(c.code).Code)
 	}
 	good := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 9)}}}

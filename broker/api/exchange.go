@@ -28,25 +28,25 @@ type Conn struct {
 	// Draining is closed when the server stops. Waiting fetches then return the
 	// data that they have.
 	Draining <-chan struct{}
-	// Dismissed is set by a handler. The server closes the connection after that response,
+	// CloseAfterResponse is set by a handler. The server closes the connection after that response,
 	// so that the client asks another broker.
-	Dismissed bool
+	CloseAfterResponse bool
 
 	// forwarded says that another broker has passed the request on, and has authorized it.
 	forwarded bool
 
 	// holds has the batches that wait for disk space. It has its own lock, because deferred responses use it too.
-	holds holds
-	// lane is nil until the connection writes to a bucket topic.
-	lane *forward.Lane
+	holds heldBatchQueue
+	// forwardStream is nil until the connection writes to a bucket topic.
+	forwardStream *forward.Stream
 
-	remoteTurn remoteTurn
+	remoteReservation remoteReservation
 
-	memo authorizer.Memo
+	aclCache authorizer.TopicCache
 
 	metered  traffic.Conn
 	forecast traffic.Forecast
-	zone     zoneMemo
+	zone     zoneCache
 }
 
 // Anonymous is the principal of a connection without a login or a certificate.
@@ -61,11 +61,11 @@ type call struct {
 	from zone.Client
 }
 
-// detach clears the slices into the request's buffer, which a deferred response outlives.
-func (c *call) detach() { c.ClientID, c.Body = nil, nil }
+// detachFromFrame clears the slices into the request's buffer, which a deferred response outlives.
+func (c *call) detachFromFrame() { c.ClientID, c.Body = nil, nil }
 
-// Deferred is a response that could not be given at once.
-type Deferred interface {
+// DeferredResponse is a response that could not be given at once.
+type DeferredResponse interface {
 	// Complete waits until the response can be given and writes it, whole
 	// frames only, to out. It is called once, by another goroutine than the
 	// one that reads the connection, when every earlier response has been

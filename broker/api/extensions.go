@@ -13,47 +13,47 @@ import (
 // The strandline commands use two extensions of Kafka's protocol, so they need only a
 // client listener. Other brokers ignore the tag and refuse the election type.
 const (
-	// OwnTag is the tagged field of Strandline's protocol extensions. In DescribeCluster, the
+	// ExtensionTag is the tagged field of Strandline's protocol extensions. In DescribeCluster, the
 	// request's tag holds a status path, and the response's tag the status response.
-	OwnTag uint32 = 0x534c
+	ExtensionTag uint32 = 0x534c
 	// NamedElection is an ElectLeaders v2 election type in which the caller picks the leaders.
 	// Each topic's ExtensionTag holds one LeaderCandidate per partition.
 	NamedElection int8 = 0x53
 )
 
-// Nominee is the leader that a NamedElection asks for, with the epochs at which the logs
+// LeaderCandidate is the leader that a NamedElection asks for, with the epochs at which the logs
 // were compared. It is sent in big-endian binary form.
-type Nominee struct {
+type LeaderCandidate struct {
 	Leader      cluster.BrokerID
 	BrokerEpoch cluster.BrokerEpoch
 	LeaderEpoch cluster.LeaderEpoch
 }
 
-// OwnTagOf returns the value of ExtensionTag, or nil.
-func OwnTagOf(tags *kmsg.Tags) (value []byte) {
+// ExtensionTagOf returns the value of ExtensionTag, or nil.
+func ExtensionTagOf(tags *kmsg.Tags) (value []byte) {
 	tags.Each(func(tag uint32, v []byte) {
-		if tag == OwnTag {
+		if tag == ExtensionTag {
 			value = v
 		}
 	})
 	return value
 }
 
-// addPage adds the status response that a request asks for.
-func (h *Handler) addPage(ctx context.Context, c call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	if path := OwnTagOf(&req.UnknownTags); path != nil && h.cfg.Page != nil {
-		if page := h.cfg.Page(ctx, h.rights(c), string(path)); page != nil {
-			resp.UnknownTags.Set(OwnTag, page)
+// addStatusResponse adds the status response that a request asks for.
+func (h *Handler) addStatusResponse(ctx context.Context, c call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	if path := ExtensionTagOf(&req.UnknownTags); path != nil && h.cfg.Status != nil {
+		if page := h.cfg.Status(ctx, h.rights(c), string(path)); page != nil {
+			resp.UnknownTags.Set(ExtensionTag, page)
 		}
 	}
 }
 
-// nominate copies the leader candidates from the topics' tags into elections, which lists
+// setLeaderCandidates copies the leader candidates from the topics' tags into elections, which lists
 // the same partitions. It returns false if a partition has none.
-func nominate(elections []request.Election, topics []kmsg.ElectLeadersRequestTopic) bool {
+func setLeaderCandidates(elections []request.Election, topics []kmsg.ElectLeadersRequestTopic) bool {
 	for _, t := range topics {
-		nominees := make([]Nominee, len(t.Partitions))
-		if _, err := binary.Decode(OwnTagOf(&t.UnknownTags), binary.BigEndian, nominees); err != nil {
+		nominees := make([]LeaderCandidate, len(t.Partitions))
+		if _, err := binary.Decode(ExtensionTagOf(&t.UnknownTags), binary.BigEndian, nominees); err != nil {
 			return false
 		}
 		for i, n := range nominees {

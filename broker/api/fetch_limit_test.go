@@ -70,7 +70,7 @@ func (w limitedTopic) consumer(t *testing.T, partitions ...int32) *limitedConsum
 // fetch returns the bytes that each partition got, and how long that took.
 func (c *limitedConsumer) fetch() (bytes [3]int, took time.Duration) {
 	began := time.Now()
-	out := wire.NewSender(nil, wire.NewGate(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
+	out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 	defer out.Free()
 	d, err := c.handler.Serve(c.ctx, &c.conn, &wire.Request{Key: wire.KeyFetch, Version: c.req.Version, Body: c.req.AppendTo(nil)}, out)
 	if d != nil {

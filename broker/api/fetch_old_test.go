@@ -86,7 +86,7 @@ func TestAnOldAnswerIsBounded(t *testing.T) {
 		require.Greater(t, bytes, oldAnswerBytes-200_000, "version %d", version)
 		require.Equal(t, records, k.count("strandline_converted_records_total", "down")-before)
 	}
-	require.Zero(t, k.count("strandline_limit_hits_total", api.LimitOldAnswers))
+	require.Zero(t, k.count("strandline_limit_hits_total", api.LimitConvertedBytes))
 }
 
 // Clients that do not read their answers keep the others' from being made, and
@@ -107,7 +107,7 @@ func TestOldAnswersTogetherAreBounded(t *testing.T) {
 		slow, sizes = append(slow, c), append(sizes, int(binary.BigEndian.Uint32(size[:])))
 		require.Greater(t, sizes[len(sizes)-1], oldAnswerBytes-200_000)
 	}
-	require.Zero(t, k.count("strandline_limit_hits_total", api.LimitOldAnswers))
+	require.Zero(t, k.count("strandline_limit_hits_total", api.LimitConvertedBytes))
 	c := k.dial()
 	req := hungry(id, 1)
 	req.MaxWaitMillis = 50
@@ -115,7 +115,7 @@ func TestOldAnswersTogetherAreBounded(t *testing.T) {
 	require.Zero(t, p.ErrorCode)
 	require.Empty(t, p.RecordBatches)
 	require.Equal(t, int64(90), p.HighWatermark)
-	require.Equal(t, 1, k.count("strandline_limit_hits_total", api.LimitOldAnswers))
+	require.Equal(t, 1, k.count("strandline_limit_hits_total", api.LimitConvertedBytes))
 	// Today's formats need no memory.
 	require.NotEmpty(t, ask[*kmsg.FetchResponse](c, hungry(id, 1), 4).Topics[0].Partitions[0].RecordBatches)
 	require.NoError(t, slow[0].c.SetReadDeadline(time.Now().Add(20*time.Second)))

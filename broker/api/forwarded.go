@@ -17,13 +17,13 @@ import (
 // ForwardMethod names the call between brokers that carries a ForwardedRequest.
 const ForwardMethod = "api.forwarded"
 
-// quickForwardMax bounds a forwarded request that the leader answers from memory. The
+// quickForwardTimeout bounds a forwarded request that the leader answers from memory. The
 // client's later requests wait behind it, including the one that would find a new leader.
-const quickForwardMax = 5 * time.Second
+const quickForwardTimeout = 5 * time.Second
 
-// Forwarded is the part of a client's request that a follower of a bucket topic passes to
+// ForwardedRequest is the part of a client's request that a follower of a bucket topic passes to
 // the leader. The follower has checked the client's rights, and writes the audit log.
-type Forwarded struct {
+type ForwardedRequest struct {
 	Key     int16  `json:"key"`
 	Version int16  `json:"version"`
 	Body    []byte `json:"body"`
@@ -31,26 +31,26 @@ type Forwarded struct {
 
 // AnswerForwarded returns the body of the response to a request that another broker has
 // forwarded. It checks no rights, so only nodes may reach it. It never forwards again.
-func (h *Handler) AnswerForwarded(ctx context.Context, f Forwarded) ([]byte, error) {
+func (h *Handler) AnswerForwarded(ctx context.Context, f ForwardedRequest) ([]byte, error) {
 	c := call{Conn: &Conn{forwarded: true}, Request: wire.Request{Key: f.Key, Version: f.Version, Body: f.Body}}
 	switch kmsg.Key(f.Key) {
 	case kmsg.ListOffsets:
-		return answerNode(ctx, h, c, (*Handler).listOffsets)
+		return serveForwarded(ctx, h, c, (*Handler).listOffsets)
 	case kmsg.DeleteRecords:
-		return answerNode(ctx, h, c, (*Handler).deleteRecords)
+		return serveForwarded(ctx, h, c, (*Handler).deleteRecords)
 	case kmsg.OffsetForLeaderEpoch:
-		return answerNode(ctx, h, c, (*Handler).offsetForLeaderEpoch)
+		return serveForwarded(ctx, h, c, (*Handler).offsetForLeaderEpoch)
 	case kmsg.WriteTxnMarkers:
-		return answerNode(ctx, h, c, (*Handler).writeTxnMarkers)
+		return serveForwarded(ctx, h, c, (*Handler).writeTxnMarkers)
 	case kmsg.DescribeProducers:
-		return answerNode(ctx, h, c, (*Handler).describeProducers)
+		return serveForwarded(ctx, h, c, (*Handler).describeProducers)
 	default:
 		return nil, fmt.Errorf("%w: key %d is not forwarded", wire.ErrUnsupported, f.Key)
 	}
 }
 
-func answerNode[T any, Q message[T], R kmsg.Response](ctx context.Context, h *Handler, c call, fn func(*Handler, context.Context, call, Q) R) ([]byte, error) {
-	if err := byKey[c.Key].CheckShape(&c.Request); err != nil {
+func serveForwarded[T any, Q requestPointer[T], R kmsg.Response](ctx context.Context, h *Handler, c call, fn func(*Handler, context.Context, call, Q) R) ([]byte, error) {
+	if err := apisByKey[c.Key].CheckShape(&c.Request); err != nil {
 		return nil, err
 	}
 	req := Q(new(T))
@@ -63,10 +63,10 @@ func answerNode[T any, Q message[T], R kmsg.Response](ctx context.Context, h *Ha
 	return resp.AppendTo(nil), nil
 }
 
-// standsIn reports whether this broker answers for the leader of a partition: it is an
+// answersForLeader reports whether this broker answers for the leader of a partition: it is an
 // in-sync follower of a bucket topic. The client's zone does not matter, because the broker
 // that answered its Metadata request may have seen another address.
-func (h *Handler) standsIn(t *image.Topic, partition int32) bool {
+func (h *Handler) answersForLeader(t *image.Topic, partition int32) bool {
 	if h.cfg.AskLeader == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return false
 	}
@@ -74,45 +74,45 @@ func (h *Handler) standsIn(t *image.Topic, partition int32) bool {
 	return p.Leader != self && p.Leader != cluster.NoBroker && slices.Contains(p.ISR, self) && t.Bucket()
 }
 
-// forwards reports whether a request's item for a partition goes to the leader.
-func (h *Handler) forwards(c call, t *image.Topic, partition int32) bool {
-	return !c.forwarded && h.standsIn(t, partition)
+// shouldForward reports whether a request's item for a partition goes to the leader.
+func (h *Handler) shouldForward(c call, t *image.Topic, partition int32) bool {
+	return !c.forwarded && h.answersForLeader(t, partition)
 }
 
-// errands collects the items of one request that go to leaders. Q is the request, and P is
+// requestsByLeader collects the items of one request that go to leaders. Q is the request, and P is
 // a partition's result in the response. The zero value is empty.
-type errands[Q, P any] map[cluster.BrokerID]*errand[Q, P]
+type requestsByLeader[Q, P any] map[cluster.BrokerID]*leaderRequest[Q, P]
 
-type errand[Q, P any] struct {
+type leaderRequest[Q, P any] struct {
 	req     Q
 	results []*P
 }
 
 // add returns the request for a partition's leader, to which the caller appends one item.
 // The leader's answer replaces result. Without an answer, result keeps the caller's code.
-func (e *errands[Q, P]) add(t *image.Topic, partition int32, result *P) *Q {
+func (e *requestsByLeader[Q, P]) add(t *image.Topic, partition int32, result *P) *Q {
 	if *e == nil {
-		*e = errands[Q, P]{}
+		*e = requestsByLeader[Q, P]{}
 	}
 	leader := t.Partitions[partition].Leader
 	if (*e)[leader] == nil {
-		(*e)[leader] = &errand[Q, P]{}
+		(*e)[leader] = &leaderRequest[Q, P]{}
 	}
 	to := (*e)[leader]
 	to.results = append(to.results, result)
 	return &to.req
 }
 
-// askLeaders calls each leader once, all at the same time, and waits for them until ctx
+// forwardToLeaders calls each leader once, all at the same time, and waits for them until ctx
 // ends. resultsOf lists a response's results, which are in the order of the items (A2).
-func askLeaders[T, P any, Q message[T], R kmsg.Response](ctx context.Context, h *Handler, version int16, e errands[T, P], resultsOf func(R) []P) {
+func forwardToLeaders[T, P any, Q requestPointer[T], R kmsg.Response](ctx context.Context, h *Handler, version int16, e requestsByLeader[T, P], resultsOf func(R) []P) {
 	var calls sync.WaitGroup
 	for leader, to := range e {
 		calls.Go(func() {
 			req := Q(&to.req)
 			req.SetVersion(version)
 			resp := req.ResponseKind().(R)
-			body, err := h.cfg.AskLeader(ctx, leader, Forwarded{Key: req.Key(), Version: version, Body: req.AppendTo(nil)})
+			body, err := h.cfg.AskLeader(ctx, leader, ForwardedRequest{Key: req.Key(), Version: version, Body: req.AppendTo(nil)})
 			if err == nil {
 				err = resp.ReadFrom(body)
 			}

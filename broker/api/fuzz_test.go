@@ -41,7 +41,7 @@ func (emptyCluster) Quorum() (watch.Quorum, error) {
 func FuzzServe(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for _, a := range api.Supported() {
-		for version := a.Lowest(); version <= a.Max; version++ {
+		for version := a.LowestDecoded(); version <= a.Max; version++ {
 			req := kmsg.RequestForKey(a.Key)
 			req.SetVersion(version)
 			b := req.AppendTo(nil)
@@ -57,12 +57,12 @@ func FuzzServe(f *testing.F) {
 	conn := &api.Conn{Listener: "PLAINTEXT", Draining: draining}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		a, ok := api.Lookup(key)
-		if !ok || version < a.Lowest() || version > a.Max {
+		if !ok || version < a.LowestDecoded() || version > a.Max {
 			return
 		}
 		h := api.New(api.Config{Cluster: emptyCluster{}, Replicas: emptyCluster{}, Broker: config.Broker{LegacyClients: true}})
 		defer func() { _ = h.Close() }()
-		out := wire.NewSender(nil, wire.NewGate(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
+		out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 		defer out.Free()
 		q := &wire.Request{Key: key, Version: version, CorrelationID: 7, Body: body, Bytes: len(body)}
 		d, err := h.Serve(context.Background(), conn, q, out)

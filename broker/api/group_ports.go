@@ -39,7 +39,7 @@ type Groups interface {
 type GroupAdmin interface {
 	// List shows the groups of every partition that this broker coordinates, in
 	// no order. It fails with ErrCoordinatorLoading where one is not ready.
-	List(ctx context.Context, filter group.ListFilter) ([]group.Listed, error)
+	List(ctx context.Context, filter group.ListFilter) ([]group.Listing, error)
 	// Describe shows a classic group; ErrGroupIDNotFound if there is none.
 	Describe(ctx context.Context, groupID string) (group.Description, error)
 	// DescribeStreams shows a Streams group; ErrGroupIDNotFound if there is none.
@@ -96,7 +96,7 @@ func (noGroups) DescribeStreams(context.Context, string) (streams.Description, e
 	return streams.Description{}, group.ErrCoordinatorNotAvailable
 }
 
-func (noGroups) List(context.Context, group.ListFilter) ([]group.Listed, error) {
+func (noGroups) List(context.Context, group.ListFilter) ([]group.Listing, error) {
 	return nil, group.ErrCoordinatorNotAvailable
 }
 

@@ -39,7 +39,7 @@ type groupsDouble struct {
 	beat     group.ConsumerHeartbeatResponse
 	commit   group.CommitResponse
 	fetch    func(id string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error)
-	list     []group.Listed
+	list     []group.Listing
 	describe group.Description
 	consumer consumer.Description
 	deleted  group.OffsetDeleteResponse
@@ -90,7 +90,7 @@ func (g *groupsDouble) FetchOffsets(_ context.Context, id string, req group.Offs
 	return g.fetch(id, req)
 }
 
-func (g *groupsDouble) List(_ context.Context, filter group.ListFilter) ([]group.Listed, error) {
+func (g *groupsDouble) List(_ context.Context, filter group.ListFilter) ([]group.Listing, error) {
 	return g.list, g.note("", filter)
 }
 
@@ -470,7 +470,7 @@ func TestDescribeAndListGroups(t *testing.T) {
 	require.Equal(t, int16(69), g.ErrorCode)
 	require.Equal(t, "Group g not found.", *g.ErrorMessage)
 
-	k.groups.err, k.groups.list = nil, []group.Listed{{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}}
+	k.groups.err, k.groups.list = nil, []group.Listing{{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}}
 	list := ask[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{StatesFilter: []string{"eMPTY", "odd"}, TypesFilter: []string{"CONSUMER"}}, 5)
 	require.Equal(t, []kmsg.ListGroupsResponseGroup{{Group: "g", ProtocolType: "consumer", GroupState: "Empty", GroupType: "classic"}}, list.Groups)
 	require.Equal(t, group.ListFilter{States: []group.State{group.Empty, "odd"}, Types: []group.Type{group.Consumer}}, k.groups.asked)

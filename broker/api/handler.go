@@ -52,9 +52,9 @@ type Config struct {
 	// ReportCordons returns once the controller knows this broker's cordoned directories. It may be nil.
 	ReportCordons func(context.Context)
 	// Verifier checks transactional batches with their transaction coordinator.
-	Verifier Verifier
+	Verifier TxnVerifier
 	// AskLeader calls AnswerForwarded on another broker. It may be nil.
-	AskLeader func(ctx context.Context, to cluster.BrokerID, f Forwarded) ([]byte, error)
+	AskLeader func(ctx context.Context, to cluster.BrokerID, f ForwardedRequest) ([]byte, error)
 	// Forwarder takes the writes of bucket topics. Nil: they are appended like all others.
 	Forwarder *forward.Forwarder
 	// Leadership reports whether this broker still leads its partitions. It is nil outside a cluster.
@@ -71,7 +71,7 @@ type Config struct {
 	// Broker is this node's configuration as it was started.
 	Broker config.Broker
 	// Refusals counts refused writes. It may be nil.
-	Refusals *Refusals
+	Refusals *RefusalCounts
 	// BrokerEpoch is the present registration's epoch, for requests to the
 	// controller that carry it.
 	BrokerEpoch func() cluster.BrokerEpoch
@@ -83,11 +83,11 @@ type Config struct {
 	Audit *audit.Log
 	// Status, if set, returns the status response at a path, or nil if there is none. It
 	// checks the caller's rights.
-	Page func(ctx context.Context, caller authorizer.Rights, path string) []byte
+	Status func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// RunAction, if set, runs the admin action at a path and returns its outcome.
-	Act func(ctx context.Context, caller authorizer.Rights, path string) []byte
+	RunAction func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Conversions, if set, counts converted records.
-	Conversions *Conversions
+	Conversions *ConversionCounts
 	// Traffic counts the bytes between zones. It may be nil.
 	Traffic *traffic.Meter
 	// Errors counts the error codes in responses. It may be nil.
@@ -101,12 +101,12 @@ type Config struct {
 
 // Handler answers requests. Its methods may be called from several goroutines.
 type Handler struct {
-	cfg        Config
-	ids        producerIDs
-	fetches    *fetchsession.Cache
-	create     creations
-	fenced     fencings
-	downgrades *downgrades
+	cfg           Config
+	ids           producerIDBlock
+	fetches       *fetchsession.Cache
+	create        autoCreations
+	fenced        fenceTimes
+	downConverter *downConverter
 	// badBatchMinute is when a malformed batch was last logged, in Unix minutes.
 	badBatchMinute atomic.Int64
 
@@ -151,9 +151,9 @@ func New(cfg Config) *Handler {
 		Slots: int(cfg.Broker.FetchSessionSlots), LimitHit: func() { cfg.LimitHit(LimitFetchSessions) },
 	})}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.ids.turn = make(chan struct{}, 1)
+	h.ids.lock = make(chan struct{}, 1)
 	h.create.names, h.create.refused.KindsMax = map[string]chan struct{}{}, AutoCreateMax
-	h.downgrades = newDowngrades()
+	h.downConverter = newDownConverter()
 	return h
 }
 
@@ -216,9 +216,9 @@ func timeoutOr(ctx context.Context, ms int32, otherwise time.Duration) (context.
 	return context.WithTimeout(ctx, d)
 }
 
-// submit sends a request to the controller. A result that is not an R is a bug, reported
+// submitToController sends a request to the controller. A result that is not an R is a bug, reported
 // as an unknown server error.
-func submit[R any](ctx context.Context, h *Handler, req request.Request) (R, error) {
+func submitToController[R any](ctx context.Context, h *Handler, req request.Request) (R, error) {
 	var none R
 	res, err := h.cfg.Cluster.Submit(ctx, req)
 	if err != nil {
@@ -231,16 +231,16 @@ func submit[R any](ctx context.Context, h *Handler, req request.Request) (R, err
 	return r, nil
 }
 
-// outcomes sends the controller a request with n items and returns an error for each. If
+// submitItems sends the controller a request with n items and returns an error for each. If
 // the whole request fails, all get that error.
-func (h *Handler) outcomes(ctx context.Context, req request.Request, n int) []error {
-	errs, _ := h.outcomesOrFailure(ctx, req, n)
+func (h *Handler) submitItems(ctx context.Context, req request.Request, n int) []error {
+	errs, _ := h.submitItemsOrFail(ctx, req, n)
 	return errs
 }
 
-// outcomesOrFailure is submitItems that also returns the error of the whole request.
-func (h *Handler) outcomesOrFailure(ctx context.Context, req request.Request, n int) ([]error, error) {
-	res, err := submit[request.Outcomes](ctx, h, req)
+// submitItemsOrFail is submitItems that also returns the error of the whole request.
+func (h *Handler) submitItemsOrFail(ctx context.Context, req request.Request, n int) ([]error, error) {
+	res, err := submitToController[request.Outcomes](ctx, h, req)
 	if err == nil && len(res.Errs) != n {
 		err = fmt.Errorf("controller answered %d outcomes for %d", len(res.Errs), n)
 	}

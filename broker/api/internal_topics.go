@@ -79,7 +79,7 @@ func internalReplication(img *image.Image, b config.Broker, factor int16, set bo
 func (h *Handler) awaitInternalTopic(ctx context.Context, name string, describe func(*image.Image, config.Broker) request.NewTopic) (*image.Topic, bool) {
 	img := h.cfg.Cluster.Image()
 	if _, ok := img.Topic(name); !ok {
-		h.createSoon(describe(img, h.cfg.Broker))
+		h.createTopicAsync(describe(img, h.cfg.Broker))
 	}
 	h.create.mu.Lock()
 	created := h.create.names[name]

@@ -80,7 +80,7 @@ func newKit(t testing.TB, change func(*config.Broker), more ...func(*api.Config)
 	k.broker = broker
 	k.registry = prometheus.NewRegistry()
 	k.metrics = server.NewMetrics(k.registry)
-	cfg := api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusals(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversions(k.registry), Errors: api.NewErrorCounts(k.registry)}
+	cfg := api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusalCounts(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversionCounts(k.registry), Errors: api.NewErrorCounts(k.registry)}
 	for _, f := range more {
 		f(&cfg)
 	}
@@ -274,7 +274,7 @@ func (k *kit) host(id cluster.TopicID, name string) {
 			panic(err)
 		}
 		k.real = append(k.real, p)
-		k.hosted[tp] = api.Hosted{Partition: p}
+		k.hosted[tp] = api.HostedPartition{Partition: p}
 	}
 }
 

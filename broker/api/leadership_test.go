@@ -21,8 +21,8 @@ type witnessed struct {
 	lapsed atomic.Int64
 }
 
-func (*witnessed) Outdated(*image.Partition) bool { return false }
-func (w *witnessed) Lapsed() time.Duration        { return time.Duration(w.lapsed.Load()) }
+func (*witnessed) LeaderMayBeStale(*image.Partition) bool { return false }
+func (w *witnessed) SinceLeaseExpiry() time.Duration      { return time.Duration(w.lapsed.Load()) }
 
 func TestABrokerThatMayLagServesNoCompactedTier(t *testing.T) {
 	lease := &witnessed{}

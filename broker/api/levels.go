@@ -9,39 +9,39 @@ import (
 	"strandline/metadata/request"
 )
 
-// raiseWait bounds the wait for the controller. The client then asks again.
-const raiseWait = 5 * time.Second
+// raiseLevelTimeout bounds the wait for the controller. The client then asks again.
+const raiseLevelTimeout = 5 * time.Second
 
-// raiseLevel finalises a format level. It returns nil once the local image shows it.
-func (h *Handler) raiseLevel(level cluster.FeatureLevel) error {
-	ctx, cancel := context.WithTimeout(h.ctx, raiseWait)
+// raiseFormatLevel finalises a format level. It returns nil once the local image shows it.
+func (h *Handler) raiseFormatLevel(level cluster.FeatureLevel) error {
+	ctx, cancel := context.WithTimeout(h.ctx, raiseLevelTimeout)
 	defer cancel()
 	raise := request.FeatureUpdate{Name: image.VersionFeature, Level: level, Type: request.FeatureUpgrade}
 	_, err := h.cfg.Cluster.Submit(ctx, request.UpdateFeatures{Updates: []request.FeatureUpdate{raise}})
 	return err
 }
 
-// groupKindOn reports whether image.ShareFeature or image.StreamsFeature is on. The
+// groupKindEnabled reports whether image.ShareFeature or image.StreamsFeature is on. The
 // APIs of a kind that is off answer UNSUPPORTED_VERSION.
-func (h *Handler) groupKindOn(feature string) bool {
+func (h *Handler) groupKindEnabled(feature string) bool {
 	return h.cfg.Cluster.Image().FeatureLevel(feature) > 0
 }
 
-// allowGroupKinds raises the cluster to the level of share and Streams groups, unless it
+// ensureGroupKindsLevel raises the cluster to the level of share and Streams groups, unless it
 // is there already. A handler calls it after its checks of rights, and before a request
 // that may create such a group. It returns codeNone, or the code and message of a refusal.
-func (h *Handler) allowGroupKinds() (int16, *string) {
+func (h *Handler) ensureGroupKindsLevel() (int16, *string) {
 	img := h.cfg.Cluster.Image()
 	if img.Level() >= image.GroupKindsLevel {
 		return codeNone, nil
 	}
-	if why := img.GroupKindsObstacle(); why != "" {
-		if h.create.refused.Allow(image.ShareFeature, refusalEvery) {
+	if why := img.GroupKindsUnsupportedReason(); why != "" {
+		if h.create.refused.Allow(image.ShareFeature, refusalLogInterval) {
 			h.cfg.Logger.Warn("a share or Streams group was refused; this is said once a minute", "reason", why)
 		}
 		return codeUnsupportedVersion, &why
 	}
-	if err := h.raiseLevel(image.GroupKindsLevel); err != nil {
+	if err := h.raiseFormatLevel(image.GroupKindsLevel); err != nil {
 		return codeCoordinatorNotAvailable, new("The format level could not be raised: " + err.Error())
 	}
 	return codeNone, nil

@@ -20,9 +20,9 @@ func (h *Handler) checkLoggerNode(name string) outcome {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
 	case err != nil:
-		return refused(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
+		return errorOutcome(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
 	case int32(id) != h.cfg.Broker.NodeID:
-		return refused(codeInvalidRequest, fmt.Sprintf("Unexpected node id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
+		return errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected node id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
 	}
 	return outcome{}
 }
@@ -44,13 +44,13 @@ func (h *Handler) changeLoggers(c request.AlterConfig, validateOnly bool) outcom
 		var err error
 		switch level, err = loglevel.Parse(op.Value); {
 		case op.Op != request.ConfigSet && op.Op != request.ConfigDelete:
-			return refused(codeInvalidRequest, "A log level can only be set.")
+			return errorOutcome(codeInvalidRequest, "A log level can only be set.")
 		case op.Key != rootLogger:
-			return refused(codeInvalidConfig, "Logger "+op.Key+" does not exist! The only logger is "+rootLogger+".")
+			return errorOutcome(codeInvalidConfig, "Logger "+op.Key+" does not exist! The only logger is "+rootLogger+".")
 		case op.Op == request.ConfigDelete:
-			return refused(codeInvalidRequest, "The log level of the root logger cannot be removed; set another.")
+			return errorOutcome(codeInvalidRequest, "The log level of the root logger cannot be removed; set another.")
 		case err != nil:
-			return refused(codeInvalidConfig, err.Error())
+			return errorOutcome(codeInvalidConfig, err.Error())
 		}
 	}
 	if len(c.Ops) > 0 && !validateOnly {

@@ -62,7 +62,7 @@ type PendingAck interface {
 type Partition interface {
 	Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error)
 	AppendMarker(m partition.Marker) (*partition.PendingAck, error)
-	BeginVerification(w producerstate.TxnWrite) (producerstate.Guard, error)
+	BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error)
 	Read(req partition.ReadRequest) (partition.ReadResult, error)
 	ReadRemote(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error)
 	AddWaiter(w *partition.Waiter)
@@ -75,11 +75,11 @@ type Partition interface {
 	ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 }
 
-// Hosted adapts a *partition.Partition to the Partition interface.
-type Hosted struct{ *partition.Partition }
+// HostedPartition adapts a *partition.Partition to the Partition interface.
+type HostedPartition struct{ *partition.Partition }
 
 // Append appends to the partition, and turns a nil *partition.PendingAck into a nil interface.
-func (h Hosted) Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error) {
+func (h HostedPartition) Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error) {
 	res, ack, err := h.Partition.Append(req)
 	if ack == nil {
 		return res, nil, err

@@ -9,7 +9,7 @@ import (
 
 // throttle charges the request's time and tells the client how long it is muted.
 func (c *Conn) throttle(resp kmsg.Response) {
-	c.Quota.Finish()
+	c.Quota.ChargeWork()
 	if r, ok := resp.(kmsg.SetThrottleResponse); ok {
 		r.SetThrottle(c.Quota.ThrottleMillis())
 	}
@@ -29,20 +29,20 @@ type mutationQuota[T any] struct {
 func (m mutationQuota[T]) admit(asked []T, at []int, refuse func(at int, o outcome)) ([]T, []int) {
 	kept := 0
 	for i, topic := range asked {
-		if m.conn.Quota.Mutate(m.partitions(topic), m.strict) {
+		if m.conn.Quota.ChargeMutation(m.partitions(topic), m.strict) {
 			asked[kept], at[kept] = topic, at[i]
 			kept++
 		} else {
-			refuse(at[i], refused(codeThrottlingQuotaExceeded, "The throttling quota has been exceeded."))
+			refuse(at[i], errorOutcome(codeThrottlingQuotaExceeded, "The throttling quota has been exceeded."))
 		}
 	}
 	return asked[:kept], at[:kept]
 }
 
-// settle refunds a refused change of a topic. A change that timed out may still happen.
-func (m mutationQuota[T]) settle(topic T, code int16) {
+// refundIfRefused refunds a refused change of a topic. A change that timed out may still happen.
+func (m mutationQuota[T]) refundIfRefused(topic T, code int16) {
 	if code != codeNone && code != codeRequestTimedOut {
-		m.conn.Quota.Refund(m.partitions(topic))
+		m.conn.Quota.RefundMutation(m.partitions(topic))
 	}
 }
 

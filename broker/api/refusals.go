@@ -9,8 +9,8 @@ import (
 	"strandline/broker/partition"
 )
 
-// Refusals counts the produced batches that a partition refused. Nil counts nothing.
-type Refusals struct{ batches *prometheus.CounterVec }
+// RefusalCounts counts the produced batches that a partition refused. Nil counts nothing.
+type RefusalCounts struct{ batches *prometheus.CounterVec }
 
 // refusalCauses maps error codes to the metric's cause label. A full disk is counted separately.
 var refusalCauses = map[int16]string{
@@ -36,9 +36,9 @@ var refusalCauses = map[int16]string{
 	codeUnknownServerError:         "other",
 }
 
-// NewRefusals makes the collector and registers it. Every series starts at zero.
-func NewRefusals(reg prometheus.Registerer) *Refusals {
-	r := &Refusals{prometheus.NewCounterVec(prometheus.CounterOpts{
+// NewRefusalCounts makes the collector and registers it. Every series starts at zero.
+func NewRefusalCounts(reg prometheus.Registerer) *RefusalCounts {
+	r := &RefusalCounts{prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_refused_writes_total",
 		Help: "Produced batches that were not taken on arrival. With the causes disk_reserve, disk_full, disk_quota and disk_inodes the batch waits for room first. " +
 			"The other causes are storage_error, not_enough_replicas, not_leader, unknown_topic, too_large, invalid, producer_state, denied and other.",
@@ -46,14 +46,14 @@ func NewRefusals(reg prometheus.Registerer) *Refusals {
 	for _, cause := range refusalCauses {
 		r.batches.WithLabelValues(cause)
 	}
-	for _, s := range []partition.Shortage{partition.BelowReserve, partition.NoBytes, partition.OverQuota, partition.NoInodes} {
+	for _, s := range []partition.DiskShortage{partition.BelowReserve, partition.NoBytes, partition.OverQuota, partition.NoInodes} {
 		r.batches.WithLabelValues(string(s))
 	}
 	reg.MustRegister(r.batches)
 	return r
 }
 
-func (r *Refusals) answered(code int16) {
+func (r *RefusalCounts) countCode(code int16) {
 	if r == nil {
 		return
 	}
@@ -64,7 +64,7 @@ func (r *Refusals) answered(code int16) {
 	r.batches.WithLabelValues(cause).Inc()
 }
 
-func (r *Refusals) lackedSpace(err error) {
+func (r *RefusalCounts) countDiskFull(err error) {
 	if r == nil {
 		return
 	}

@@ -17,43 +17,45 @@ import (
 // ErrDenied closes the connection of a request that can be neither served nor refused.
 var ErrDenied = errors.New("request denied")
 
-// rule declares the rights that an API needs. Under an authorizer, an API with the zero
+// accessRule declares the rights that an API needs. Under an authorizer, an API with the zero
 // rule is denied.
-type rule struct {
+type accessRule struct {
 	// whole lists the rights of the request as a whole. Serve checks them in order.
-	whole []right
+	whole []permission
 	// items describes, for the docs, the per-item rights that the handler checks itself.
 	items string
 	// open marks an API that needs no right.
 	open bool
 }
 
-// right is an operation on the cluster, or on the request's group or transactional id.
-type right struct {
+// permission is an operation on the cluster, or on the request's group or transactional id.
+type permission struct {
 	op       access.Operation
 	resource access.ResourceType
 }
 
 var (
-	nothing     = rule{open: true}
-	readGroup   = rule{whole: []right{{access.Read, access.Group}}}
-	deleteGroup = rule{whole: []right{{access.Delete, access.Group}}}
-	writeTxn    = rule{whole: []right{{access.Write, access.TransactionalID}}}
+	noRightsNeeded = accessRule{open: true}
+	readGroup      = accessRule{whole: []permission{{access.Read, access.Group}}}
+	deleteGroup    = accessRule{whole: []permission{{access.Delete, access.Group}}}
+	writeTxn       = accessRule{whole: []permission{{access.Write, access.TransactionalID}}}
 )
 
-func onCluster(op access.Operation) rule { return rule{whole: []right{{op, access.Cluster}}} }
-
-func perItem(text string) rule { return rule{items: text} }
-
-// and returns a rule that needs the rights of both rules.
-func (r rule) and(o rule) rule {
-	return rule{whole: append(r.whole[:len(r.whole):len(r.whole)], o.whole...), items: r.items + o.items}
+func onCluster(op access.Operation) accessRule {
+	return accessRule{whole: []permission{{op, access.Cluster}}}
 }
 
-func (r rule) declared() bool { return r.open || r.items != "" || len(r.whole) > 0 }
+func perItem(text string) accessRule { return accessRule{items: text} }
+
+// and returns a rule that needs the rights of both rules.
+func (r accessRule) and(o accessRule) accessRule {
+	return accessRule{whole: append(r.whole[:len(r.whole):len(r.whole)], o.whole...), items: r.items + o.items}
+}
+
+func (r accessRule) declared() bool { return r.open || r.items != "" || len(r.whole) > 0 }
 
 // String formats the rule for docs/apis.md.
-func (r rule) String() string {
+func (r accessRule) String() string {
 	if r.open {
 		return "nothing"
 	}
@@ -75,14 +77,14 @@ func (h *Handler) rights(c call) authorizer.Rights {
 		return authorizer.Rights{}
 	}
 	return authorizer.Rights{
-		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: byKey[c.Key].Name,
+		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: apisByKey[c.Key].Name,
 		Console: c.Console,
 	}
 }
 
-// admit applies an API's access rule before its handler runs. If it returns false without
+// authorizeRequest applies an API's access rule before its handler runs. If it returns false without
 // an error, out holds the denial.
-func (h *Handler) admit(c call, needs rule, out *wire.Out) (bool, error) {
+func (h *Handler) authorizeRequest(c call, needs accessRule, out *wire.Out) (bool, error) {
 	rights := h.rights(c)
 	switch {
 	case needs.open:
@@ -99,11 +101,11 @@ func (h *Handler) admit(c call, needs rule, out *wire.Out) (bool, error) {
 		return false, err
 	}
 	for _, w := range needs.whole {
-		name, named := nameIn(req, w.resource)
+		name, named := resourceNameOf(req, w.resource)
 		if named && rights.May(w.op, w.resource, name) {
 			continue
 		}
-		resp := denial(req, deniedCodes[w.resource])
+		resp := deniedResponse(req, deniedCodes[w.resource])
 		if resp == nil {
 			return false, fmt.Errorf("%w: %s has no field for the error", ErrDenied, rights.API)
 		}
@@ -120,16 +122,16 @@ var deniedCodes = map[access.ResourceType]int16{
 	access.Cluster: codeClusterAuthorizationFailed, access.TransactionalID: codeTxnIDAuthorizationFailed,
 }
 
-// check returns codeNone if the caller has a right, and otherwise the code of its denial.
-func (h *Handler) check(c call, op access.Operation, resource access.ResourceType, name string) int16 {
+// authorize returns codeNone if the caller has a right, and otherwise the code of its denial.
+func (h *Handler) authorize(c call, op access.Operation, resource access.ResourceType, name string) int16 {
 	if h.rights(c).May(op, resource, name) {
 		return codeNone
 	}
 	return deniedCodes[resource]
 }
 
-// mayEither checks an operation on a topic, unless the caller holds clusterOp on the cluster.
-func (h *Handler) mayEither(c call, clusterOp, op access.Operation, topic string) bool {
+// allowedOnClusterOrTopic checks an operation on a topic, unless the caller holds clusterOp on the cluster.
+func (h *Handler) allowedOnClusterOrTopic(c call, clusterOp, op access.Operation, topic string) bool {
 	rights := h.rights(c)
 	return rights.Has(clusterOp, access.Cluster, access.ClusterName) || rights.May(op, access.Topic, topic)
 }
@@ -141,36 +143,36 @@ func (h *Handler) permittedTopic(c call, op access.Operation, img *image.Image, 
 	topic, code := topicFor(img, byID, name, id)
 	switch {
 	case h.cfg.Authorizer == nil, c.forwarded, code == codeUnknownTopicID:
-	case code == codeNone && !c.memo.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):
+	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):
 		return nil, codeTopicAuthorizationFailed
 	}
 	return topic, code
 }
 
-// operations returns those of a resource's operations that the caller may do.
-func (h *Handler) operations(c call, all int32, resource access.ResourceType, name string) int32 {
+// authorizedOperations returns those of a resource's operations that the caller may do.
+func (h *Handler) authorizedOperations(c call, all int32, resource access.ResourceType, name string) int32 {
 	if h.cfg.Authorizer == nil {
 		return all
 	}
 	rights := h.rights(c)
 	for op := access.Read; op <= access.TwoPhaseCommit; op++ {
-		if all&(1<<op) != 0 && !rights.Shows(op, resource, name) {
+		if all&(1<<op) != 0 && !rights.MayList(op, resource, name) {
 			all &^= 1 << op
 		}
 	}
 	return all
 }
 
-// operationsOnCluster is 0 for a caller that may not describe the cluster.
-func (h *Handler) operationsOnCluster(c call) int32 {
-	if !h.rights(c).Shows(access.Describe, access.Cluster, access.ClusterName) {
+// authorizedClusterOperations is 0 for a caller that may not describe the cluster.
+func (h *Handler) authorizedClusterOperations(c call) int32 {
+	if !h.rights(c).MayList(access.Describe, access.Cluster, access.ClusterName) {
 		return 0
 	}
-	return h.operations(c, clusterOperations, access.Cluster, access.ClusterName)
+	return h.authorizedOperations(c, clusterOperations, access.Cluster, access.ClusterName)
 }
 
-// checkConfig checks an operation on the configuration of a resource.
-func (h *Handler) checkConfig(c call, op access.Operation, kind kmsg.ConfigResourceType, name string) outcome {
+// authorizeConfig checks an operation on the configuration of a resource.
+func (h *Handler) authorizeConfig(c call, op access.Operation, kind kmsg.ConfigResourceType, name string) outcome {
 	resource := access.Cluster
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
@@ -180,13 +182,13 @@ func (h *Handler) checkConfig(c call, op access.Operation, kind kmsg.ConfigResou
 	default:
 		name = access.ClusterName
 	}
-	if code := h.check(c, op, resource, name); code != codeNone {
-		return denied(code)
+	if code := h.authorize(c, op, resource, name); code != codeNone {
+		return deniedOutcome(code)
 	}
 	return outcome{}
 }
 
-// denied returns the code and message of an authorization failure.
-func denied(code int16) outcome {
-	return refused(code, "Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
+// deniedOutcome returns the code and message of an authorization failure.
+func deniedOutcome(code int16) outcome {
+	return errorOutcome(code, "Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
 }

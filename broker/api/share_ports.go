@@ -24,9 +24,9 @@ type ShareGroups interface {
 	DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (had map[cluster.TopicID]bool, err error)
 }
 
-// shareGroupsOn reports whether the APIs of share groups are served.
-func (h *Handler) shareGroupsOn() bool {
-	return h.cfg.ShareGroups != nil && h.groupKindOn(image.ShareFeature)
+// shareGroupsEnabled reports whether the APIs of share groups are served.
+func (h *Handler) shareGroupsEnabled() bool {
+	return h.cfg.ShareGroups != nil && h.groupKindEnabled(image.ShareFeature)
 }
 
 // changeQueues runs a reset or a deletion, and then has the leaders of the group's queues

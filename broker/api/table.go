@@ -10,36 +10,36 @@ import (
 	"strandline/metadata/access"
 )
 
-// row is one API: what ApiVersions advertises, and how a request is served.
-type row struct {
+// apiEntry is one API: what ApiVersions advertises, and how a request is served.
+type apiEntry struct {
 	wire.API
 	// shape describes the request's fields in the syntax of wire.ParseShape.
 	shape string
 	// needs declares the rights of the API.
-	needs rule
+	needs accessRule
 	serve handlerFunc
 }
 
 // handlerFunc serves a request after the check of its version and shape. Its results are
 // those of Handler.Serve.
-type handlerFunc func(*Handler, context.Context, call, *wire.Out) (Deferred, error)
+type handlerFunc func(*Handler, context.Context, call, *wire.Out) (DeferredResponse, error)
 
-// byKey indexes apiTable. init fills it, because a handler that referred to apiTable would
+// apisByKey indexes apiTable. init fills it, because a handler that referred to apiTable would
 // cause an initialization cycle.
-var byKey [128]*row
+var apisByKey [128]*apiEntry
 
 func init() {
-	for i := range table {
-		r := &table[i]
+	for i := range apiTable {
+		r := &apiTable[i]
 		if r.Shape == nil {
 			r.Shape = wire.ParseShape(r.shape)
 		}
-		byKey[r.Key] = r
+		apisByKey[r.Key] = r
 	}
 }
 
-// table lists every API that is served, ordered by key.
-var table = []row{
+// apiTable lists every API that is served, ordered by key.
+var apiTable = []apiEntry{
 	{
 		API:   wire.API{Key: 0, Name: "Produce", Min: 3, Max: 13, AdvertisedMin: 0, Older: 3, Flexible: 9},
 		shape: "str?@3- i16 i32 [ str@-12 uuid@13- [ i32 bytes? ] ]",
@@ -55,97 +55,97 @@ var table = []row{
 		API:   wire.API{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, AdvertisedMin: 1, Older: 1, Flexible: 6},
 		shape: "i32 i8@2- [ str [ i32 i32@4- i64 i32@-0 ] ] i32@10-",
 		needs: perItem("Describe on each topic"),
-		serve: answer((*Handler).listOffsets),
+		serve: syncHandler((*Handler).listOffsets),
 	},
 	{
 		API:   wire.API{Key: 3, Name: "Metadata", Min: 0, Max: 13, AdvertisedMin: 0, Flexible: 9},
 		shape: "[ uuid@10- str@-9 str?@10- ] i8@4- i8@8-10 i8@8-",
 		needs: perItem("Describe on each topic; to create it, Create on it or the cluster"),
-		serve: answer((*Handler).metadata),
+		serve: syncHandler((*Handler).metadata),
 	},
 	{
 		API:   wire.API{Key: 8, Name: "OffsetCommit", Min: 2, Max: 10, AdvertisedMin: 2, Older: 2, Flexible: 8},
 		shape: "str i32@1- str@1- str?@7- i64@2-4 [ str@-9 uuid@10- [ i32 i64 i64@1-1 i32@6- str? ] ]",
 		needs: readGroup.and(perItem("Read on each topic")),
-		serve: answer((*Handler).offsetCommit),
+		serve: syncHandler((*Handler).offsetCommit),
 	},
 	{
 		API:   wire.API{Key: 9, Name: "OffsetFetch", Min: 1, Max: 10, AdvertisedMin: 1, Older: 1, Flexible: 6},
 		shape: "str@-7 [ str ( i32 ) ]@-7 [ str str?@9- i32@9- [ str@-9 uuid@10- ( i32 ) ] ]@8- i8@7-",
 		needs: perItem("Describe on each group and topic"),
-		serve: answer((*Handler).offsetFetch),
+		serve: syncHandler((*Handler).offsetFetch),
 	},
 	{
 		API:   wire.API{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 3},
 		shape: "str@-3 i8@1- ( str )@4-",
 		needs: perItem("Describe on each group or transactional id"),
-		serve: answer((*Handler).findCoordinator),
+		serve: syncHandler((*Handler).findCoordinator),
 	},
 	{
 		API:   wire.API{Key: 11, Name: "JoinGroup", Min: 0, Max: 9, AdvertisedMin: 0, Flexible: 6},
 		shape: "str i32 i32@1- str str?@5- str [ str bytes ] str?@8-",
 		needs: readGroup,
-		serve: answer((*Handler).joinGroup),
+		serve: syncHandler((*Handler).joinGroup),
 	},
 	{
 		API:   wire.API{Key: 12, Name: "Heartbeat", Min: 0, Max: 4, AdvertisedMin: 0, Flexible: 4},
 		shape: "str i32 str str?@3-",
 		needs: readGroup,
-		serve: answer((*Handler).heartbeat),
+		serve: syncHandler((*Handler).heartbeat),
 	},
 	{
 		API:   wire.API{Key: 13, Name: "LeaveGroup", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 4},
 		shape: "str str@-2 [ str str? str?@5- ]@3-",
 		needs: readGroup,
-		serve: answer((*Handler).leaveGroup),
+		serve: syncHandler((*Handler).leaveGroup),
 	},
 	{
 		API:   wire.API{Key: 14, Name: "SyncGroup", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 4},
 		shape: "str i32 str str?@3- str?@5- str?@5- [ str bytes ]",
 		needs: readGroup,
-		serve: answer((*Handler).syncGroup),
+		serve: syncHandler((*Handler).syncGroup),
 	},
 	{
 		API:   wire.API{Key: 15, Name: "DescribeGroups", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 5},
 		shape: "( str ) i8@3-",
 		needs: perItem("Describe on each group"),
-		serve: answer((*Handler).describeGroups),
+		serve: syncHandler((*Handler).describeGroups),
 	},
 	{
 		API:   wire.API{Key: 16, Name: "ListGroups", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "( str )@4- ( str )@5-",
 		needs: perItem("Describe on the cluster, or on each listed group"),
-		serve: answer((*Handler).listGroups),
+		serve: syncHandler((*Handler).listGroups),
 	},
 	{
 		API:   wire.API{Key: 17, Name: "SaslHandshake", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 2},
 		shape: "str",
-		needs: nothing,
-		serve: answer((*Handler).saslHandshake),
+		needs: noRightsNeeded,
+		serve: syncHandler((*Handler).saslHandshake),
 	},
 	{
 		API:   wire.API{Key: 18, Name: "ApiVersions", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "str@3- str@3- str?@5- i32@5-",
-		needs: nothing,
-		serve: answer((*Handler).apiVersions),
+		needs: noRightsNeeded,
+		serve: syncHandler((*Handler).apiVersions),
 	},
 	{
 		API:   wire.API{Key: 19, Name: "CreateTopics", Min: 2, Max: 7, AdvertisedMin: 2, Flexible: 5},
 		shape: "[ str i32 i16 [ i32 ( i32 ) ] [ str str? ] ] i32 i8",
 		needs: perItem("Create on the cluster or each topic"),
-		serve: answer((*Handler).createTopics),
+		serve: syncHandler((*Handler).createTopics),
 	},
 	{
 		API:   wire.API{Key: 20, Name: "DeleteTopics", Min: 1, Max: 6, AdvertisedMin: 1, Flexible: 4},
 		shape: "( str )@-5 [ str? uuid ]@6- i32",
 		needs: perItem("Delete on the cluster or each topic"),
-		serve: answer((*Handler).deleteTopics),
+		serve: syncHandler((*Handler).deleteTopics),
 	},
 	{
 		API:   wire.API{Key: 21, Name: "DeleteRecords", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
 		shape: "[ str [ i32 i64 ] ] i32",
 		needs: perItem("Delete on each topic"),
-		serve: answer((*Handler).deleteRecords),
+		serve: syncHandler((*Handler).deleteRecords),
 	},
 	{
 		API:   wire.API{Key: 22, Name: "InitProducerId", Min: 0, Max: 5, Unstable: 1, AdvertisedMin: 0, Flexible: 2},
@@ -157,229 +157,229 @@ var table = []row{
 		API:   wire.API{Key: 23, Name: "OffsetForLeaderEpoch", Min: 2, Max: 4, AdvertisedMin: 2, Flexible: 4},
 		shape: "i32@3- [ str [ i32 i32 i32 ] ]",
 		needs: perItem("ClusterAction on the cluster, or Describe on each topic"),
-		serve: answer((*Handler).offsetForLeaderEpoch),
+		serve: syncHandler((*Handler).offsetForLeaderEpoch),
 	},
 	{
 		API:   wire.API{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "str@-3 i64@-3 i16@-3 [ str ( i32 ) ]@-3 [ str i64 i16 i8 [ str ( i32 ) ] ]@4-",
 		needs: perItem("Write on the transactional id and each topic; from version 4, ClusterAction on the cluster instead"),
-		serve: answer((*Handler).addPartitionsToTxn),
+		serve: syncHandler((*Handler).addPartitionsToTxn),
 	},
 	{
 		API:   wire.API{Key: 25, Name: "AddOffsetsToTxn", Min: 0, Max: 4, AdvertisedMin: 0, Flexible: 3},
 		shape: "str i64 i16 str",
 		needs: writeTxn.and(readGroup),
-		serve: answer((*Handler).addOffsetsToTxn),
+		serve: syncHandler((*Handler).addOffsetsToTxn),
 	},
 	{
 		API:   wire.API{Key: 26, Name: "EndTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "str i64 i16 i8",
 		needs: writeTxn,
-		serve: answer((*Handler).endTxn),
+		serve: syncHandler((*Handler).endTxn),
 	},
 	{
 		API:   wire.API{Key: 27, Name: "WriteTxnMarkers", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 1},
 		shape: "[ i64 i16 i8 [ str ( i32 ) ] i32 i8@2- ]",
 		needs: perItem("Alter or ClusterAction on the cluster"),
-		serve: answer((*Handler).writeTxnMarkers),
+		serve: syncHandler((*Handler).writeTxnMarkers),
 	},
 	{
 		API:   wire.API{Key: 28, Name: "TxnOffsetCommit", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 3},
 		shape: "str str i64 i16 i32@3- str@3- str?@3- [ str@-5 uuid@6- [ i32 i64 i32@2- str? ] ]",
 		needs: writeTxn.and(readGroup).and(perItem("Read on each topic")),
-		serve: answer((*Handler).txnOffsetCommit),
+		serve: syncHandler((*Handler).txnOffsetCommit),
 	},
 	{
 		API:   wire.API{Key: 29, Name: "DescribeAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
 		shape: "i8 str? i8 str? str? i8 i8",
 		needs: onCluster(access.Describe),
-		serve: answer((*Handler).describeACLs),
+		serve: syncHandler((*Handler).describeACLs),
 	},
 	{
 		API:   wire.API{Key: 30, Name: "CreateAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
 		shape: "[ i8 str i8 str str i8 i8 ]",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).createACLs),
+		serve: syncHandler((*Handler).createACLs),
 	},
 	{
 		API:   wire.API{Key: 31, Name: "DeleteAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
 		shape: "[ i8 str? i8 str? str? i8 i8 ]",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).deleteACLs),
+		serve: syncHandler((*Handler).deleteACLs),
 	},
 	{
 		API:   wire.API{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, AdvertisedMin: 1, Flexible: 4},
 		shape: "[ i8 str ( str ) ] i8 i8@3-",
 		needs: perItem("DescribeConfigs on each topic or group, or on the cluster for a broker"),
-		serve: answer((*Handler).describeConfigs),
+		serve: syncHandler((*Handler).describeConfigs),
 	},
 	{
 		API:   wire.API{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
 		shape: "[ i8 str [ str str? ] ] i8",
 		needs: perItem("AlterConfigs on each topic or group, or on the cluster for a broker"),
-		serve: answer((*Handler).alterConfigs),
+		serve: syncHandler((*Handler).alterConfigs),
 	},
 	{
 		API:   wire.API{Key: 34, Name: "AlterReplicaLogDirs", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 2},
 		shape: "[ str [ str ( i32 ) ] ]",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).alterReplicaLogDirs),
+		serve: syncHandler((*Handler).alterReplicaLogDirs),
 	},
 	{
 		API:   wire.API{Key: 35, Name: "DescribeLogDirs", Min: 1, Max: 5, AdvertisedMin: 1, Flexible: 2},
 		shape: "[ str ( i32 ) ]",
 		needs: onCluster(access.Describe),
-		serve: answer((*Handler).describeLogDirs),
+		serve: syncHandler((*Handler).describeLogDirs),
 	},
 	{
 		API:   wire.API{Key: 36, Name: "SaslAuthenticate", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
 		shape: "bytes",
-		needs: nothing,
-		serve: answer((*Handler).saslAuthenticate),
+		needs: noRightsNeeded,
+		serve: syncHandler((*Handler).saslAuthenticate),
 	},
 	{
 		API:   wire.API{Key: 37, Name: "CreatePartitions", Min: 0, Max: 3, AdvertisedMin: 0, Flexible: 2},
 		shape: "[ str i32 [ ( i32 ) ] ] i32 i8",
 		needs: perItem("Alter on each topic"),
-		serve: answer((*Handler).createPartitions),
+		serve: syncHandler((*Handler).createPartitions),
 	},
 	{
 		API:   wire.API{Key: 42, Name: "DeleteGroups", Min: 0, Max: 3, AdvertisedMin: 0, Flexible: 2},
 		shape: "( str )",
 		needs: perItem("Delete on each group"),
-		serve: answer((*Handler).deleteGroups),
+		serve: syncHandler((*Handler).deleteGroups),
 	},
 	{
 		API:   wire.API{Key: 43, Name: "ElectLeaders", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
 		shape: "i8@1- [ str ( i32 ) ] i32",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).electLeaders),
+		serve: syncHandler((*Handler).electLeaders),
 	},
 	{
 		API:   wire.API{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
 		shape: "[ i8 str [ str i8 str? ] ] i8",
 		needs: perItem("AlterConfigs on each topic or group, or on the cluster for a broker"),
-		serve: answer((*Handler).incrementalAlterConfigs),
+		serve: syncHandler((*Handler).incrementalAlterConfigs),
 	},
 	{
 		API:   wire.API{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32 i8@1- [ str [ i32 ( i32 ) ] ]",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).alterReassignments),
+		serve: syncHandler((*Handler).alterReassignments),
 	},
 	{
 		API:   wire.API{Key: 46, Name: "ListPartitionReassignments", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32 [ str ( i32 ) ]",
 		needs: onCluster(access.Describe),
-		serve: answer((*Handler).listReassignments),
+		serve: syncHandler((*Handler).listReassignments),
 	},
 	{
 		API:   wire.API{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 1},
 		shape: "str [ str [ i32 ] ]",
 		needs: deleteGroup.and(perItem("Read on each topic")),
-		serve: answer((*Handler).offsetDelete),
+		serve: syncHandler((*Handler).offsetDelete),
 	},
 	{
 		API:   wire.API{Key: 48, Name: "DescribeClientQuotas", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
 		shape: "[ str i8 str? ] i8",
 		needs: onCluster(access.DescribeConfigs),
-		serve: answer((*Handler).describeClientQuotas),
+		serve: syncHandler((*Handler).describeClientQuotas),
 	},
 	{
 		API:   wire.API{Key: 49, Name: "AlterClientQuotas", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
 		shape: "[ [ str str? ] [ str i64 i8 ] ] i8",
 		needs: onCluster(access.AlterConfigs),
-		serve: answer((*Handler).alterClientQuotas),
+		serve: syncHandler((*Handler).alterClientQuotas),
 	},
 	{
 		API:   wire.API{Key: 50, Name: "DescribeUserScramCredentials", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str ]",
 		needs: onCluster(access.Describe),
-		serve: answer((*Handler).describeCredentials),
+		serve: syncHandler((*Handler).describeCredentials),
 	},
 	{
 		API:   wire.API{Key: 51, Name: "AlterUserScramCredentials", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str i8 ] [ str i8 i32 bytes bytes ]",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).alterCredentials),
+		serve: syncHandler((*Handler).alterCredentials),
 	},
 	{
 		API:   wire.API{Key: 55, Name: "DescribeQuorum", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str [ i32 ] ]",
 		needs: onCluster(access.Describe),
-		serve: answer((*Handler).describeQuorum),
+		serve: syncHandler((*Handler).describeQuorum),
 	},
 	{
 		API:   wire.API{Key: 57, Name: "UpdateFeatures", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32 [ str i16 i8 ] i8@1-",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).updateFeatures),
+		serve: syncHandler((*Handler).updateFeatures),
 	},
 	{
 		API:   wire.API{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "i8 i8@1- i8@2-",
 		needs: perItem("nothing; for a status page, Describe on the cluster"),
-		serve: answer((*Handler).describeCluster),
+		serve: syncHandler((*Handler).describeCluster),
 	},
 	{
 		API:   wire.API{Key: 61, Name: "DescribeProducers", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str ( i32 ) ]",
 		needs: perItem("Read on each topic"),
-		serve: answer((*Handler).describeProducers),
+		serve: syncHandler((*Handler).describeProducers),
 	},
 	{
 		API:   wire.API{Key: 64, Name: "UnregisterBroker", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).unregisterBroker),
+		serve: syncHandler((*Handler).unregisterBroker),
 	},
 	{
 		API:   wire.API{Key: 65, Name: "DescribeTransactions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str )",
 		needs: perItem("Describe on each transactional id and listed topic"),
-		serve: answer((*Handler).describeTransactions),
+		serve: syncHandler((*Handler).describeTransactions),
 	},
 	{
 		API:   wire.API{Key: 66, Name: "ListTransactions", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str ) ( i64 ) i64@1- str?@2-",
 		needs: perItem("Describe on each listed transactional id"),
-		serve: answer((*Handler).listTransactions),
+		serve: syncHandler((*Handler).listTransactions),
 	},
 	{
 		API:   wire.API{Key: 68, Name: "ConsumerGroupHeartbeat", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "str str i32 str? str? i32 ( str ) str?@1- str? [ uuid ( i32 ) ]",
 		needs: readGroup.and(perItem("Describe on each topic")),
-		serve: answer((*Handler).consumerGroupHeartbeat),
+		serve: syncHandler((*Handler).consumerGroupHeartbeat),
 	},
 	{
 		API:   wire.API{Key: 69, Name: "ConsumerGroupDescribe", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str ) i8",
 		needs: perItem("Describe on each group and its assigned topics"),
-		serve: answer((*Handler).consumerGroupDescribe),
+		serve: syncHandler((*Handler).consumerGroupDescribe),
 	},
 	{
 		API:   wire.API{Key: 74, Name: "ListConfigResources", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "( i8 )@1-",
 		needs: onCluster(access.DescribeConfigs),
-		serve: answer((*Handler).listConfigResources),
+		serve: syncHandler((*Handler).listConfigResources),
 	},
 	{
 		API:   wire.API{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str ] i32 { str i32 }",
 		needs: perItem("Describe on each topic"),
-		serve: answer((*Handler).describeTopicPartitions),
+		serve: syncHandler((*Handler).describeTopicPartitions),
 	},
 	{
 		API:   wire.API{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
 		shape: "str str i32 str? ( str )",
 		needs: readGroup.and(perItem("Describe on each topic")),
-		serve: answer((*Handler).shareGroupHeartbeat),
+		serve: syncHandler((*Handler).shareGroupHeartbeat),
 	},
 	{
 		API:   wire.API{Key: 77, Name: "ShareGroupDescribe", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
 		shape: "( str ) i8",
 		needs: perItem("Describe on each group and its assigned topics"),
-		serve: answer((*Handler).shareGroupDescribe),
+		serve: syncHandler((*Handler).shareGroupDescribe),
 	},
 	{
 		API:   wire.API{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
@@ -397,13 +397,13 @@ var table = []row{
 		API:   wire.API{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "str? i32 i32 uuid [ str str i16 ] i8@1-",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).addRaftVoter),
+		serve: syncHandler((*Handler).addRaftVoter),
 	},
 	{
 		API:   wire.API{Key: 81, Name: "RemoveRaftVoter", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "str? i32 uuid",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).removeRaftVoter),
+		serve: syncHandler((*Handler).removeRaftVoter),
 	},
 	{
 		API: wire.API{Key: 88, Name: "StreamsGroupHeartbeat", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
@@ -411,43 +411,43 @@ var table = []row{
 			"{ i32 [ str ( str ) ( str ) [ str i32 i16 [ str str ] ] ( str ) [ str i32 i16 [ str str ] ] [ ( i16 ) ( i16 ) ( i16 ) ] ] } " +
 			"[ str ( i32 ) ] [ str ( i32 ) ] [ str ( i32 ) ] str? { str i16 } [ str str ] [ str i32 i64 ] [ str i32 i64 ] i8",
 		needs: readGroup.and(perItem("Describe on each topic; to create internal topics, Create on the cluster or on each")),
-		serve: answer((*Handler).streamsGroupHeartbeat),
+		serve: syncHandler((*Handler).streamsGroupHeartbeat),
 	},
 	{
 		API:   wire.API{Key: 89, Name: "StreamsGroupDescribe", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str ) i8 i8@1-",
 		needs: perItem("Describe on each group and its topics"),
-		serve: answer((*Handler).streamsGroupDescribe),
+		serve: syncHandler((*Handler).streamsGroupDescribe),
 	},
 	{
 		API:   wire.API{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str [ str ( i32 ) ] ]",
 		needs: perItem("Describe on each group and topic"),
-		serve: answer((*Handler).describeShareGroupOffsets),
+		serve: syncHandler((*Handler).describeShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 91, Name: "AlterShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "str [ str [ i32 i64 ] ]",
 		needs: readGroup.and(perItem("Read on each topic")),
-		serve: answer((*Handler).alterShareGroupOffsets),
+		serve: syncHandler((*Handler).alterShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 92, Name: "DeleteShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "str [ str ]",
 		needs: deleteGroup.and(perItem("Read on each topic")),
-		serve: answer((*Handler).deleteShareGroupOffsets),
+		serve: syncHandler((*Handler).deleteShareGroupOffsets),
 	},
 	{
 		API:   wire.API{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "i32",
 		needs: onCluster(access.Alter),
-		serve: answer((*Handler).unregisterController),
+		serve: syncHandler((*Handler).unregisterController),
 	},
 }
 
 // Supported returns the APIs that are served, ordered by key.
 func Supported() (apis []wire.API) {
-	for _, r := range byKey {
+	for _, r := range apisByKey {
 		if r != nil {
 			apis = append(apis, r.API)
 		}
@@ -457,15 +457,15 @@ func Supported() (apis []wire.API) {
 
 // Lookup returns an API that is served. The caller may not change it.
 func Lookup(key int16) (*wire.API, bool) {
-	if key < 0 || int(key) >= len(byKey) || byKey[key] == nil {
+	if key < 0 || int(key) >= len(apisByKey) || apisByKey[key] == nil {
 		return nil, false
 	}
-	return &byKey[key].API, true
+	return &apisByKey[key].API, true
 }
 
 // Serve handles a request. It writes a response to out, returns a deferred one, or does
 // neither if none is expected. An error closes the connection.
-func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
+func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (DeferredResponse, error) {
 	api, ok := Lookup(q.Key)
 	switch {
 	case !ok:
@@ -479,25 +479,25 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	if err := api.CheckShape(q); err != nil {
 		return nil, err
 	}
-	arrived := call{Conn: c, Request: *q, from: h.locate(c, q.ClientID)}
+	arrived := call{Conn: c, Request: *q, from: h.clientZone(c, q.ClientID)}
 	if h.cfg.Authorizer != nil {
-		if admitted, err := h.admit(arrived, byKey[q.Key].needs, out); !admitted {
+		if admitted, err := h.authorizeRequest(arrived, apisByKey[q.Key].needs, out); !admitted {
 			return nil, err
 		}
 	}
-	return byKey[q.Key].serve(h, ctx, arrived, out)
+	return apisByKey[q.Key].serve(h, ctx, arrived, out)
 }
 
-// message is a pointer to a request type of kmsg.
-type message[T any] interface {
+// requestPointer is a pointer to a request type of kmsg.
+type requestPointer[T any] interface {
 	*T
 	kmsg.Request
 	Default()
 }
 
-// answer returns a handler that decodes the request, calls fn and encodes its response at once.
-func answer[T any, Q message[T], R kmsg.Response](fn func(*Handler, context.Context, call, Q) R) handlerFunc {
-	return func(h *Handler, ctx context.Context, c call, out *wire.Out) (Deferred, error) {
+// syncHandler returns a handler that decodes the request, calls fn and encodes its response at once.
+func syncHandler[T any, Q requestPointer[T], R kmsg.Response](fn func(*Handler, context.Context, call, Q) R) handlerFunc {
+	return func(h *Handler, ctx context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 		req := Q(new(T))
 		req.Default()
 		if err := h.decode(&c.Request, req, false); err != nil {

@@ -67,7 +67,7 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("shape"))
 	for _, api := range Supported() {
-		for version := api.Lowest(); version <= api.Max; version++ {
+		for version := api.LowestDecoded(); version <= api.Max; version++ {
 			for range 6 {
 				req := kmsg.RequestForKey(api.Key)
 				fill(reflect.ValueOf(req).Elem(), rnd, 0)
@@ -105,7 +105,7 @@ func TestTheTableIsWhatKmsgKnows(t *testing.T) {
 	for _, api := range Supported() {
 		req := kmsg.RequestForKey(api.Key)
 		require.NotNil(t, req, api.Name)
-		require.NotNil(t, byKey[api.Key].serve, api.Name)
+		require.NotNil(t, apisByKey[api.Key].serve, api.Name)
 		require.Equal(t, kmsg.NameForKey(api.Key), cmp.Or(kmsgNames[api.Key], api.Name))
 		require.LessOrEqual(t, api.Max, req.MaxVersion(), api.Name)
 		require.LessOrEqual(t, api.AdvertisedMin, api.Min, api.Name)
@@ -113,7 +113,7 @@ func TestTheTableIsWhatKmsgKnows(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, api.Name, found.Name)
 	}
-	require.Len(t, Supported(), len(table), "a key has two rows")
+	require.Len(t, Supported(), len(apiTable), "a key has two rows")
 	for _, key := range []int16{-1, 4, 99, 127, 128, 1000, 32767} {
 		_, ok := Lookup(key)
 		require.False(t, ok, "%d", key)
@@ -142,7 +142,7 @@ func TestAnnouncedElementsAreRefusedBeforeTheyAreMade(t *testing.T) {
 	q := wire.Request{Key: wire.KeyMetadata, Version: 1, Body: body}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	err := byKey[q.Key].CheckShape(&q)
+	err := apisByKey[q.Key].CheckShape(&q)
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, wire.ErrMalformed)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
@@ -152,13 +152,13 @@ func TestAnnouncedElementsAreRefusedBeforeTheyAreMade(t *testing.T) {
 		tags = append(tags, 5, 0)
 	}
 	q = wire.Request{Key: 60, Version: 0, Body: append([]byte{1, 0xa1, 0x9c, 0x01}, tags...)}
-	require.ErrorIs(t, byKey[q.Key].CheckShape(&q), wire.ErrMalformed)
+	require.ErrorIs(t, apisByKey[q.Key].CheckShape(&q), wire.ErrMalformed)
 }
 
 func FuzzCheckShape(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	for _, api := range Supported() {
-		for _, version := range []int16{api.Lowest(), api.Min, api.Max} {
+		for _, version := range []int16{api.LowestDecoded(), api.Min, api.Max} {
 			req := kmsg.RequestForKey(api.Key)
 			fill(reflect.ValueOf(req).Elem(), rnd, 0)
 			req.SetVersion(version)
@@ -167,7 +167,7 @@ func FuzzCheckShape(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		api, ok := Lookup(key)
-		if !ok || version < api.Lowest() || version > api.Max {
+		if !ok || version < api.LowestDecoded() || version > api.Max {
 			return
 		}
 		q := wire.Request{Key: key, Version: version, Body: body}

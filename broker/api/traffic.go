@@ -9,14 +9,14 @@ import (
 	"strandline/metadata/image"
 )
 
-// meterOf returns the counter of a request's bytes between zones. The connection's reader
+// trafficCounter returns the counter of a request's bytes between zones. The connection's reader
 // calls it, before the call is detached.
-func (h *Handler) meterOf(c call, zone string) traffic.Client {
+func (h *Handler) trafficCounter(c call, zone string) traffic.Client {
 	return h.cfg.Traffic.Client(&c.metered, zone, c.ClientID, c.Principal, c.Remote)
 }
 
-// meter counts a produced batch's bytes, and whether it would bypass the object store in a bucket topic.
-func (p *production) meter(client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte) {
+// countTraffic counts a produced batch's bytes, and whether it would bypass the object store in a bucket topic.
+func (p *produceState) countTraffic(client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte) {
 	if client == (traffic.Client{}) {
 		return
 	}

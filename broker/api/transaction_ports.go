@@ -19,7 +19,7 @@ type Transactions interface {
 	End(ctx context.Context, id string, p txn.Producer, version int16, commit bool) (txn.Producer, error)
 	Add(ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition) error
 	Describe(ctx context.Context, id string) (txn.Metadata, error)
-	List(ctx context.Context, filter txn.Filter) ([]txn.Listed, error)
+	List(ctx context.Context, filter txn.Filter) ([]txn.Listing, error)
 }
 
 // noTransactions stands for a broker that coordinates no transactional id.
@@ -42,24 +42,24 @@ func (noTransactions) Add(context.Context, string, txn.Producer, int16, []txn.Pa
 }
 
 func (noTransactions) Describe(context.Context, string) (txn.Metadata, error) {
-	return txn.Unknown(), txn.ErrNotCoordinator
+	return txn.UnknownMetadata(), txn.ErrNotCoordinator
 }
 
-func (noTransactions) List(context.Context, txn.Filter) ([]txn.Listed, error) { return nil, nil }
+func (noTransactions) List(context.Context, txn.Filter) ([]txn.Listing, error) { return nil, nil }
 
 func txnProducer(id int64, epoch int16) txn.Producer {
 	return txn.Producer{ID: cluster.ProducerID(id), Epoch: cluster.ProducerEpoch(epoch)}
 }
 
-// coordinatorCode answers an error of the transaction coordinator. Request versions
+// txnErrorCode answers an error of the transaction coordinator. Request versions
 // from before PRODUCER_FENCED get INVALID_PRODUCER_EPOCH in its place.
-func (h *Handler) coordinatorCode(id string, err error, knowsFenced bool) int16 {
+func (h *Handler) txnErrorCode(id string, err error, knowsFenced bool) int16 {
 	code := codeOf(err)
 	switch {
 	case code == codeProducerFenced && !knowsFenced:
 		return codeInvalidProducerEpoch
-	case code == codeUnknownServerError && h.create.refused.Allow("transactional request", refusalEvery):
-		h.cfg.Logger.Error("a transactional request failed; this is said once a minute", "transactional_id", id[:min(len(id), groupShown)], "error", err)
+	case code == codeUnknownServerError && h.create.refused.Allow("transactional request", refusalLogInterval):
+		h.cfg.Logger.Error("a transactional request failed; this is said once a minute", "transactional_id", id[:min(len(id), loggedGroupIDBytesMax)], "error", err)
 	}
 	return code
 }

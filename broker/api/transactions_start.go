@@ -4,16 +4,16 @@ import (
 	"strandline/metadata/image"
 )
 
-// startTransactions raises the cluster to the format level of transactions, unless it is
+// ensureTransactionsLevel raises the cluster to the format level of transactions, unless it is
 // there already. It returns codeNone once the local image shows that level, and otherwise
 // the code and text for a FindCoordinator response of the given version.
-func (h *Handler) startTransactions(version int16) (int16, string) {
+func (h *Handler) ensureTransactionsLevel(version int16) (int16, string) {
 	img := h.cfg.Cluster.Image()
 	if _, started := img.Transactions(); started {
 		return codeNone, ""
 	}
-	if why := img.TransactionsObstacle(); why != "" {
-		if h.create.refused.Allow(image.TransactionFeature, refusalEvery) {
+	if why := img.TransactionsUnsupportedReason(); why != "" {
+		if h.create.refused.Allow(image.TransactionFeature, refusalLogInterval) {
 			h.cfg.Logger.Warn("a transactional id was refused; this is said once a minute", "reason", why)
 		}
 		if version <= 2 {
@@ -22,7 +22,7 @@ func (h *Handler) startTransactions(version int16) (int16, string) {
 		}
 		return codeUnsupportedVersion, why
 	}
-	if err := h.raiseLevel(image.TransactionsLevel); err != nil {
+	if err := h.raiseFormatLevel(image.TransactionsLevel); err != nil {
 		return codeCoordinatorNotAvailable, "Transactions could not be started: " + err.Error()
 	}
 	return codeNone, ""

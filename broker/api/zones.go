@@ -12,21 +12,21 @@ import (
 // they produce or consume. Such a connection sees the true leaders, whatever its client id is.
 const CommandSoftware = "strandline-admin"
 
-// zoneMemo is the zone of a connection's last request, with what it depends on. Only the
+// zoneCache is the zone of a connection's last request, with what it depends on. Only the
 // connection's reader goroutine uses it.
-type zoneMemo struct {
+type zoneCache struct {
 	clientID string
 	brokers  []*image.Broker
 	client   zone.Client
 	command  bool // the client sent CommandSoftware in ApiVersions
-	// named holds the partitions that were fetched without a leader epoch while this broker
+	// advertised holds the partitions that were fetched without a leader epoch while this broker
 	// was their advertised leader.
-	named map[cluster.TopicPartition]struct{}
+	advertised map[cluster.TopicPartition]struct{}
 }
 
-// locate returns the zone of a request's client. It allocates only if the client id or the
+// clientZone returns the zone of a request's client. It allocates only if the client id or the
 // image's brokers have changed since the connection's last request.
-func (h *Handler) locate(c *Conn, clientID []byte) zone.Client {
+func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 	if c.Console { // the remote address is the browser's, not the client's
 		return zone.Client{}
 	}
@@ -43,26 +43,26 @@ func (h *Handler) locate(c *Conn, clientID []byte) zone.Client {
 	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
 }
 
-// zoneOf returns the zone to which a request's client is steered, or "". For the zone that
+// steeringZone returns the zone to which a request's client is steered, or "". For the zone that
 // the client runs in, read c.from.Zone. Both stay valid after detachFromFrame.
-func zoneOf(c call) string {
+func steeringZone(c call) string {
 	if !c.from.Steered {
 		return ""
 	}
 	return c.from.Zone
 }
 
-// namedLeader returns the broker that a request's client is given as a partition's leader.
-func (h *Handler) namedLeader(c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
-	return zone.Leader(img, t, partition, zoneOf(c), c.Listener)
+// advertisedLeader returns the broker that a request's client is given as a partition's leader.
+func (h *Handler) advertisedLeader(c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
+	return zone.Leader(img, t, partition, steeringZone(c), c.Listener)
 }
 
 // leaderHint returns the leader to name beside the error code of a Produce or a Fetch. For
 // a bucket topic, a broker does not name itself without a lease, nor while it refuses the
 // partition: a client follows a hint without a pause.
 func (h *Handler) leaderHint(c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
-	p, named := t.Partitions[partition], h.namedLeader(c, img, t, partition)
-	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.outdated(p)) {
+	p, named := t.Partitions[partition], h.advertisedLeader(c, img, t, partition)
+	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.leaderMayBeStale(p)) {
 		return cluster.NoBroker, cluster.NoLeaderEpoch
 	}
 	return named, p.LeaderEpoch

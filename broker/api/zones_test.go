@@ -35,20 +35,20 @@ type standIn struct {
 	answered                   chan struct{} // a call has ended
 }
 
-func (s *standIn) Outdated(*image.Partition) bool        { return s.outdated.Load() }
-func (s *standIn) Confirm(context.Context) bool          { return !s.unconfirmed.Load() }
-func (s *standIn) Leads(cluster.TopicPartition) bool     { return false }
-func (s *standIn) AwaitRole(cluster.TopicPartition) bool { return false }
-func (s *standIn) Blocked(cluster.TopicPartition) bool   { return false }
-func (s *standIn) Lapsed() time.Duration                 { return 0 }
-func (s *standIn) Hung() bool                            { return false }
+func (s *standIn) LeaderMayBeStale(*image.Partition) bool { return s.outdated.Load() }
+func (s *standIn) Confirm(context.Context) bool           { return !s.unconfirmed.Load() }
+func (s *standIn) Leads(cluster.TopicPartition) bool      { return false }
+func (s *standIn) AwaitRole(cluster.TopicPartition) bool  { return false }
+func (s *standIn) Blocked(cluster.TopicPartition) bool    { return false }
+func (s *standIn) SinceLeaseExpiry() time.Duration        { return 0 }
+func (s *standIn) Hung() bool                             { return false }
 
 func newStandIn(t *testing.T) *standIn {
 	s := &standIn{leader: newKit(t, nil), id: cluster.NewTopicID(), answered: make(chan struct{}, 100)}
 	s.leader.topic("t", 2)
 	s.kit = newKit(t, func(b *config.Broker) { b.Rack, b.LegacyClients = "near", true }, func(c *api.Config) {
 		c.Leadership = s
-		c.AskLeader = func(ctx context.Context, to cluster.BrokerID, f api.Forwarded) ([]byte, error) {
+		c.AskLeader = func(ctx context.Context, to cluster.BrokerID, f api.ForwardedRequest) ([]byte, error) {
 			s.calls.Add(1)
 			if s.cut.Load() || to != farLeader {
 				return nil, errors.New("no connection")
@@ -290,7 +290,7 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	s := newStandIn(t)
 	req := &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}}
-	f := api.Forwarded{Key: req.Key(), Version: req.Version, Body: req.AppendTo(nil)}
+	f := api.ForwardedRequest{Key: req.Key(), Version: req.Version, Body: req.AppendTo(nil)}
 	body, err := s.handler.AnswerForwarded(t.Context(), f)
 	require.NoError(t, err)
 	resp := kmsg.ListOffsetsResponse{Version: req.Version}
@@ -298,7 +298,7 @@ func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	require.Equal(t, kerr.NotLeaderForPartition.Code, resp.Topics[0].Partitions[0].ErrorCode)
 	require.Zero(t, s.calls.Load())
 
-	for _, bad := range []api.Forwarded{{Key: f.Key, Version: f.Version, Body: f.Body[:9]}, {Key: int16(kmsg.DeleteTopics), Version: 1}, {Key: -1}} {
+	for _, bad := range []api.ForwardedRequest{{Key: f.Key, Version: f.Version, Body: f.Body[:9]}, {Key: int16(kmsg.DeleteTopics), Version: 1}, {Key: -1}} {
 		_, err := s.handler.AnswerForwarded(t.Context(), bad)
 		require.Error(t, err)
 	}

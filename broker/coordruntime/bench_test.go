@@ -43,7 +43,7 @@ func BenchmarkCommit(b *testing.B) {
 				r := New(Config{Topic: "t", Views: views, Schema: identity{}, NewMachine: func(int32, cluster.LeaderEpoch) Machine { return silent{} }})
 				r.Host(p)
 				lead(b, p, 1)
-				require.Eventually(b, func() bool { loaded, _ := r.Led(); return len(loaded) == 1 }, 10*time.Second, time.Millisecond)
+				require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, 10*time.Second, time.Millisecond)
 				b.ReportAllocs()
 				b.ResetTimer()
 				var wg sync.WaitGroup
@@ -54,7 +54,7 @@ func BenchmarkCommit(b *testing.B) {
 						for i := c; i < b.N; i += callers {
 							key := fmt.Appendf(nil, "group-%04d/topic/%d", c, i%16)
 							record := Record{Key: key, Value: make([]byte, 28)}
-							if err := r.Do(0, func(_ time.Time, _ Machine, tx *Tx) { tx.Append(record); tx.Then(then) }); err != nil {
+							if err := r.Do(0, func(_ time.Time, _ Machine, tx *Tx) { tx.Append(record); tx.AfterCommit(then) }); err != nil {
 								b.Error(err)
 								return
 							}
@@ -99,7 +99,7 @@ func BenchmarkRebuild(b *testing.B) {
 		again := log.reopened(log.mark)
 		again.lead(1)
 		r.Host(again)
-		require.Eventually(b, func() bool { loaded, _ := r.Led(); return len(loaded) == 1 }, time.Minute, time.Millisecond)
+		require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, time.Minute, time.Millisecond)
 		require.NoError(b, r.Close())
 		require.NoError(b, views.Close())
 	}

@@ -65,7 +65,7 @@ func TestDamagedViewsHoldNobodyUp(t *testing.T) {
 				log.auto = true
 				k.r.Host(log)
 				log.lead(2)
-				time.Sleep(10 * retryEvery)
+				time.Sleep(10 * retryInterval)
 				synctest.Wait()
 				require.Equal(t, log.folded(6), k.read(0))
 				k.put(0, "x", "1")
@@ -102,7 +102,7 @@ func TestViewsDamagedWhileTheyAreUsedAreBuiltAgain(t *testing.T) {
 		k.views.db.Store(nil)
 		k.views.db.Store(must(k.views.open()))
 		bad = k.views.db.Load()
-		k.r.reopen()
+		k.r.reopenViews()
 		synctest.Wait()
 		spoil(t, fs, ".sst")
 		_, err := k.tryRead(0)
@@ -112,7 +112,7 @@ func TestViewsDamagedWhileTheyAreUsedAreBuiltAgain(t *testing.T) {
 			require.Len(t, m.ended, 1)
 			require.ErrorIs(t, m.ended[0], ErrNotCoordinator, "another tenure begins")
 		}
-		time.Sleep(10 * retryEvery)
+		time.Sleep(10 * retryInterval)
 		synctest.Wait()
 		require.NotSame(t, bad, k.views.db.Load())
 		require.Equal(t, leading.folded(leading.mark), k.read(0))
@@ -179,7 +179,7 @@ func TestViewsAreNotThrownAwayForWantOfRoom(t *testing.T) {
 func TestViewsAreNotFarBehindAfterAPowerLoss(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
-		time.Sleep(syncEvery + 2*retryEvery)
+		time.Sleep(syncInterval + 2*retryInterval)
 		synctest.Wait()
 		k.put(0, "later", "1")
 		synctest.Wait()
@@ -219,7 +219,7 @@ func TestAnEntryThatNobodyWroteIsDamage(t *testing.T) {
 			} else {
 				log.lead(2) // a new leader loads the pending records
 			}
-			time.Sleep(3 * retryEvery)
+			time.Sleep(3 * retryInterval)
 			synctest.Wait()
 			require.NotSame(t, bad, k.views.db.Load())
 			require.Equal(t, log.folded(6), k.read(0))
@@ -278,9 +278,9 @@ func TestARuntimeFollowsViewsThatAnotherOneReplaced(t *testing.T) {
 		k, _ := filled(t, fs)
 		defer k.close()
 		want := k.read(0)
-		k.views.suspect.Store(&suspect{db: k.views.db.Load(), err: errBadView})
-		k.views.heal()
-		time.Sleep(5 * retryEvery)
+		k.views.suspect.Store(&damagedDB{db: k.views.db.Load(), err: errBadView})
+		k.views.replaceDamaged()
+		time.Sleep(5 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, want, k.read(0))
 	})

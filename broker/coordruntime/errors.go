@@ -19,15 +19,15 @@ var (
 	ErrClosed = errors.New("coordinator is closed")
 )
 
-// errReplaced stops a shard whose view must be rebuilt. A new shard then starts.
-var errReplaced = errors.New("the view is built again")
+// errViewReplaced stops a shard whose view must be rebuilt. A new shard then starts.
+var errViewReplaced = errors.New("the view is built again")
 
-// errTurn: an earlier local replica of the same partition has not released the view yet.
-var errTurn = errors.New("the view is still in use")
+// errViewInUse: an earlier local replica of the same partition has not released the view yet.
+var errViewInUse = errors.New("the view is still in use")
 
-// errContradiction: a view that was just rebuilt still does not match its log. The rebuild
+// errRebuiltViewMismatch: a view that was just rebuilt still does not match its log. The rebuild
 // is retried after a delay.
-var errContradiction = errors.New("the log contradicts itself")
+var errRebuiltViewMismatch = errors.New("the log contradicts itself")
 
-// errEnded: the shard has stopped serving its partition.
-var errEnded = errors.New("the tenure is over")
+// errLeadershipEnded: the shard has stopped serving its partition.
+var errLeadershipEnded = errors.New("the tenure is over")

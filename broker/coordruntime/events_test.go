@@ -83,7 +83,7 @@ func TestOneEventIsOneBatch(t *testing.T) {
 				for i := range records {
 					m.(*ledger).put(tx, fmt.Sprint(records, bytes, i), strings.Repeat("x", bytes/records), func(error) {})
 				}
-				tx.Then(o.then)
+				tx.AfterCommit(o.then)
 			}))
 			return o
 		}
@@ -162,7 +162,7 @@ func TestAppendsDoNotWaitForCommits(t *testing.T) {
 				if append {
 					m.(*ledger).put(tx, fmt.Sprint("k", i), "v", then)
 				} else {
-					tx.Then(then)
+					tx.AfterCommit(then)
 				}
 			}))
 			synctest.Wait()
@@ -367,12 +367,12 @@ func TestALoadThatFailsIsTriedAgain(t *testing.T) {
 		require.ErrorIs(t, k.r.Do(0, nil), ErrLoading)
 		_, err := k.tryRead(0)
 		require.ErrorIs(t, err, ErrLoading)
-		time.Sleep(10 * retryEvery)
+		time.Sleep(10 * retryInterval)
 		synctest.Wait()
 		require.LessOrEqual(t, len(k.made()), 12)
 		require.GreaterOrEqual(t, len(k.made()), 8)
 		k.failLoads(nil)
-		time.Sleep(2 * retryEvery)
+		time.Sleep(2 * retryInterval)
 		synctest.Wait()
 		k.put(0, "a", "1")
 		for _, m := range k.made() {
@@ -398,7 +398,7 @@ func TestARecordThatCannotBeReadStopsItsPartition(t *testing.T) {
 		synctest.Wait()
 		require.Error(t, k.r.Do(0, nil))
 		k.put(1, "a", "1")
-		time.Sleep(5 * retryEvery)
+		time.Sleep(5 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, map[string]string{"a": "1"}, k.read(1))
 		require.Equal(t, cluster.Offset(0), k.applied(bad.tp), "nothing of the batches that were read with it counts")
@@ -431,7 +431,7 @@ func TestADamagedBatchIsNotApplied(t *testing.T) {
 		require.Error(t, k.r.Do(0, nil))
 		require.Empty(t, k.made())
 		log.set(flip)
-		time.Sleep(2 * retryEvery)
+		time.Sleep(2 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, map[string]string{"a": "1"}, k.read(0))
 	})

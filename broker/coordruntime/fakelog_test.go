@@ -408,6 +408,6 @@ func markerBatch(producer cluster.ProducerID, commit bool) recordbatch.Batch {
 	return recordbatch.NewMarkerBatch(recordbatch.Options{Producer: &recordbatch.Producer{ID: producer}}, 1, m)
 }
 
-func (*fakeLog) BeginVerification(producerstate.TxnWrite) (producerstate.Guard, error) {
-	return producerstate.Guard{}, nil
+func (*fakeLog) BeginVerification(producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
+	return producerstate.VerificationGuard{}, nil
 }

@@ -14,32 +14,32 @@ import (
 )
 
 const (
-	// retryEvery is the delay before a failed replica is retried.
-	retryEvery = time.Second
-	// syncEvery is how far, in time, a view may be behind its log after a power
+	// retryInterval is the delay before a failed replica is retried.
+	retryInterval = time.Second
+	// syncInterval is how far, in time, a view may be behind its log after a power
 	// loss.
-	syncEvery = 5 * time.Second
-	// stepsMax bounds the log chunks that are applied to one follower's view before other
+	syncInterval = 5 * time.Second
+	// applyStepsMax bounds the log chunks that are applied to one follower's view before other
 	// views get a chance.
-	stepsMax = 16
+	applyStepsMax = 16
 )
 
 // replica is the runtime's state for one local replica of the internal topic.
 type replica struct {
 	tp cluster.TopicPartition
 	p  Partition
-	// turn holds one token. Only the goroutine that took it advances the view
+	// viewLock holds one token. Only the goroutine that took it advances the view
 	// (C3). Successive replicas of a partition share the channel.
-	turn chan struct{}
-	view *view // used while following; guarded by viewLock
+	viewLock chan struct{}
+	view     *view // used while following; guarded by viewLock
 	// applied is the log offset that the view has reached, or -1 if unknown.
 	applied atomic.Int64
 	// stuck is a high watermark below which there was no further whole batch.
-	stuck atomic.Int64
-	gone  atomic.Bool // the replica has been removed from this broker
-	// fed: the view has reached the high watermark since the watcher's last tick.
+	stuck    atomic.Int64
+	unhosted atomic.Bool // the replica has been removed from this broker
+	// caughtUp: the view has reached the high watermark since the watcher's last tick.
 	// It is set only with Config.LazyFollowers.
-	fed atomic.Bool
+	caughtUp atomic.Bool
 
 	// Runtime.mu guards the fields below.
 	shard   *shard
@@ -60,15 +60,15 @@ func (r *Runtime) Host(p Partition) {
 		return
 	}
 	if old := r.mu.replicas[rep.tp]; old != nil {
-		rep.turn = old.turn
-		r.leaveLocked(old)
+		rep.viewLock = old.viewLock
+		r.unhostLocked(old)
 	} else {
-		rep.turn = make(chan struct{}, 1)
-		rep.turn <- struct{}{}
+		rep.viewLock = make(chan struct{}, 1)
+		rep.viewLock <- struct{}{}
 	}
 	r.mu.replicas[rep.tp] = rep
 	p.AddWaiter(r.woken)
-	r.poke()
+	r.wakeWatcher()
 }
 
 // Unhost unregisters a replica and drops its view. It does not block.
@@ -76,34 +76,34 @@ func (r *Runtime) Unhost(tp cluster.TopicPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if rep := r.mu.replicas[tp]; rep != nil {
-		r.leaveLocked(rep)
-		r.poke()
+		r.unhostLocked(rep)
+		r.wakeWatcher()
 	}
 }
 
-func (r *Runtime) leaveLocked(rep *replica) {
-	rep.gone.Store(true)
+func (r *Runtime) unhostLocked(rep *replica) {
+	rep.unhosted.Store(true)
 	rep.p.RemoveWaiter(r.woken)
 	if rep.shard != nil {
-		rep.shard.poke()
+		rep.shard.wake()
 	}
 }
 
-func (r *Runtime) poke() { chans.Signal(r.kick) }
+func (r *Runtime) wakeWatcher() { chans.Signal(r.kick) }
 
-// watch starts a shard for each replica that leads, and an applier for each follower whose view lags.
-func (r *Runtime) watch() {
-	tick := time.NewTicker(retryEvery)
+// watchReplicas starts a shard for each replica that leads, and an applier for each follower whose view lags.
+func (r *Runtime) watchReplicas() {
+	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
 	for {
-		r.look()
+		r.checkReplicas()
 		select {
 		case <-r.woken.C:
 		case <-r.kick:
 		case <-tick.C:
 			r.mu.Lock()
 			for _, rep := range r.mu.replicas {
-				rep.fed.Store(false)
+				rep.caughtUp.Store(false)
 			}
 			r.mu.Unlock()
 		case <-r.closing:
@@ -112,7 +112,7 @@ func (r *Runtime) watch() {
 	}
 }
 
-func (r *Runtime) look() {
+func (r *Runtime) checkReplicas() {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,29 +123,29 @@ func (r *Runtime) look() {
 		if rep.shard != nil || rep.busy || now.Before(rep.retryAt) {
 			continue
 		}
-		if rep.gone.Load() {
-			r.applyLocked(rep, r.forget)
+		if rep.unhosted.Load() {
+			r.startApplierLocked(rep, r.dropView)
 			continue
 		}
 		st := rep.p.LogState()
 		switch {
 		case st.Offline != nil:
 		case st.Leading:
-			r.leadLocked(rep, st.LeaderEpoch)
-		case !rep.fed.Load() && rep.behind(st):
-			r.applyLocked(rep, r.feed)
+			r.startShardLocked(rep, st.LeaderEpoch)
+		case !rep.caughtUp.Load() && rep.viewIsBehind(st):
+			r.startApplierLocked(rep, r.advanceFollowerView)
 		}
 	}
 }
 
-// behind reports whether the view lags behind the high watermark or lies outside the log.
-func (rep *replica) behind(st partition.LogState) bool {
+// viewIsBehind reports whether the view lags behind the high watermark or lies outside the log.
+func (rep *replica) viewIsBehind(st partition.LogState) bool {
 	at := cluster.Offset(rep.applied.Load())
 	return at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load()) || at < st.LogStartOffset || at > st.LogEndOffset
 }
 
-// leadLocked starts the shard of a replica that has become leader.
-func (r *Runtime) leadLocked(rep *replica, epoch cluster.LeaderEpoch) {
+// startShardLocked starts the shard of a replica that has become leader.
+func (r *Runtime) startShardLocked(rep *replica, epoch cluster.LeaderEpoch) {
 	s := newShard(r, rep, epoch)
 	rep.shard = s
 	rep.p.RemoveWaiter(r.woken) // the shard registers its own waiter
@@ -158,10 +158,10 @@ func (r *Runtime) leadLocked(rep *replica, epoch cluster.LeaderEpoch) {
 		if (*r.led.Load())[rep.tp.Partition] == s {
 			r.setLedLocked(rep.tp.Partition, nil)
 		}
-		if !rep.gone.Load() {
+		if !rep.unhosted.Load() {
 			rep.p.AddWaiter(r.woken)
 		}
-		r.endedLocked(rep, err)
+		r.recordExitLocked(rep, err)
 	})
 }
 
@@ -175,9 +175,9 @@ func (r *Runtime) setLedLocked(partition int32, s *shard) {
 	r.led.Store(&led)
 }
 
-// applyLocked runs work on a replica's view on a goroutine of its own, if there
+// startApplierLocked runs work on a replica's view on a goroutine of its own, if there
 // is a slot.
-func (r *Runtime) applyLocked(rep *replica, work func(*replica) error) {
+func (r *Runtime) startApplierLocked(rep *replica, work func(*replica) error) {
 	select {
 	case r.slots <- struct{}{}:
 	default:
@@ -190,15 +190,15 @@ func (r *Runtime) applyLocked(rep *replica, work func(*replica) error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		rep.busy = false
-		r.endedLocked(rep, err)
+		r.recordExitLocked(rep, err)
 	})
 }
 
-// endedLocked records why a shard or applier stopped.
-func (r *Runtime) endedLocked(rep *replica, err error) {
-	defer r.poke()
-	if errors.Is(err, errTurn) {
-		rep.retryAt = time.Now().Add(retryEvery)
+// recordExitLocked records why a shard or applier stopped.
+func (r *Runtime) recordExitLocked(rep *replica, err error) {
+	defer r.wakeWatcher()
+	if errors.Is(err, errViewInUse) {
+		rep.retryAt = time.Now().Add(retryInterval)
 		return
 	}
 	if now := r.mu.replicas[rep.tp]; now != nil && now != rep {
@@ -208,57 +208,57 @@ func (r *Runtime) endedLocked(rep *replica, err error) {
 		rep.lastErr = ""
 		return
 	}
-	rep.retryAt = time.Now().Add(retryEvery)
-	if errors.Is(err, errReplaced) || errors.Is(err, store.ErrClosed) || errors.Is(err, partition.ErrClosed) || rep.lastErr == err.Error() {
+	rep.retryAt = time.Now().Add(retryInterval)
+	if errors.Is(err, errViewReplaced) || errors.Is(err, store.ErrClosed) || errors.Is(err, partition.ErrClosed) || rep.lastErr == err.Error() {
 		return
 	}
 	rep.lastErr = err.Error()
 	r.cfg.Logger.Error("a coordinator's view cannot follow its log; it is tried again", "topic", r.cfg.Topic, "partition", rep.tp.Partition, "err", err)
 }
 
-// feed applies newly committed batches to a follower's view.
-func (r *Runtime) feed(rep *replica) (err error) {
+// advanceFollowerView applies newly committed batches to a follower's view.
+func (r *Runtime) advanceFollowerView(rep *replica) (err error) {
 	select {
-	case <-rep.turn:
+	case <-rep.viewLock:
 	default:
-		return errTurn
+		return errViewInUse
 	}
 	defer func() {
 		if err != nil {
 			rep.view = nil
 		}
-		rep.turn <- struct{}{}
+		rep.viewLock <- struct{}{}
 	}()
 	if rep.view == nil || rep.view.db != r.cfg.Views.db.Load() {
 		if rep.view, err = r.openView(rep); err != nil {
 			return err
 		}
 	}
-	for range stepsMax {
+	for range applyStepsMax {
 		st := rep.p.LogState()
-		if r.closed() || rep.gone.Load() || st.Leading || st.Offline != nil {
+		if r.closed() || rep.unhosted.Load() || st.Leading || st.Offline != nil {
 			return nil
 		}
-		more, err := r.step(rep, rep.view, st)
+		more, err := r.advanceView(rep, rep.view, st)
 		if err != nil {
 			return err
 		}
 		if !more {
 			rep.stuck.Store(int64(st.HighWatermark))
-			rep.fed.Store(r.cfg.LazyFollowers)
+			rep.caughtUp.Store(r.cfg.LazyFollowers)
 			return nil
 		}
 	}
 	return nil
 }
 
-// forget drops the view of a replica that is not hosted any more.
-func (r *Runtime) forget(rep *replica) error {
+// dropView drops the view of a replica that is not hosted any more.
+func (r *Runtime) dropView(rep *replica) error {
 	select {
-	case <-rep.turn:
-		defer func() { rep.turn <- struct{}{} }()
+	case <-rep.viewLock:
+		defer func() { rep.viewLock <- struct{}{} }()
 	default:
-		return errTurn
+		return errViewInUse
 	}
 	r.mu.Lock()
 	current := r.mu.replicas[rep.tp] == rep
@@ -284,15 +284,15 @@ func (r *Runtime) openView(rep *replica) (*view, error) {
 	return openView(r.cfg.Views, rep.tp, r.cfg.Schema, &rep.applied)
 }
 
-// step applies the next committed batches to a view. It first resets a view that does not
+// advanceView applies the next committed batches to a view. It first resets a view that does not
 // match the log (C1). It reports whether there may be more.
-func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool, err error) {
-	if why := v.disagrees(st, rep.p); why != "" {
-		if v.known {
-			if v.rebuiltFor != nil && *v.rebuiltFor == historyOf(rep.p.LogState()) {
-				return false, fmt.Errorf("%w: %s", errContradiction, why)
+func (r *Runtime) advanceView(rep *replica, v *view, st partition.LogState) (more bool, err error) {
+	if why := v.mismatchReason(st, rep.p); why != "" {
+		if v.hasPosition {
+			if v.rebuiltFor != nil && *v.rebuiltFor == removalsOf(rep.p.LogState()) {
+				return false, fmt.Errorf("%w: %s", errRebuiltViewMismatch, why)
 			}
-			now := historyOf(st)
+			now := removalsOf(st)
 			v.rebuiltFor = &now
 			r.rebuilt.Add(1)
 			r.cfg.Logger.Info("a coordinator's view is built again, because its log was truncated or compacted", "topic", r.cfg.Topic,
@@ -306,30 +306,30 @@ func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool,
 		return false, nil
 	}
 	more, err = v.advance(rep.p, r.cfg.Limits.ApplyBytes)
-	if errors.Is(err, partition.ErrOffsetOutOfRange) && historyOf(rep.p.LogState()) != historyOf(st) {
+	if errors.Is(err, partition.ErrOffsetOutOfRange) && removalsOf(rep.p.LogState()) != removalsOf(st) {
 		return true, nil // the next step compares the view with the changed log
 	}
 	return more && v.next < st.HighWatermark, err
 }
 
-// keep syncs the views periodically, and replaces their database if it is damaged.
-func (r *Runtime) keep() {
-	tick := time.NewTicker(retryEvery)
+// maintainViews syncs the views periodically, and replaces their database if it is damaged.
+func (r *Runtime) maintainViews() {
+	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
 	synced, db := time.Now(), r.cfg.Views.db.Load()
 	for {
 		select {
-		case <-r.cfg.Views.ill:
+		case <-r.cfg.Views.damageFound:
 		case <-tick.C:
 		case <-r.closing:
 			return
 		}
-		r.cfg.Views.heal()
+		r.cfg.Views.replaceDamaged()
 		if live := r.cfg.Views.db.Load(); live != db { // the database was replaced, perhaps by another topic's runtime
 			db = live
-			r.reopen()
+			r.reopenViews()
 		}
-		if now := time.Now(); now.Sub(synced) >= syncEvery {
+		if now := time.Now(); now.Sub(synced) >= syncInterval {
 			synced = now
 			if err := r.cfg.Views.Sync(); err != nil {
 				r.cfg.Logger.Error("coordinators' views cannot be synced", "err", err)
@@ -338,16 +338,16 @@ func (r *Runtime) keep() {
 	}
 }
 
-// reopen makes all shards and appliers switch to a replacement database.
-func (r *Runtime) reopen() {
+// reopenViews makes all shards and appliers switch to a replacement database.
+func (r *Runtime) reopenViews() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rep := range r.mu.replicas {
 		if rep.shard != nil {
-			rep.shard.poke()
+			rep.shard.wake()
 		} else {
 			rep.applied.Store(-1)
 		}
 	}
-	r.poke()
+	r.wakeWatcher()
 }

@@ -91,7 +91,7 @@ func (m *ledger) put(tx *Tx, key, value string, then func(error)) {
 		r.Value = []byte(value)
 	}
 	tx.Append(r)
-	tx.Then(func(err error) {
+	tx.AfterCommit(func(err error) {
 		if err != nil {
 			m.reload(key)
 		}

@@ -14,38 +14,38 @@ import (
 // Most records reach the view before they are read, so versions are indexed lazily.
 // unindexed holds the newest versions, which the next read adds to latest.
 type overlay struct {
-	latest map[string]*version
-	late   []*version
+	latest    map[string]*keyVersion
+	unindexed []*keyVersion
 	// layers are the batches, oldest first; the last one is being filled.
-	layers [][]*version
+	layers [][]*keyVersion
 
-	slab  []version  // preallocated versions
-	keys  []byte     // preallocated bytes for view keys
-	spare []*version // a slice to reuse for the next layer
+	slab  []keyVersion  // preallocated versions
+	keys  []byte        // preallocated bytes for view keys
+	spare []*keyVersion // a slice to reuse for the next layer
 }
 
-// version is one uncommitted record of a key, linked to that key's older and newer ones.
-type version struct {
+// keyVersion is one uncommitted record of a key, linked to that key's older and newer ones.
+type keyVersion struct {
 	key          string // "" until the version is indexed
 	entry        Entry  // Value nil: a tombstone
-	older, newer *version
-	entered      bool
+	older, newer *keyVersion
+	indexed      bool
 }
 
 // Slab sizes, and the largest layer whose memory is reused.
 const (
-	slabVersions = 32
-	slabKeyBytes = 2 << 10
-	spareMax     = 512
+	slabVersions   = 32
+	slabKeyBytes   = 2 << 10
+	reusedLayerMax = 512
 )
 
 func newOverlay() *overlay {
-	return &overlay{latest: map[string]*version{}, layers: make([][]*version, 1)}
+	return &overlay{latest: map[string]*keyVersion{}, layers: make([][]*keyVersion, 1)}
 }
 
 // get returns the newest version of a key, which may be a tombstone.
 func (o *overlay) get(viewKey []byte) (Entry, bool) {
-	o.enter()
+	o.indexVersions()
 	if v := o.latest[string(viewKey)]; v != nil {
 		return v.entry, true
 	}
@@ -55,7 +55,7 @@ func (o *overlay) get(viewKey []byte) (Entry, bool) {
 // matching returns the newest versions of the keys with a prefix, starting at from,
 // tombstones included, in the order of keys.
 func (o *overlay) matching(prefix, from []byte) []Entry {
-	o.enter()
+	o.indexVersions()
 	var found []Entry
 	for _, v := range o.latest {
 		if bytes.HasPrefix(v.entry.ViewKey, prefix) && bytes.Compare(v.entry.ViewKey, from) >= 0 {
@@ -66,17 +66,17 @@ func (o *overlay) matching(prefix, from []byte) []Entry {
 	return found
 }
 
-// enter adds the unindexed versions to latest, so that reads find them.
-func (o *overlay) enter() {
-	for i, v := range o.late {
-		o.late[i] = nil
-		v.entered, v.key = true, string(v.entry.ViewKey)
+// indexVersions adds the unindexed versions to latest, so that reads find them.
+func (o *overlay) indexVersions() {
+	for i, v := range o.unindexed {
+		o.unindexed[i] = nil
+		v.indexed, v.key = true, string(v.entry.ViewKey)
 		if v.older = o.latest[v.key]; v.older != nil {
 			v.older.newer = v
 		}
 		o.latest[v.key] = v
 	}
-	o.late = o.late[:0]
+	o.unindexed = o.unindexed[:0]
 }
 
 // push adds a record to the open layer. If the schema refuses its key, nothing changes.
@@ -91,14 +91,14 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	}
 	o.keys = keys
 	if len(o.slab) == 0 {
-		o.slab = make([]version, slabVersions)
+		o.slab = make([]keyVersion, slabVersions)
 	}
 	v := &o.slab[0]
 	o.slab = o.slab[1:]
 	v.entry = Entry{
 		ViewKey: keys[at:len(keys):len(keys)], Key: r.Key, Value: r.Value, Offset: cluster.NoOffset, Timestamp: timestamp,
 	}
-	o.late = append(o.late, v)
+	o.unindexed = append(o.unindexed, v)
 	top := len(o.layers) - 1
 	o.layers[top] = append(o.layers[top], v)
 	return nil
@@ -110,13 +110,13 @@ func (o *overlay) mark() int { return len(o.layers[len(o.layers)-1]) }
 // rollback removes the versions pushed after mark, newest first.
 func (o *overlay) rollback(mark int) {
 	top := len(o.layers) - 1
-	o.take(o.layers[top][mark:])
+	o.removeVersions(o.layers[top][mark:])
 	o.layers[top] = o.layers[top][:mark]
 }
 
-// seal ends the layer being filled at a mark. Later versions start the next
+// sealLayer ends the layer being filled at a mark. Later versions start the next
 // layer.
-func (o *overlay) seal(mark int) {
+func (o *overlay) sealLayer(mark int) {
 	top := len(o.layers) - 1
 	filled := o.layers[top]
 	o.layers[top] = filled[:mark:mark]
@@ -124,23 +124,23 @@ func (o *overlay) seal(mark int) {
 	o.spare = nil
 }
 
-// placed assigns offsets to the last sealed layer.
-func (o *overlay) placed(base cluster.Offset) {
+// assignOffsets assigns offsets to the last sealed layer.
+func (o *overlay) assignOffsets(base cluster.Offset) {
 	for i, v := range o.layers[len(o.layers)-2] {
 		v.entry.Offset = base + cluster.Offset(i)
 	}
 }
 
-// fail removes the last sealed layer, whose append failed.
-func (o *overlay) fail() {
+// dropFailedLayer removes the last sealed layer, whose append failed.
+func (o *overlay) dropFailedLayer() {
 	n := len(o.layers) - 2
-	o.take(o.layers[n])
+	o.removeVersions(o.layers[n])
 	o.layers = slices.Delete(o.layers, n, n+1)
 }
 
-// take removes versions from the overlay, newest first.
-func (o *overlay) take(versions []*version) {
-	o.enter()
+// removeVersions removes versions from the overlay, newest first.
+func (o *overlay) removeVersions(versions []*keyVersion) {
+	o.indexVersions()
 	for _, v := range slices.Backward(versions) {
 		o.unlink(v)
 	}
@@ -150,27 +150,27 @@ func (o *overlay) take(versions []*version) {
 func (o *overlay) dropOldest() {
 	late := 0
 	for _, v := range o.layers[0] {
-		if v.entered {
+		if v.indexed {
 			o.unlink(v)
 		} else {
 			late++
 		}
 	}
 	// The oldest layer's unindexed versions are at the front of the list.
-	clear(o.late[:late])
-	if late == len(o.late) {
-		o.late = o.late[:0]
+	clear(o.unindexed[:late])
+	if late == len(o.unindexed) {
+		o.unindexed = o.unindexed[:0]
 	} else {
-		o.late = o.late[late:]
+		o.unindexed = o.unindexed[late:]
 	}
 	clear(o.layers[0])
-	if cap(o.layers[0]) <= spareMax {
+	if cap(o.layers[0]) <= reusedLayerMax {
 		o.spare = o.layers[0][:0]
 	}
 	o.layers = slices.Delete(o.layers, 0, 1)
 }
 
-func (o *overlay) unlink(v *version) {
+func (o *overlay) unlink(v *keyVersion) {
 	if v.older != nil {
 		v.older.newer = v.newer
 	}

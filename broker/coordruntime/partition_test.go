@@ -38,7 +38,7 @@ func openPartition(t testing.TB, fs disk.FS, dir string, settings config.Topic, 
 	require.NoError(t, disk.EnsureDir(fs, dir))
 	log, err := locallog.Open(locallog.Config{
 		FS: fs, Dir: dir, Partition: "__consumer_offsets-0", Settings: partition.LogSettings(settings),
-		LogStart: cluster.NoOffset, RecoveryPoint: recovery, Recent: locallog.NewRecent(0),
+		LogStart: cluster.NoOffset, RecoveryPoint: recovery, Recent: locallog.NewRecentWrites(0),
 	})
 	require.NoError(t, err)
 	return partition.New(partition.Config{
@@ -110,7 +110,7 @@ func powerLosses(t *testing.T, seed uint64) {
 				synctest.Wait()
 			}
 			if rng.IntN(20) == 0 {
-				time.Sleep(syncEvery)
+				time.Sleep(syncInterval)
 			}
 		}
 		if lost == nil {

@@ -17,11 +17,11 @@ import (
 // The database has them too, but is read only when a view opens: a scan would have to
 // step over the deletions of all earlier transactions. Elements of the slices never
 // change, so a shallow copy is a snapshot.
-type openTxns map[cluster.ProducerID][]Pending
+type openTxns map[cluster.ProducerID][]PendingRecord
 
 // matching yields the records under a view key prefix, by producer id and offset.
-func (o openTxns) matching(prefix []byte) iter.Seq2[Pending, error] {
-	return func(yield func(Pending, error) bool) {
+func (o openTxns) matching(prefix []byte) iter.Seq2[PendingRecord, error] {
+	return func(yield func(PendingRecord, error) bool) {
 		if len(o) == 0 {
 			return
 		}
@@ -35,21 +35,21 @@ func (o openTxns) matching(prefix []byte) iter.Seq2[Pending, error] {
 	}
 }
 
-// pending holds a view's transactional records until their commit or abort markers (C2).
-type pending struct {
+// pendingTxns holds a view's transactional records until their commit or abort markers (C2).
+type pendingTxns struct {
 	open    openTxns
 	keys    map[string]int // the number of records under each view key
 	changed bool           // open differs from published
 
 	// mu lets other goroutines see published and the database change atomically.
-	mu    sync.Mutex
-	shown openTxns
+	mu        sync.Mutex
+	published openTxns
 }
 
-func (p *pending) reset() { p.open, p.keys, p.changed = openTxns{}, map[string]int{}, true }
+func (p *pendingTxns) reset() { p.open, p.keys, p.changed = openTxns{}, map[string]int{}, true }
 
 // add loads one pending record from its database entry.
-func (p *pending) add(e store.Entry) error {
+func (p *pendingTxns) add(e store.Entry) error {
 	record, err := parsePending(e)
 	if err != nil {
 		return err
@@ -60,24 +60,24 @@ func (p *pending) add(e store.Entry) error {
 	return nil
 }
 
-// committed returns the open transactions as of the view's last write. Any goroutine may call it.
-func (p *pending) committed() openTxns {
+// publishedTxns returns the open transactions as of the view's last write. Any goroutine may call it.
+func (p *pendingTxns) publishedTxns() openTxns {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.shown
+	return p.published
 }
 
 func (v *view) loadPending() error {
 	v.pending.reset()
-	for e, err := range v.db.Scan(store.ViewPending(v.tp)) {
+	for e, err := range v.db.Scan(store.ViewPendingRange(v.tp)) {
 		if err == nil {
 			err = v.pending.add(e)
 		}
 		if err != nil {
-			return v.trouble(err)
+			return v.wrapDBError(err)
 		}
 	}
-	v.pending.shown, v.pending.changed = maps.Clone(v.pending.open), false
+	v.pending.published, v.pending.changed = maps.Clone(v.pending.open), false
 	return nil
 }
 
@@ -85,15 +85,15 @@ func (v *view) loadPending() error {
 func (v *view) commit(b *store.WriteBatch) error {
 	p := &v.pending
 	if !p.changed {
-		return v.trouble(v.views.commit(b))
+		return v.wrapDBError(v.views.commit(b))
 	}
 	p.mu.Lock()
 	err := v.views.commit(b)
 	if err == nil {
-		p.shown, p.changed = maps.Clone(p.open), false
+		p.published, p.changed = maps.Clone(p.open), false
 	}
 	p.mu.Unlock()
-	return v.trouble(err)
+	return v.wrapDBError(err)
 }
 
 // snapshot returns a reader of the view at one moment, on any goroutine.
@@ -101,11 +101,11 @@ func (v *view) snapshot() (snapshotReader, error) {
 	v.pending.mu.Lock()
 	defer v.pending.mu.Unlock()
 	snap, err := v.db.Snapshot()
-	return snapshotReader{snap: snap, tp: v.tp, open: v.pending.shown}, err
+	return snapshotReader{snap: snap, tp: v.tp, open: v.pending.published}, err
 }
 
-// hold keeps a transactional record until its marker.
-func (v *view) hold(b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
+// addPending keeps a transactional record until its marker.
+func (v *view) addPending(b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
 	if planted.On(planted.PendingOffsetVisible) {
 		v.set(b, viewKey, r)
 		return nil
@@ -116,13 +116,13 @@ func (v *view) hold(b *store.WriteBatch, producer cluster.ProducerID, viewKey []
 	return v.pending.add(e)
 }
 
-// release removes a producer's pending records for which drop is true.
-func (v *view) release(b *store.WriteBatch, producer cluster.ProducerID, drop func(Pending) bool) {
+// removePending removes a producer's pending records for which drop is true.
+func (v *view) removePending(b *store.WriteBatch, producer cluster.ProducerID, drop func(PendingRecord) bool) {
 	p := &v.pending
 	if !slices.ContainsFunc(p.open[producer], drop) {
 		return
 	}
-	var kept []Pending
+	var kept []PendingRecord
 	for _, record := range p.open[producer] {
 		if !drop(record) {
 			kept = append(kept, record)
@@ -138,33 +138,33 @@ func (v *view) release(b *store.WriteBatch, producer cluster.ProducerID, drop fu
 	}
 }
 
-// supersede drops the pending records that are older than a tombstone of their key. The
+// dropSuperseded drops the pending records that are older than a tombstone of their key. The
 // view keeps no tombstones, so applyMarker could not tell that they are outdated.
-func (v *view) supersede(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
+func (v *view) dropSuperseded(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return
 	}
 	for producer := range v.pending.open {
-		v.release(b, producer, func(p Pending) bool { return p.Offset < tombstone && bytes.Equal(p.ViewKey, viewKey) })
+		v.removePending(b, producer, func(p PendingRecord) bool { return p.Offset < tombstone && bytes.Equal(p.ViewKey, viewKey) })
 	}
 }
 
-// decide commits or aborts a producer's transaction. Of two records with one key, the
+// applyMarker commits or aborts a producer's transaction. Of two records with one key, the
 // higher offset wins whatever the order of the markers. Compaction keeps that one too.
-func (v *view) decide(b *store.Batch, batch recordbatch.Batch) error {
+func (v *view) applyMarker(b *store.Batch, batch recordbatch.Batch) error {
 	marker, ok, err := batch.Marker()
 	if err != nil || !ok {
 		return err
 	}
 	records := v.pending.open[batch.ProducerID()]
-	v.release(b.WriteBatch, batch.ProducerID(), func(Pending) bool { return true })
+	v.removePending(b.WriteBatch, batch.ProducerID(), func(PendingRecord) bool { return true })
 	if marker.Type != recordbatch.ControlCommit {
 		return nil
 	}
 	for _, p := range records {
 		current, ok, err := get(b, v.tp, p.ViewKey)
 		if err != nil {
-			return v.trouble(err)
+			return v.wrapDBError(err)
 		}
 		if !ok || current.Offset < p.Offset {
 			v.set(b.WriteBatch, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})

@@ -25,7 +25,7 @@ type Partition interface {
 	// returns no ack: the high watermark shows when the batch is committed.
 	Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error)
 	// BeginVerification comes before the append of a transactional batch.
-	BeginVerification(w producerstate.TxnWrite) (producerstate.Guard, error)
+	BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error)
 	// FlushAppended runs any sync that FlushLater deferred.
 	FlushAppended()
 	// AddWaiter and RemoveWaiter: w is woken when the high watermark, the log
@@ -59,8 +59,8 @@ type Entry struct {
 	Timestamp  int64          // the record's timestamp, in Unix milliseconds
 }
 
-// Pending is a record of a transaction that is not decided yet.
-type Pending struct {
+// PendingRecord is a record of a transaction that is not decided yet.
+type PendingRecord struct {
 	ProducerID cluster.ProducerID
 	Entry      // Value nil: a tombstone
 }
@@ -79,7 +79,7 @@ type Reader interface {
 	Sets(prefix []byte) iter.Seq2[[]byte, error]
 	// Pending yields the records of open transactions under a view key prefix, by producer id
 	// and offset. Within an event, uncommitted appends follow. An error ends the iteration.
-	Pending(prefix []byte) iter.Seq2[Pending, error]
+	Pending(prefix []byte) iter.Seq2[PendingRecord, error]
 }
 
 // Machine is a coordinator's state machine for one partition that this broker leads. All

@@ -17,7 +17,7 @@ func get(db store.Reader, tp cluster.TopicPartition, viewKey []byte) (Entry, boo
 	}
 	e, err := parseRecord(value, false)
 	if err != nil {
-		return Entry{}, false, corrupt(viewKey, err)
+		return Entry{}, false, corruptEntryError(viewKey, err)
 	}
 	e.ViewKey = viewKey
 	return e, true, nil
@@ -40,7 +40,7 @@ func scan(db store.Reader, tp cluster.TopicPartition, prefix, from []byte) iter.
 			}
 			e, err := parseRecord(raw.Value, false)
 			if err != nil {
-				yield(Entry{}, corrupt(raw.Key, err))
+				yield(Entry{}, corruptEntryError(raw.Key, err))
 				return
 			}
 			e.ViewKey = store.ViewKey(raw.Key)
@@ -84,7 +84,7 @@ func (r snapshotReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
 				return
 			}
 			set := store.ViewSet(note.Key)
-			there := string(note.Value) == setFilled
+			there := string(note.Value) == setNonEmpty
 			if !there {
 				if there, err = hasEntry(r.snap, r.tp, set); err != nil {
 					yield(nil, err)
@@ -98,15 +98,15 @@ func (r snapshotReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
 	}
 }
 
-func (r snapshotReader) Pending(prefix []byte) iter.Seq2[Pending, error] {
+func (r snapshotReader) Pending(prefix []byte) iter.Seq2[PendingRecord, error] {
 	return r.open.matching(prefix)
 }
 
 // liveReader reads a view together with the leader's uncommitted records, on the shard's goroutine.
 type liveReader struct {
-	view    *view
-	overlay *overlay
-	flight  *flight
+	view     *view
+	overlay  *overlay
+	inFlight *inFlightBatches
 }
 
 func (r liveReader) Get(viewKey []byte) (Entry, bool, error) {
@@ -114,7 +114,7 @@ func (r liveReader) Get(viewKey []byte) (Entry, bool, error) {
 		return e, e.Value != nil, nil
 	}
 	e, ok, err := get(r.view.db, r.view.tp, viewKey)
-	return e, ok, r.view.trouble(err)
+	return e, ok, r.view.wrapDBError(err)
 }
 
 func (r liveReader) Scan(prefix []byte) iter.Seq2[Entry, error] { return r.ScanFrom(prefix, nil) }
@@ -125,7 +125,7 @@ func (r liveReader) ScanFrom(prefix, from []byte) iter.Seq2[Entry, error] {
 		rest := above
 		for e, err := range scan(r.view.db, r.view.tp, prefix, from) {
 			if err != nil {
-				yield(Entry{}, r.view.trouble(err))
+				yield(Entry{}, r.view.wrapDBError(err))
 				return
 			}
 			for len(rest) > 0 && bytes.Compare(rest[0].ViewKey, e.ViewKey) < 0 {
@@ -169,14 +169,14 @@ func (r liveReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
 	}
 }
 
-func (r liveReader) Pending(prefix []byte) iter.Seq2[Pending, error] {
-	return func(yield func(Pending, error) bool) {
+func (r liveReader) Pending(prefix []byte) iter.Seq2[PendingRecord, error] {
+	return func(yield func(PendingRecord, error) bool) {
 		for p := range r.view.pending.open.matching(prefix) {
 			if !yield(p, nil) {
 				return
 			}
 		}
-		for _, b := range r.flight.batches {
+		for _, b := range r.inFlight.batches {
 			for _, p := range b.pending {
 				if p.Offset >= r.view.next && bytes.HasPrefix(p.ViewKey, prefix) && !yield(p, nil) {
 					return
@@ -186,7 +186,7 @@ func (r liveReader) Pending(prefix []byte) iter.Seq2[Pending, error] {
 	}
 }
 
-// corrupt returns the error for a malformed entry. That error causes the database to be replaced.
-func corrupt(key []byte, err error) error {
+// corruptEntryError returns the error for a malformed entry. That error causes the database to be replaced.
+func corruptEntryError(key []byte, err error) error {
 	return &store.CorruptError{Dir: "views", Key: hex.EncodeToString(key), Cause: err}
 }

@@ -152,7 +152,7 @@ func TestLostViewsAreBuiltAgain(t *testing.T) {
 		require.ErrorIs(t, k.r.Do(0, nil), ErrLoading, "what is in the log is not decided yet")
 		_, err := k.tryRead(0)
 		require.ErrorIs(t, err, ErrLoading)
-		_, loading := k.r.Led()
+		_, loading := k.r.LedPartitions()
 		require.Equal(t, []int32{0}, loading)
 		require.Equal(t, Status{Partitions: 1, Leading: 1, Loading: 1}, k.r.Status())
 		log.commit(3)
@@ -217,9 +217,9 @@ func TestAFailoverReplaysNothing(t *testing.T) {
 	})
 }
 
-// TestATenureWaitsForTheOneBefore replaces a replica whose shard is still busy:
+// TestAShardWaitsForItsPredecessor replaces a replica whose shard is still busy:
 // two must never move one view.
-func TestATenureWaitsForTheOneBefore(t *testing.T) {
+func TestAShardWaitsForItsPredecessor(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		defer k.close()
@@ -300,11 +300,11 @@ func TestALogThatContradictsItselfIsNotReadForEver(t *testing.T) {
 		synctest.Wait()
 		require.ErrorIs(t, k.r.Do(0, nil), ErrLoading)
 		require.EqualValues(t, 1, k.r.Status().Rebuilt)
-		time.Sleep(10 * retryEvery)
+		time.Sleep(10 * retryInterval)
 		synctest.Wait()
 		require.LessOrEqual(t, k.r.Status().Rebuilt, int64(11))
 		log.set(func() { log.epochs = []epochStart{{5, 0}, {6, 10}} })
-		time.Sleep(2 * retryEvery)
+		time.Sleep(2 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, map[string]string{"a": "1"}, k.read(0))
 	})
@@ -381,11 +381,11 @@ func TestAFollowersViewGoesOnAfterTrouble(t *testing.T) {
 		log.epochs = append(log.epochs, epochStart{4, 0})
 		log.commit(-1)
 		k.r.Host(log)
-		time.Sleep(5 * retryEvery)
+		time.Sleep(5 * retryInterval)
 		synctest.Wait()
 		require.Less(t, k.applied(log.tp), cluster.Offset(10))
 		log.set(func() { log.epochs = []epochStart{{5, 0}} })
-		time.Sleep(2 * retryEvery)
+		time.Sleep(2 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, cluster.Offset(10), k.applied(log.tp))
 
@@ -393,7 +393,7 @@ func TestAFollowersViewGoesOnAfterTrouble(t *testing.T) {
 			log.fakeLocked(5, plainBatch("a", "2"))
 			log.mark, log.offline = log.end, errRefused
 		})
-		time.Sleep(2 * retryEvery)
+		time.Sleep(2 * retryInterval)
 		synctest.Wait()
 		require.Equal(t, cluster.Offset(10), k.applied(log.tp))
 		log.set(func() { log.offline = nil })

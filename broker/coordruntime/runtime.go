@@ -110,8 +110,8 @@ func New(cfg Config) *Runtime {
 	}
 	r.led.Store(&map[int32]*shard{})
 	r.mu.replicas = map[cluster.TopicPartition]*replica{}
-	r.workers.Go(r.watch)
-	r.workers.Go(r.keep)
+	r.workers.Go(r.watchReplicas)
+	r.workers.Go(r.maintainViews)
 	return r
 }
 
@@ -135,18 +135,18 @@ func (l Limits) withDefaults() Limits {
 // for fn. Where leadership ends before fn has run, fn runs all the same, before
 // Machine.Unload, and its appends fail.
 func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx)) error {
-	err := errEnded
+	err := errLeadershipEnded
 	if s := (*r.led.Load())[partition]; s != nil {
-		err = s.do(fn)
+		err = s.enqueue(fn)
 	}
-	return r.explain(partition, err)
+	return r.currentStateError(partition, err)
 }
 
-// explain turns errLeadershipEnded into the error that fits the partition's current state.
+// currentStateError turns errLeadershipEnded into the error that fits the partition's current state.
 // A led partition counts as loading.
-func (r *Runtime) explain(partition int32, err error) error {
+func (r *Runtime) currentStateError(partition int32, err error) error {
 	switch {
-	case !errors.Is(err, errEnded):
+	case !errors.Is(err, errLeadershipEnded):
 		return err
 	case r.closed():
 		return ErrClosed
@@ -154,7 +154,7 @@ func (r *Runtime) explain(partition int32, err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for tp, rep := range r.mu.replicas {
-		if tp.Partition == partition && !rep.gone.Load() && rep.p.LogState().Leading {
+		if tp.Partition == partition && !rep.unhosted.Load() && rep.p.LogState().Leading {
 			return ErrLoading
 		}
 	}
@@ -177,10 +177,10 @@ func (r *Runtime) closed() bool {
 func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	s := (*r.led.Load())[partition]
 	if s == nil {
-		return r.explain(partition, errEnded)
+		return r.currentStateError(partition, errLeadershipEnded)
 	}
-	if err := s.readable(); err != nil {
-		return r.explain(partition, err)
+	if err := s.checkServing(); err != nil {
+		return r.currentStateError(partition, err)
 	}
 	s.awaitMarkers()
 	reader, err := s.view.snapshot()
@@ -190,37 +190,37 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	defer func() { _ = reader.snap.Close() }()
 	// A serving shard's view is never dropped, so this check proves that the
 	// snapshot is complete.
-	if err := s.readable(); err != nil {
-		return r.explain(partition, err)
+	if err := s.checkServing(); err != nil {
+		return r.currentStateError(partition, err)
 	}
 	// The shard may not have noticed yet that a new leader accepts commits.
 	if st := s.rep.p.LogState(); !st.Leading || st.LeaderEpoch != s.epoch {
-		return r.explain(partition, errEnded)
+		return r.currentStateError(partition, errLeadershipEnded)
 	}
 	err = fn(reader)
 	if err != nil {
-		r.cfg.Views.damaged(s.db, err)
+		r.cfg.Views.reportIfDamaged(s.db, err)
 	}
 	return err
 }
 
-// Led returns the loaded and the loading partitions that this broker leads,
+// LedPartitions returns the loaded and the loading partitions that this broker leads,
 // unordered. Every led partition is in one list, so callers can tell whether a
 // query covered them all.
-func (r *Runtime) Led() (loaded, loading []int32) {
-	loaded, loading, failed := r.Loaded()
+func (r *Runtime) LedPartitions() (loaded, loading []int32) {
+	loaded, loading, failed := r.LoadStates()
 	return loaded, append(loading, failed...)
 }
 
-// Loaded is LedPartitions, but lists the partitions whose last load failed separately.
+// LoadStates is LedPartitions, but lists the partitions whose last load failed separately.
 // Those are retried, and may fail for ever.
-func (r *Runtime) Loaded() (loaded, loading, failed []int32) {
+func (r *Runtime) LoadStates() (loaded, loading, failed []int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for tp, rep := range r.mu.replicas {
 		switch st := rep.p.LogState(); {
-		case rep.gone.Load() || !st.Leading || st.Offline != nil:
-		case rep.shard != nil && rep.shard.epoch == st.LeaderEpoch && rep.shard.readable() == nil:
+		case rep.unhosted.Load() || !st.Leading || st.Offline != nil:
+		case rep.shard != nil && rep.shard.epoch == st.LeaderEpoch && rep.shard.checkServing() == nil:
 			loaded = append(loaded, tp.Partition)
 		case rep.lastErr != "":
 			failed = append(failed, tp.Partition)
@@ -237,7 +237,7 @@ func (r *Runtime) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rep := range r.mu.replicas {
-		if rep.gone.Load() {
+		if rep.unhosted.Load() {
 			continue
 		}
 		st.Partitions++

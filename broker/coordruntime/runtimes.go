@@ -26,16 +26,16 @@ func (c Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
 	}
 }
 
-// startPatience bounds how long a starting broker delays readiness for loading
+// startTimeout bounds how long a starting broker delays readiness for loading
 // coordinators. A view rebuilt from a long log, or a log with offline followers, may take
 // any time.
-const startPatience = 30 * time.Second
+const startTimeout = 30 * time.Second
 
-// Settled reports whether a broker that has served for the given time may stop waiting for
+// StartupWaitOver reports whether a broker that has served for the given time may stop waiting for
 // its coordinators, and logs why.
-func (c Runtimes) Settled(served time.Duration, logger *slog.Logger) bool {
+func (c Runtimes) StartupWaitOver(served time.Duration, logger *slog.Logger) bool {
 	for topic, r := range c {
-		if _, loading, _ := r.Loaded(); len(loading) > 0 && served < startPatience {
+		if _, loading, _ := r.LoadStates(); len(loading) > 0 && served < startTimeout {
 			return false
 		} else if len(loading) > 0 {
 			logger.Warn("coordinators are still loading: the broker is ready without them, and their clients are told to wait",
@@ -43,17 +43,17 @@ func (c Runtimes) Settled(served time.Duration, logger *slog.Logger) bool {
 		}
 	}
 	for topic, r := range c {
-		if loaded, _, failed := r.Loaded(); len(loaded)+len(failed) > 0 {
+		if loaded, _, failed := r.LoadStates(); len(loaded)+len(failed) > 0 {
 			logger.Info("coordinators loaded", "topic", topic, "partitions", len(loaded), "failed", len(failed), "took", served.Round(time.Millisecond))
 		}
 	}
 	return true
 }
 
-// Loading returns the topics with loading partitions, as reasons for not being ready.
-func (c Runtimes) Loading() (reasons []string) {
+// LoadingReasons returns the topics with loading partitions, as reasons for not being ready.
+func (c Runtimes) LoadingReasons() (reasons []string) {
 	for topic, r := range c {
-		if _, loading, _ := r.Loaded(); len(loading) > 0 {
+		if _, loading, _ := r.LoadStates(); len(loading) > 0 {
 			reasons = append(reasons, fmt.Sprintf("coordinators: %d partitions of %s are loading", len(loading), topic))
 		}
 	}

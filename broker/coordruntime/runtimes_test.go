@@ -45,7 +45,7 @@ func (u *undecided) Append(partition.AppendRequest) (partition.AppendResult, *pa
 	return partition.AppendResult{}, nil, partition.ErrNotLeader
 }
 
-func (u *undecided) BeginVerification(producerstate.TxnWrite) (none producerstate.Guard, _ error) {
+func (u *undecided) BeginVerification(producerstate.TxnWrite) (none producerstate.VerificationGuard, _ error) {
 	return none, partition.ErrNotLeader
 }
 
@@ -78,23 +78,23 @@ func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 			require.NoError(t, r.Close())
 			require.NoError(t, views.Close())
 		}()
-		require.True(t, all.Settled(0, logger), "nothing is led")
+		require.True(t, all.StartupWaitOver(0, logger), "nothing is led")
 		require.Empty(t, logged.String())
 
 		p := &undecided{}
 		r.Host(p)
 		synctest.Wait()
-		require.False(t, all.Settled(30*time.Second-1, logger))
-		require.Equal(t, []string{"coordinators: 1 partitions of __consumer_offsets are loading"}, all.Loading())
-		require.True(t, all.Settled(30*time.Second, logger), "not for ever")
+		require.False(t, all.StartupWaitOver(30*time.Second-1, logger))
+		require.Equal(t, []string{"coordinators: 1 partitions of __consumer_offsets are loading"}, all.LoadingReasons())
+		require.True(t, all.StartupWaitOver(30*time.Second, logger), "not for ever")
 		require.Contains(t, logged.String(), "still loading")
 		logged.Reset()
 
 		p.later.Store(true)
 		p.woken.Load().C <- struct{}{}
 		time.Sleep(2 * time.Second)
-		require.True(t, all.Settled(0, logger))
+		require.True(t, all.StartupWaitOver(0, logger))
 		require.Contains(t, logged.String(), `msg="coordinators loaded" topic=__consumer_offsets partitions=1 failed=0`)
-		require.Empty(t, all.Loading())
+		require.Empty(t, all.LoadingReasons())
 	})
 }

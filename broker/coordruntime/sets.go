@@ -10,53 +10,53 @@ import (
 // The marks of a key set in a view. After a write the set is non-empty. After a deletion,
 // a reader must check.
 const (
-	setFilled  = "f"
-	setDoubted = "d"
+	setNonEmpty   = "f"
+	setMaybeEmpty = "d"
 )
 
-// doubtsMax bounds the possibly empty key sets that one step checks. Others are checked
+// maybeEmptySetsMax bounds the possibly empty key sets that one step checks. Others are checked
 // when sets are listed.
-const doubtsMax = 4096
+const maybeEmptySetsMax = 4096
 
-// noteSet marks a key set as non-empty or as possibly empty.
-func (v *view) noteSet(b *store.WriteBatch, set []byte, filled bool) {
-	note := setDoubted
+// markSet marks a key set as non-empty or as possibly empty.
+func (v *view) markSet(b *store.WriteBatch, set []byte, filled bool) {
+	note := setMaybeEmpty
 	if filled {
-		note = setFilled
+		note = setNonEmpty
 	}
-	if v.note == note && bytes.Equal(v.noted, set) {
+	if v.lastMark == note && bytes.Equal(v.lastSet, set) {
 		return
 	}
-	v.noted, v.note = append(v.noted[:0], set...), note
+	v.lastSet, v.lastMark = append(v.lastSet[:0], set...), note
 	v.key = store.AppendViewSetKey(v.key[:0], v.tp, set)
 	b.Set(v.key, []byte(note))
 	switch {
-	case filled && len(v.doubts) > 0:
-		delete(v.doubts, string(set))
-	case !filled && len(v.doubts) < doubtsMax:
-		v.doubts[string(set)] = true
+	case filled && len(v.maybeEmpty) > 0:
+		delete(v.maybeEmpty, string(set))
+	case !filled && len(v.maybeEmpty) < maybeEmptySetsMax:
+		v.maybeEmpty[string(set)] = true
 	}
 }
 
-// tidy removes the marks of the key sets that the last step emptied. Readers check any that remain.
-func (v *view) tidy() error {
-	v.note = ""
-	if len(v.doubts) == 0 {
+// dropEmptySets removes the marks of the key sets that the last step emptied. Readers check any that remain.
+func (v *view) dropEmptySets() error {
+	v.lastMark = ""
+	if len(v.maybeEmpty) == 0 {
 		return nil
 	}
 	b := v.db.NewWriteBatch()
-	for set := range v.doubts {
-		delete(v.doubts, set)
+	for set := range v.maybeEmpty {
+		delete(v.maybeEmpty, set)
 		has, err := hasEntry(v.db, v.tp, []byte(set))
 		if err != nil {
-			return errors.Join(v.trouble(err), b.Close())
+			return errors.Join(v.wrapDBError(err), b.Close())
 		}
 		if !has {
 			b.Delete(store.AppendViewSetKey(nil, v.tp, []byte(set)))
 		}
 	}
 	if err := v.views.commit(b); err != nil {
-		return v.trouble(err)
+		return v.wrapDBError(err)
 	}
 	return nil
 }

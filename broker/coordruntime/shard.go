@@ -26,13 +26,13 @@ const (
 	endedPhase
 )
 
-// tickMin is the shortest time between two ticks: a machine whose deadline does not move
+// tickIntervalMin is the shortest time between two ticks: a machine whose deadline does not move
 // must not spin.
-const tickMin = time.Millisecond
+const tickIntervalMin = time.Millisecond
 
-// slowLoad is the load time from which a load is logged. A broker leads some fifty
+// slowLoadThreshold is the load time from which a load is logged. A broker leads some fifty
 // partitions, most of them empty.
-const slowLoad = time.Second
+const slowLoadThreshold = time.Second
 
 // keptBytesMax bounds the buffers that a shard keeps.
 const keptBytesMax = 256 << 10
@@ -54,70 +54,70 @@ type shard struct {
 		sync.Mutex
 		events []event
 		taken  int // events taken and not yet run
-		// absorbed is closed when the view next reaches the high watermark; nil: no reader waits.
-		absorbed chan struct{}
+		// caughtUp is closed when the view next reaches the high watermark; nil: no reader waits.
+		caughtUp chan struct{}
 	}
 	db *store.DB // the view's database; shared once the phase is serving
 
-	view    *view
-	overlay *overlay
-	reader  liveReader
-	machine Machine
-	tx      Tx
-	group   group
-	flight  flight
-	todo    []event // events dequeued for running
-	ran     int     // how many events of todo have run
-	batch   []byte  // reused buffer for the batch to append
-	timer   *time.Timer
-	ticked  time.Time
-	full    bool // Limits.InFlightBytes is reached
+	view      *view
+	overlay   *overlay
+	reader    liveReader
+	machine   Machine
+	tx        Tx
+	collector batchCollector
+	inFlight  inFlightBatches
+	todo      []event // events dequeued for running
+	ran       int     // how many events of todo have run
+	batch     []byte  // reused buffer for the batch to append
+	timer     *time.Timer
+	ticked    time.Time
+	full      bool // Limits.InFlightBytes is reached
 }
 
-// flight is the batches that are appended and not yet in the view, oldest first.
-type flight struct {
-	batches []flying
+// inFlightBatches is the batches that are appended and not yet in the view, oldest first.
+type inFlightBatches struct {
+	batches []inFlightBatch
 	bytes   int
 }
 
-// flying is an appended batch that is not in the view yet, or only callbacks that wait for the previous batch.
-type flying struct {
-	next  cluster.Offset // the offset after the batch
-	bytes int
-	layer bool // the batch has a layer in the overlay
-	thens []func(error)
+// inFlightBatch is an appended batch that is not in the view yet, or only callbacks that wait for the previous batch.
+type inFlightBatch struct {
+	next      cluster.Offset // the offset after the batch
+	bytes     int
+	layer     bool // the batch has a layer in the overlay
+	callbacks []func(error)
 	// pending has the batch's records if it is transactional.
-	pending []Pending
+	pending []PendingRecord
 }
 
 func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 	s := &shard{
 		r: r, rep: rep, epoch: epoch, woken: partition.NewWaiter(), kick: make(chan struct{}, 1), overlay: newOverlay(),
 	}
-	s.tx.s, s.group.codec = s, r.cfg.Codec
-	s.group.reset()
+	s.tx.s, s.collector.codec = s, r.cfg.Codec
+	s.collector.reset()
 	return s
 }
 
-func (s *shard) poke() { chans.Signal(s.kick) }
+func (s *shard) wake() { chans.Signal(s.kick) }
 
-// readable returns nil if the shard accepts events and reads. After errLeadershipEnded, a
+// checkServing returns nil if the shard accepts events and reads. After errLeadershipEnded, a
 // later shard may accept them.
-func (s *shard) readable() error {
+func (s *shard) checkServing() error {
 	switch s.phase.Load() {
 	case servingPhase:
 		return nil
 	case loadingPhase:
 		return ErrLoading
 	}
-	return errEnded
+	return errLeadershipEnded
 }
 
-func (s *shard) do(e event) error {
+func (s *shard) enqueue(e event) error {
 	q := &s.queue
 	q.Lock()
 	defer q.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return err
 	}
 	if len(q.events)+q.taken >= s.r.cfg.Limits.QueueMax {
@@ -126,7 +126,7 @@ func (s *shard) do(e event) error {
 	}
 	q.events = append(q.events, e)
 	if len(q.events) == 1 {
-		s.poke()
+		s.wake()
 	}
 	return nil
 }
@@ -140,8 +140,8 @@ func (s *shard) run() error {
 	defer s.timer.Stop()
 	defer s.phase.Store(endedPhase)
 	select {
-	case <-s.rep.turn: // only one goroutine advances a view (C3)
-		defer func() { s.rep.turn <- struct{}{} }()
+	case <-s.rep.viewLock: // only one goroutine advances a view (C3)
+		defer func() { s.rep.viewLock <- struct{}{} }()
 	case <-s.r.closing:
 		return ErrClosed
 	}
@@ -158,16 +158,16 @@ func (s *shard) run() error {
 	return err
 }
 
-// led returns the log's state, or the reason why the shard must stop.
-func (s *shard) led() (partition.LogState, error) {
+// checkLeadership returns the log's state, or the reason why the shard must stop.
+func (s *shard) checkLeadership() (partition.LogState, error) {
 	st := s.rep.p.LogState()
 	switch {
 	case s.r.closed():
 		return st, ErrClosed
-	case s.rep.gone.Load() || !st.Leading || st.LeaderEpoch != s.epoch:
+	case s.rep.unhosted.Load() || !st.Leading || st.LeaderEpoch != s.epoch:
 		return st, ErrNotCoordinator
 	case s.view != nil && s.r.cfg.Views.db.Load() != s.view.db:
-		return st, errReplaced
+		return st, errViewReplaced
 	}
 	return st, nil
 }
@@ -175,7 +175,7 @@ func (s *shard) led() (partition.LogState, error) {
 // load brings the view up to the current log end, and then loads the machine.
 func (s *shard) load() error {
 	began := s.r.cfg.Now()
-	st, err := s.led()
+	st, err := s.checkLeadership()
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (s *shard) load() error {
 	}
 	from, end := s.view.next, st.LogEndOffset
 	for {
-		if st, err = s.led(); err != nil {
+		if st, err = s.checkLeadership(); err != nil {
 			return err
 		}
 		more, err := s.catchUp(st)
@@ -203,7 +203,7 @@ func (s *shard) load() error {
 		case <-s.r.closing:
 		}
 	}
-	s.reader = liveReader{view: s.view, overlay: s.overlay, flight: &s.flight}
+	s.reader = liveReader{view: s.view, overlay: s.overlay, inFlight: &s.inFlight}
 	machine := s.r.cfg.NewMachine(s.rep.tp.Partition, s.epoch)
 	if err := machine.Load(s.r.cfg.Now(), s.reader); err != nil {
 		return fmt.Errorf("loading the coordinator: %w", err)
@@ -212,7 +212,7 @@ func (s *shard) load() error {
 	s.phase.Store(servingPhase)
 	took := s.r.cfg.Now().Sub(began)
 	level := slog.LevelDebug
-	if took >= slowLoad {
+	if took >= slowLoadThreshold {
 		level = slog.LevelInfo
 	}
 	s.r.cfg.Logger.Log(context.Background(), level, "coordinator loaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,
@@ -226,12 +226,12 @@ func (s *shard) catchUp(st partition.LogState) (more bool, err error) {
 	case s.r.slots <- struct{}{}:
 		defer func() {
 			<-s.r.slots
-			s.r.poke()
+			s.r.wakeWatcher()
 		}()
 	case <-s.r.closing:
 		return false, ErrClosed
 	}
-	return s.r.step(s.rep, s.view, st)
+	return s.r.advanceView(s.rep, s.view, st)
 }
 
 // serve runs events until the shard must stop.
@@ -241,14 +241,14 @@ func (s *shard) serve() error {
 		case <-s.woken.C: // clear the signal: the log's state is read next
 		default:
 		}
-		st, err := s.refresh()
+		st, err := s.refreshView()
 		if err != nil {
 			return err
 		}
-		if s.work(st) {
+		if s.runEvents(st) {
 			continue
 		}
-		s.arm()
+		s.armTimer()
 		select {
 		case <-s.woken.C:
 		case <-s.kick:
@@ -258,21 +258,21 @@ func (s *shard) serve() error {
 	}
 }
 
-// absorb applies records below the high watermark to the view and runs their
+// applyCommitted applies records below the high watermark to the view and runs their
 // callbacks.
-func (s *shard) absorb(st partition.LogState) error {
+func (s *shard) applyCommitted(st partition.LogState) error {
 	for s.view.next < st.HighWatermark {
-		if s.view.missed(st) {
-			return errReplaced
+		if s.view.missedTombstones(st) {
+			return errViewReplaced
 		}
 		more, err := s.view.advance(s.rep.p, min(keptBytesMax, s.r.cfg.Limits.ApplyBytes))
 		if err != nil {
-			if _, lost := s.led(); lost != nil {
+			if _, lost := s.checkLeadership(); lost != nil {
 				return lost
 			}
 			return err
 		}
-		s.land(nil)
+		s.completeBatches(nil)
 		if !more {
 			return nil
 		}
@@ -280,35 +280,35 @@ func (s *shard) absorb(st partition.LogState) error {
 	return nil
 }
 
-// land runs the callbacks of the batches that have reached the view. With an error, it
+// completeBatches runs the callbacks of the batches that have reached the view. With an error, it
 // fails all batches in flight and leaves the overlay unchanged.
-func (s *shard) land(err error) {
+func (s *shard) completeBatches(err error) {
 	n := 0
-	for ; n < len(s.flight.batches); n++ {
-		b := &s.flight.batches[n]
+	for ; n < len(s.inFlight.batches); n++ {
+		b := &s.inFlight.batches[n]
 		if err == nil && b.next > s.view.next {
 			break
 		}
 		if b.layer && err == nil {
 			s.overlay.dropOldest()
 		}
-		s.flight.bytes -= b.bytes
-		for _, fn := range b.thens {
+		s.inFlight.bytes -= b.bytes
+		for _, fn := range b.callbacks {
 			fn(err)
 		}
 	}
 	if n > 0 {
-		rest := copy(s.flight.batches, s.flight.batches[n:])
-		clear(s.flight.batches[rest:])
-		s.flight.batches = s.flight.batches[:rest]
+		rest := copy(s.inFlight.batches, s.inFlight.batches[n:])
+		clear(s.inFlight.batches[rest:])
+		s.inFlight.batches = s.inFlight.batches[:rest]
 	}
 }
 
-// work runs due timers and some queued events, and appends their records. It
+// runEvents runs due timers and some queued events, and appends their records. It
 // returns false if there was nothing to do.
-func (s *shard) work(st partition.LogState) bool {
-	s.take()
-	if s.flight.bytes >= s.r.cfg.Limits.InFlightBytes {
+func (s *shard) runEvents(st partition.LogState) bool {
+	s.dequeueEvents()
+	if s.inFlight.bytes >= s.r.cfg.Limits.InFlightBytes {
 		if !s.full && s.ran < len(s.todo) {
 			s.full = true
 			s.r.cfg.LimitHit(LimitInFlight)
@@ -318,22 +318,22 @@ func (s *shard) work(st partition.LogState) bool {
 	s.full = false
 	busy := s.tick(st)
 	n := 0
-	for ; s.ran < len(s.todo) && n < eventsMax && s.flight.bytes < s.r.cfg.Limits.InFlightBytes; n++ {
+	for ; s.ran < len(s.todo) && n < eventsMax && s.inFlight.bytes < s.r.cfg.Limits.InFlightBytes; n++ {
 		e := s.todo[s.ran]
 		s.todo[s.ran] = nil
 		s.ran++
 		now := s.r.cfg.Now()
-		s.event(st, now, func() { e(now, s.machine, &s.tx) })
+		s.runEvent(st, now, func() { e(now, s.machine, &s.tx) })
 	}
 	_ = s.append(st, s.overlay.mark()) // the callbacks have received the error
-	if len(s.flight.batches) > 0 {
+	if len(s.inFlight.batches) > 0 {
 		s.rep.p.FlushAppended() // events that come meanwhile share the next sync
 	}
 	return busy || n > 0
 }
 
-// take dequeues the waiting events, once the previous ones have run.
-func (s *shard) take() {
+// dequeueEvents dequeues the waiting events, once the previous ones have run.
+func (s *shard) dequeueEvents() {
 	q := &s.queue
 	q.Lock()
 	defer q.Unlock()
@@ -346,26 +346,26 @@ func (s *shard) take() {
 func (s *shard) tick(st partition.LogState) bool {
 	now := s.r.cfg.Now()
 	due := s.machine.Deadline()
-	if due.IsZero() || due.After(now) || now.Before(s.ticked.Add(tickMin)) {
+	if due.IsZero() || due.After(now) || now.Before(s.ticked.Add(tickIntervalMin)) {
 		return false
 	}
 	s.ticked = now
-	s.event(st, now, func() { s.machine.Tick(now, &s.tx) })
+	s.runEvent(st, now, func() { s.machine.Tick(now, &s.tx) })
 	return true
 }
 
-// arm sets the timer to the machine's deadline.
-func (s *shard) arm() {
+// armTimer sets the timer to the machine's deadline.
+func (s *shard) armTimer() {
 	wait := time.Hour
 	if due := s.machine.Deadline(); !due.IsZero() {
-		wait = max(tickMin, due.Sub(s.r.cfg.Now()))
+		wait = max(tickIntervalMin, due.Sub(s.r.cfg.Now()))
 	}
 	s.timer.Reset(wait)
 }
 
-// event runs one event and adds its records to the batch. If they do not fit, the
+// runEvent runs one event and adds its records to the batch. If they do not fit, the
 // batch is appended first (C4).
-func (s *shard) event(st partition.LogState, now time.Time, run func()) {
+func (s *shard) runEvent(st partition.LogState, now time.Time, run func()) {
 	mark := s.overlay.mark()
 	if s.r.cfg.Timestamp != nil {
 		now = s.r.cfg.Timestamp()
@@ -376,8 +376,8 @@ func (s *shard) event(st partition.LogState, now time.Time, run func()) {
 	if tx.err == nil && tx.bytes+recordbatch.HeaderBytes > st.MaxMessageBytes {
 		tx.err = fmt.Errorf("%w: %d bytes, max.message.bytes %d", ErrTooLarge, tx.bytes, st.MaxMessageBytes)
 	}
-	count := s.group.builder.Count()
-	if tx.err == nil && count > 0 && len(tx.records) > 0 && (tx.producer != s.group.producer || s.group.bytes+tx.bytes > st.MaxMessageBytes || count+len(tx.records) > limits.BatchRecords) {
+	count := s.collector.builder.Count()
+	if tx.err == nil && count > 0 && len(tx.records) > 0 && (tx.producer != s.collector.producer || s.collector.bytes+tx.bytes > st.MaxMessageBytes || count+len(tx.records) > limits.BatchRecords) {
 		if err := s.append(st, mark); err != nil {
 			tx.err = errors.Join(tx.err, err) // the event read records whose append failed
 		}
@@ -385,55 +385,55 @@ func (s *shard) event(st partition.LogState, now time.Time, run func()) {
 	}
 	if tx.err != nil {
 		s.overlay.rollback(mark)
-		for _, fn := range tx.thens {
+		for _, fn := range tx.callbacks {
 			fn(tx.err)
 		}
 		return
 	}
-	s.group.add(tx)
-	if s.group.builder.Count() == 0 {
-		s.release()
+	s.collector.add(tx)
+	if s.collector.builder.Count() == 0 {
+		s.scheduleCallbacks()
 	} else if len(tx.pending) > 0 {
-		s.appendAlone(st, tx)
+		s.appendTransactional(st, tx)
 	}
 }
 
-// release handles the callbacks of events without records. They wait for earlier
+// scheduleCallbacks handles the callbacks of events without records. They wait for earlier
 // appends, or run at once if none is in flight.
-func (s *shard) release() {
-	thens := s.group.thens
-	if len(thens) == 0 {
+func (s *shard) scheduleCallbacks() {
+	callbacks := s.collector.callbacks
+	if len(callbacks) == 0 {
 		return
 	}
-	s.group.thens = nil
-	if n := len(s.flight.batches); n > 0 {
-		last := &s.flight.batches[n-1]
-		last.thens = append(last.thens, thens...)
+	s.collector.callbacks = nil
+	if n := len(s.inFlight.batches); n > 0 {
+		last := &s.inFlight.batches[n-1]
+		last.callbacks = append(last.callbacks, callbacks...)
 		return
 	}
-	for _, fn := range thens {
+	for _, fn := range callbacks {
 		fn(nil)
 	}
 }
 
 // append appends the collected batch, whose records are the overlay up to mark.
 func (s *shard) append(st partition.LogState, mark int) error {
-	if s.group.builder.Count() == 0 {
+	if s.collector.builder.Count() == 0 {
 		return nil
 	}
-	s.batch = s.group.builder.AppendTo(s.batch[:0])
-	thens, size, guard := s.group.thens, len(s.batch), s.group.producer.Guard
-	s.group.reset()
-	s.overlay.seal(mark)
+	s.batch = s.collector.builder.AppendTo(s.batch[:0])
+	callbacks, size, guard := s.collector.callbacks, len(s.batch), s.collector.producer.Guard
+	s.collector.reset()
+	s.overlay.sealLayer(mark)
 	result, _, err := s.rep.p.Append(partition.AppendRequest{
 		Records: s.batch, CurrentLeaderEpoch: s.epoch, Origin: partition.FromCoordinator, RequiredAcks: -1, FlushLater: true, Guard: guard,
 	})
 	if err != nil {
-		if _, lost := s.led(); lost != nil {
+		if _, lost := s.checkLeadership(); lost != nil {
 			err = lost
 		}
-		s.overlay.fail()
-		for _, fn := range thens {
+		s.overlay.dropFailedLayer()
+		for _, fn := range callbacks {
 			fn(err)
 		}
 		return err
@@ -441,9 +441,9 @@ func (s *shard) append(st partition.LogState, mark int) error {
 	if cap(s.batch) > keptBytesMax {
 		s.batch = nil
 	}
-	s.overlay.placed(result.BaseOffset)
-	s.flight.batches = append(s.flight.batches, flying{next: result.LastOffset + 1, bytes: size, layer: true, thens: thens})
-	s.flight.bytes += size
+	s.overlay.assignOffsets(result.BaseOffset)
+	s.inFlight.batches = append(s.inFlight.batches, inFlightBatch{next: result.LastOffset + 1, bytes: size, layer: true, callbacks: callbacks})
+	s.inFlight.bytes += size
 	return nil
 }
 
@@ -454,21 +454,21 @@ func (s *shard) unload(err error) {
 	s.phase.Store(endedPhase)
 	s.todo, s.queue.events = append(s.todo, s.queue.events...), nil
 	s.queue.Unlock()
-	if absorbed := s.takeReaders(); absorbed != nil {
-		close(absorbed)
+	if caughtUp := s.takeCaughtUpChan(); caughtUp != nil {
+		close(caughtUp)
 	}
-	s.land(err)
-	for ; s.ran < len(s.todo); s.ran++ { // Tx.Next may add more
+	s.completeBatches(err)
+	for ; s.ran < len(s.todo); s.ran++ { // Tx.QueueEvent may add more
 		now := s.r.cfg.Now()
 		s.tx.reset(now.UnixMilli())
 		s.todo[s.ran](now, s.machine, &s.tx)
-		for _, fn := range s.tx.thens {
+		for _, fn := range s.tx.callbacks {
 			fn(err)
 		}
 	}
 	s.machine.Unload(err)
 	level := slog.LevelInfo
-	if _, lost := s.led(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // a routine stop, which hits dozens of shards at once
+	if _, lost := s.checkLeadership(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // a routine stop, which hits dozens of shards at once
 		level = slog.LevelDebug
 	}
 	s.r.cfg.Logger.Log(context.Background(), level, "coordinator unloaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,

@@ -10,12 +10,12 @@ import (
 // BeginVerification sets the guard that Tx.AppendTransactional needs; see
 // partition.Partition. It fails as Do does, or with the partition's error.
 func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Producer, error) {
-	s, err := (*r.led.Load())[partition], errEnded
+	s, err := (*r.led.Load())[partition], errLeadershipEnded
 	if s != nil {
-		err = s.readable()
+		err = s.checkServing()
 	}
 	if err != nil {
-		return p, r.explain(partition, err)
+		return p, r.currentStateError(partition, err)
 	}
 	p.Guard, err = s.rep.p.BeginVerification(producerstate.TxnWrite{
 		ProducerID: p.ID, ProducerEpoch: p.Epoch, Sequence: recordbatch.NoSequence, Adds: adds,
@@ -23,13 +23,13 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Pro
 	return p, err
 }
 
-// appendAlone appends the batch of a transactional event at once. The partition may
+// appendTransactional appends the batch of a transactional event at once. The partition may
 // refuse its producer, and that must fail no other event.
-func (s *shard) appendAlone(st partition.LogState, tx *Tx) {
+func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	if s.append(st, s.overlay.mark()) != nil {
 		return
 	}
-	b := &s.flight.batches[len(s.flight.batches)-1]
+	b := &s.inFlight.batches[len(s.inFlight.batches)-1]
 	b.pending = tx.pending
 	for i := range b.pending {
 		b.pending[i].Offset = b.next - cluster.Offset(len(b.pending)-i)
@@ -40,40 +40,40 @@ func (s *shard) appendAlone(st partition.LogState, tx *Tx) {
 // has stopped. Markers do not pass through the shard, so a transaction can be complete a
 // moment before the view shows it.
 func (s *shard) awaitMarkers() {
-	if len(s.view.pending.committed()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
+	if len(s.view.pending.publishedTxns()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
 		return
 	}
 	q := &s.queue
 	q.Lock()
-	if s.readable() != nil {
+	if s.checkServing() != nil {
 		q.Unlock()
 		return
 	}
-	if q.absorbed == nil {
-		q.absorbed = make(chan struct{})
+	if q.caughtUp == nil {
+		q.caughtUp = make(chan struct{})
 	}
-	absorbed := q.absorbed
+	caughtUp := q.caughtUp
 	q.Unlock()
-	s.poke()
-	<-absorbed
+	s.wake()
+	<-caughtUp
 }
 
-// takeReaders returns the channel on which awaitMarkers waits, or nil. The caller closes it.
-func (s *shard) takeReaders() (absorbed chan struct{}) {
+// takeCaughtUpChan returns the channel on which awaitMarkers waits, or nil. The caller closes it.
+func (s *shard) takeCaughtUpChan() (caughtUp chan struct{}) {
 	s.queue.Lock()
 	defer s.queue.Unlock()
-	absorbed, s.queue.absorbed = s.queue.absorbed, nil
-	return absorbed
+	caughtUp, s.queue.caughtUp = s.queue.caughtUp, nil
+	return caughtUp
 }
 
-// refresh brings the view up to the high watermark, and then lets readers go on.
-func (s *shard) refresh() (partition.LogState, error) {
-	if absorbed := s.takeReaders(); absorbed != nil {
-		defer close(absorbed)
+// refreshView brings the view up to the high watermark, and then lets readers go on.
+func (s *shard) refreshView() (partition.LogState, error) {
+	if caughtUp := s.takeCaughtUpChan(); caughtUp != nil {
+		defer close(caughtUp)
 	}
-	st, err := s.led()
+	st, err := s.checkLeadership()
 	if err == nil {
-		err = s.absorb(st)
+		err = s.applyCommitted(st)
 	}
 	return st, err
 }

@@ -43,7 +43,7 @@ func (k *kit) transactional(producer cluster.ProducerID, key, value string) *out
 	o := &outcome{}
 	require.NoError(k.t, k.r.Do(0, func(_ time.Time, _ Machine, tx *Tx) {
 		tx.AppendTransactional(Producer{ID: producer, Epoch: 3}, Record{Key: []byte(key), Value: []byte(value)})
-		tx.Then(o.then)
+		tx.AfterCommit(o.then)
 	}))
 	synctest.Wait()
 	return o
@@ -151,7 +151,7 @@ func TestAnEventAppendsForOneProducer(t *testing.T) {
 		require.NoError(t, k.r.Do(0, func(_ time.Time, _ Machine, tx *Tx) {
 			tx.Append(Record{Key: []byte("a"), Value: []byte("1")})
 			tx.AppendTransactional(Producer{ID: 1}, Record{Key: []byte("b"), Value: []byte("1")})
-			tx.Then(mixed.then)
+			tx.AfterCommit(mixed.then)
 		}))
 		a := k.put(0, "a", "2")
 		for producer := range cluster.ProducerID(2) {
@@ -163,7 +163,7 @@ func TestAnEventAppendsForOneProducer(t *testing.T) {
 		close(gate)
 		synctest.Wait()
 		require.Len(t, mixed.all(), 1)
-		require.ErrorIs(t, mixed.all()[0], errMixed)
+		require.ErrorIs(t, mixed.all()[0], errMixedProducers)
 		require.Equal(t, []error{nil}, a.all())
 		require.Equal(t, []error{nil}, b.all())
 		require.Len(t, log.batches, 4, "a batch has one producer")
@@ -179,7 +179,7 @@ func TestLazyFollowerCatchesUpEachSecondAndWhenItLeads(t *testing.T) {
 		log.follow(1)
 		k.r.Host(log)
 		for _, value := range []string{"1", "2"} {
-			time.Sleep(retryEvery)
+			time.Sleep(retryInterval)
 			synctest.Wait()
 			require.Zero(t, k.r.Status().Lag)
 			log.foreign(plainBatch("k", value))

@@ -15,9 +15,9 @@ type Tx struct {
 	timestamp int64
 	producer  Producer
 	records   []Record
-	pending   []Pending // the event's records, if they are transactional
-	bytes     int       // upper bound on the records' encoded size
-	thens     []func(error)
+	pending   []PendingRecord // the event's records, if they are transactional
+	bytes     int             // upper bound on the records' encoded size
+	callbacks []func(error)
 	err       error
 }
 
@@ -25,16 +25,16 @@ type Tx struct {
 type Producer struct {
 	ID    cluster.ProducerID
 	Epoch cluster.ProducerEpoch
-	Guard producerstate.Guard // from Runtime.BeginVerification
+	Guard producerstate.VerificationGuard // from Runtime.BeginVerification
 }
 
 var noProducer = Producer{ID: cluster.NoProducerID, Epoch: cluster.NoProducerEpoch}
 
-// recordBytesMax bounds a record's overhead beyond its key and value.
-const recordBytesMax = 32
+// recordOverheadMax bounds a record's overhead beyond its key and value.
+const recordOverheadMax = 32
 
-// errMixed refuses an event whose records have different producers, and so would need several batches.
-var errMixed = errors.New("an event appends for one producer, or for none")
+// errMixedProducers refuses an event whose records have different producers, and so would need several batches.
+var errMixedProducers = errors.New("an event appends for one producer, or for none")
 
 // Reader reads the view with everything that earlier events and this one
 // appended, committed or not.
@@ -62,7 +62,7 @@ func (tx *Tx) AppendTransactional(p Producer, records ...Record) {
 			tx.err = errors.Join(tx.err, err)
 			return
 		}
-		tx.pending = append(tx.pending, Pending{p.ID, Entry{ViewKey: viewKey, Key: r.Key, Value: r.Value, Timestamp: tx.timestamp}})
+		tx.pending = append(tx.pending, PendingRecord{p.ID, Entry{ViewKey: viewKey, Key: r.Key, Value: r.Value, Timestamp: tx.timestamp}})
 	}
 }
 
@@ -71,27 +71,29 @@ func (tx *Tx) add(p Producer, records []Record) {
 		return
 	}
 	if len(tx.records) > 0 && tx.producer != p {
-		tx.err = errors.Join(tx.err, errMixed)
+		tx.err = errors.Join(tx.err, errMixedProducers)
 	}
 	tx.producer = p
 	tx.records = append(tx.records, records...)
 	for _, r := range records {
-		tx.bytes += len(r.Key) + len(r.Value) + recordBytesMax
+		tx.bytes += len(r.Key) + len(r.Value) + recordOverheadMax
 	}
 }
 
-// Then calls fn on the shard's goroutine once everything that this event and
+// AfterCommit calls fn on the shard's goroutine once everything that this event and
 // those before it appended is committed and in the view, or at once with the
 // reason why that cannot be: ErrNotCoordinator, ErrClosed, ErrTooLarge or the
 // error of the append. With ErrTooLarge or an error of the append nothing of the
 // event was appended, the reader shows the state before it, and the caller must
 // undo the event's changes to its machine. Calls with nil run in the order in
 // which they were asked for, and so do those with an error.
-func (tx *Tx) Then(fn func(err error)) { tx.thens = append(tx.thens, fn) }
+func (tx *Tx) AfterCommit(fn func(err error)) { tx.callbacks = append(tx.callbacks, fn) }
 
-// Next queues another event, ahead of those that Do queues from now on. It
+// QueueEvent queues another event, ahead of those that Do queues from now on. It
 // succeeds or fails by itself, but normally shares this event's batch.
-func (tx *Tx) Next(fn func(now time.Time, m Machine, tx *Tx)) { tx.s.todo = append(tx.s.todo, fn) }
+func (tx *Tx) QueueEvent(fn func(now time.Time, m Machine, tx *Tx)) {
+	tx.s.todo = append(tx.s.todo, fn)
+}
 
 // Reserve makes the event fail with ErrTooLarge unless its records could grow by
 // so many bytes.
@@ -100,20 +102,20 @@ func (tx *Tx) Reserve(bytes int) { tx.bytes += bytes }
 // reset clears the Tx for the next event.
 func (tx *Tx) reset(timestamp int64) {
 	clear(tx.records)
-	clear(tx.thens)
-	*tx = Tx{s: tx.s, timestamp: timestamp, producer: noProducer, records: tx.records[:0], thens: tx.thens[:0]}
+	clear(tx.callbacks)
+	*tx = Tx{s: tx.s, timestamp: timestamp, producer: noProducer, records: tx.records[:0], callbacks: tx.callbacks[:0]}
 }
 
-// group collects the next batch from the events since the last append.
-type group struct {
-	codec    recordbatch.Codec
-	producer Producer
-	builder  recordbatch.Builder
-	bytes    int // upper bound on the batch's size
-	thens    []func(error)
+// batchCollector collects the next batch from the events since the last append.
+type batchCollector struct {
+	codec     recordbatch.Codec
+	producer  Producer
+	builder   recordbatch.Builder
+	bytes     int // upper bound on the batch's size
+	callbacks []func(error)
 }
 
-func (g *group) add(tx *Tx) {
+func (g *batchCollector) add(tx *Tx) {
 	if g.builder.Count() == 0 && len(tx.records) > 0 {
 		g.producer, g.bytes = tx.producer, recordbatch.HeaderBytes
 		options := recordbatch.Options{Codec: g.codec}
@@ -127,15 +129,15 @@ func (g *group) add(tx *Tx) {
 		g.builder.Add(tx.timestamp, r.Key, r.Value)
 	}
 	g.bytes += tx.bytes
-	g.thens = append(g.thens, tx.thens...)
+	g.callbacks = append(g.callbacks, tx.callbacks...)
 }
 
 // reset starts the next batch. The caller takes over the previous batch's
 // callbacks.
-func (g *group) reset() {
+func (g *batchCollector) reset() {
 	if g.builder.UncompressedBytes() > keptBytesMax {
 		g.builder = recordbatch.Builder{}
 	}
 	g.builder.Reset(recordbatch.Options{})
-	g.producer, g.bytes, g.thens = noProducer, recordbatch.HeaderBytes, nil
+	g.producer, g.bytes, g.callbacks = noProducer, recordbatch.HeaderBytes, nil
 }

@@ -25,14 +25,14 @@ type position struct {
 	begun cluster.Offset
 }
 
-// history changes whenever a log loses records, which may outdate its view.
-type history struct {
+// logRemovals changes whenever a log loses records, which may outdate its view.
+type logRemovals struct {
 	cuts              int64
 	start, tombstones cluster.Offset
 }
 
-func historyOf(st partition.LogState) history {
-	return history{st.Cuts, st.LogStartOffset, st.CompactedTombstonesBelow}
+func removalsOf(st partition.LogState) logRemovals {
+	return logRemovals{st.Cuts, st.LogStartOffset, st.CompactedTombstonesBelow}
 }
 
 // view is the write side of one partition's view. One goroutine uses it at a time
@@ -44,11 +44,11 @@ type view struct {
 	schema Schema
 
 	position
-	known bool // false until the view has been initialised
+	hasPosition bool // false until the view has been initialised
 	// rebuiltFor is set once the view has been rebuilt since it was opened. A second mismatch
 	// with the same logRemovals is an error (errRebuiltViewMismatch).
-	rebuiltFor *history
-	pending    pending
+	rebuiltFor *logRemovals
+	pending    pendingTxns
 
 	decoder     recordbatch.Decoder
 	buf         []byte // reused buffer for log reads
@@ -60,60 +60,60 @@ type view struct {
 
 	// Within the current step: the key set that changed last, its mark, and the sets that
 	// deletions may have emptied.
-	noted  []byte
-	note   string
-	doubts map[string]bool
+	lastSet    []byte
+	lastMark   string
+	maybeEmpty map[string]bool
 }
 
 // openView loads a view's in-memory state from the database.
 func openView(views *Views, tp cluster.TopicPartition, schema Schema, applied *atomic.Int64) (*view, error) {
-	db, err := views.live()
+	db, err := views.currentDB()
 	if err != nil {
 		return nil, err
 	}
 	v := &view{
-		views: views, db: db, tp: tp, schema: schema, doubts: map[string]bool{}, applied: applied, positionKey: store.ViewPositionKey(tp),
+		views: views, db: db, tp: tp, schema: schema, maybeEmpty: map[string]bool{}, applied: applied, positionKey: store.ViewPositionKey(tp),
 	}
 	value, ok, err := db.Get(v.positionKey)
 	if err != nil {
-		return nil, v.trouble(err)
+		return nil, v.wrapDBError(err)
 	}
 	if ok {
-		v.position, v.known = parsePosition(value)
+		v.position, v.hasPosition = parsePosition(value)
 	}
 	if err := v.loadPending(); err != nil {
 		return nil, err
 	}
-	v.publish()
+	v.publishPosition()
 	return v, nil
 }
 
-// trouble adds context to a database error, and schedules the database's replacement if it is damaged.
-func (v *view) trouble(err error) error {
+// wrapDBError adds context to a database error, and schedules the database's replacement if it is damaged.
+func (v *view) wrapDBError(err error) error {
 	if err == nil {
 		return nil
 	}
-	v.views.damaged(v.db, err)
+	v.views.reportIfDamaged(v.db, err)
 	return fmt.Errorf("view of %s: %w", v.tp, err)
 }
 
-// publish makes the view's position visible to other goroutines.
-func (v *view) publish() {
-	if v.known {
+// publishPosition makes the view's position visible to other goroutines.
+func (v *view) publishPosition() {
+	if v.hasPosition {
 		v.applied.Store(int64(v.next))
 	}
 }
 
-// disagrees returns why the view does not match the log (C1), or "" if it does.
-func (v *view) disagrees(st partition.LogState, p Partition) string {
+// mismatchReason returns why the view does not match the log (C1), or "" if it does.
+func (v *view) mismatchReason(st partition.LogState, p Partition) string {
 	switch {
-	case !v.known:
+	case !v.hasPosition:
 		return "there is none"
 	case v.next > st.LogEndOffset:
 		return fmt.Sprintf("the log ends at %d, before it", st.LogEndOffset)
 	case v.next < st.LogStartOffset:
 		return fmt.Sprintf("the log starts at %d, after it", st.LogStartOffset)
-	case v.missed(st):
+	case v.missedTombstones(st):
 		return fmt.Sprintf("compaction may have removed deletions below %d", st.CompactedTombstonesBelow)
 	}
 	// Only a freshly reset view has an epoch that no record has.
@@ -123,16 +123,16 @@ func (v *view) disagrees(st partition.LogState, p Partition) string {
 	return ""
 }
 
-// missed says that compaction may have removed deletions that the view has not
+// missedTombstones says that compaction may have removed deletions that the view has not
 // seen.
-func (v *view) missed(st partition.LogState) bool {
+func (v *view) missedTombstones(st partition.LogState) bool {
 	return st.CompactedTombstonesBelow > max(v.next, v.begun)
 }
 
 // restart empties the view: it begins again where the log begins.
 func (v *view) restart(st partition.LogState) error {
 	b := v.db.NewBatch()
-	for _, r := range store.View(v.tp) {
+	for _, r := range store.ViewRanges(v.tp) {
 		b.DeleteRange(r)
 	}
 	begin := position{next: st.LogStartOffset, epoch: cluster.NoLeaderEpoch, begun: st.CompactedTombstonesBelow}
@@ -141,8 +141,8 @@ func (v *view) restart(st partition.LogState) error {
 	if err := v.commit(b.WriteBatch); err != nil {
 		return err
 	}
-	v.position, v.known = begin, true
-	v.publish()
+	v.position, v.hasPosition = begin, true
+	v.publishPosition()
 	return nil
 }
 
@@ -168,7 +168,7 @@ func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 // apply moves the view past whole batches (C1, C2). After an error the view matches its
 // stored position, and must be reopened.
 func (v *view) apply(batches []byte) error {
-	if v.reads(batches) {
+	if v.readsOwnWrites(batches) {
 		b := v.db.NewBatch()
 		defer func() { _ = b.Close() }()
 		return v.applyTo(b.WriteBatch, b, batches)
@@ -178,9 +178,9 @@ func (v *view) apply(batches []byte) error {
 	return v.applyTo(b, nil, batches)
 }
 
-// reads reports whether applying the batches must read its own uncommitted
+// readsOwnWrites reports whether applying the batches must read its own uncommitted
 // changes. Markers require that.
-func (v *view) reads(batches []byte) bool {
+func (v *view) readsOwnWrites(batches []byte) bool {
 	for rest := batches; len(rest) > 0; {
 		batch, more, err := recordbatch.First(rest)
 		if err != nil || batch.IsControl() {
@@ -208,7 +208,7 @@ func (v *view) applyTo(b *store.WriteBatch, seen *store.Batch, batches []byte) e
 			continue
 		}
 		if batch.IsControl() {
-			if err := v.decide(seen, batch); err != nil {
+			if err := v.applyMarker(seen, batch); err != nil {
 				return err
 			}
 		} else if err := v.put(b, batch, at.next); err != nil {
@@ -230,8 +230,8 @@ func (v *view) writeAt(b *store.WriteBatch, at position) error {
 		return err
 	}
 	v.position = at
-	v.publish()
-	return v.tidy()
+	v.publishPosition()
+	return v.dropEmptySets()
 }
 
 // put writes a batch's records from an offset on to the view. Transactional records are
@@ -250,7 +250,7 @@ func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Of
 		}
 		if !open {
 			v.set(b, v.viewKey, r)
-		} else if err := v.hold(b, batch.ProducerID(), v.viewKey, r); err != nil {
+		} else if err := v.addPending(b, batch.ProducerID(), v.viewKey, r); err != nil {
 			return err
 		}
 	}
@@ -260,12 +260,12 @@ func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Of
 // set makes a record the latest under its view key.
 func (v *view) set(b *store.WriteBatch, viewKey []byte, r recordbatch.Record) {
 	if n := v.schema.SetBytes(viewKey); n > 0 {
-		v.noteSet(b, viewKey[:n], r.Value != nil)
+		v.markSet(b, viewKey[:n], r.Value != nil)
 	}
 	v.key = store.AppendViewEntryKey(v.key[:0], v.tp, viewKey)
 	if r.Value == nil {
 		b.Delete(v.key)
-		v.supersede(b, viewKey, r.Offset)
+		v.dropSuperseded(b, viewKey, r.Offset)
 		return
 	}
 	v.value = appendRecord(v.value[:0], nil, r)
@@ -342,15 +342,15 @@ func parseRecord(value []byte, pending bool) (Entry, error) {
 	return e, nil
 }
 
-func parsePending(e store.Entry) (Pending, error) {
+func parsePending(e store.Entry) (PendingRecord, error) {
 	producer, offset, ok := store.ViewPendingRecord(e.Key)
 	if !ok {
-		return Pending{}, corrupt(e.Key, errBadView)
+		return PendingRecord{}, corruptEntryError(e.Key, errBadView)
 	}
 	// Copy the value, because the entry outlives this iteration of the scan.
 	entry, err := parseRecord(append([]byte(nil), e.Value...), true)
 	if err != nil || entry.Offset != offset {
-		return Pending{}, corrupt(e.Key, errBadView)
+		return PendingRecord{}, corruptEntryError(e.Key, errBadView)
 	}
-	return Pending{ProducerID: producer, Entry: entry}, nil
+	return PendingRecord{ProducerID: producer, Entry: entry}, nil
 }

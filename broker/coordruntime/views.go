@@ -36,8 +36,8 @@ type Views struct {
 	db    atomic.Pointer[store.DB] // nil: closed, or being replaced
 	dirty atomic.Bool              // something was committed since the last sync
 	// suspect is the damaged database that replaceDamaged will replace, or nil.
-	suspect atomic.Pointer[suspect]
-	ill     chan struct{} // capacity 1; signals that suspect is set
+	suspect     atomic.Pointer[damagedDB]
+	damageFound chan struct{} // capacity 1; signals that suspect is set
 
 	mu     disk.Mutex // held over opening and replacing the database
 	closed bool
@@ -49,11 +49,11 @@ func OpenViews(cfg ViewsConfig) (*Views, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	v := &Views{cfg: cfg, ill: make(chan struct{}, 1)}
+	v := &Views{cfg: cfg, damageFound: make(chan struct{}, 1)}
 	db, err := v.open()
-	if err != nil && !disk.NoSpace(err) && !disk.NoDescriptor(err) {
+	if err != nil && !disk.IsNoSpace(err) && !disk.IsOutOfDescriptors(err) {
 		v.cfg.Logger.Warn("coordinators' views cannot be opened: they are built again from the logs", "dir", cfg.Dir, "err", err)
-		db, err = v.begin()
+		db, err = v.createEmpty()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("coordinators' views: %w", err)
@@ -71,7 +71,7 @@ func (v *Views) open() (*store.DB, error) {
 		Damaged: func(err error) {
 			early.Store(&err)
 			if db := made.Load(); db != nil {
-				v.damaged(db, err)
+				v.reportIfDamaged(db, err)
 			}
 		},
 	})
@@ -80,21 +80,21 @@ func (v *Views) open() (*store.DB, error) {
 	}
 	made.Store(db)
 	if err := early.Load(); err != nil {
-		v.damaged(db, *err)
+		v.reportIfDamaged(db, *err)
 	}
 	return db, nil
 }
 
-// begin replaces any existing database with an empty one.
-func (v *Views) begin() (*store.DB, error) {
+// createEmpty replaces any existing database with an empty one.
+func (v *Views) createEmpty() (*store.DB, error) {
 	if err := v.cfg.FS.RemoveAll(v.cfg.Dir); err != nil {
 		return nil, err
 	}
 	return v.open()
 }
 
-// live returns the database, or ErrClosed where there is none now.
-func (v *Views) live() (*store.DB, error) {
+// currentDB returns the database, or ErrClosed where there is none now.
+func (v *Views) currentDB() (*store.DB, error) {
 	db := v.db.Load()
 	if db == nil {
 		return nil, store.ErrClosed
@@ -102,25 +102,25 @@ func (v *Views) live() (*store.DB, error) {
 	return db, nil
 }
 
-// damaged schedules a database's replacement if err shows that it is damaged. It may be
+// reportIfDamaged schedules a database's replacement if err shows that it is damaged. It may be
 // called while the database is read.
-func (v *Views) damaged(bad *store.DB, err error) {
+func (v *Views) reportIfDamaged(bad *store.DB, err error) {
 	var corrupt *store.CorruptError
-	if !errors.As(err, &corrupt) || !v.suspect.CompareAndSwap(nil, &suspect{db: bad, err: err}) {
+	if !errors.As(err, &corrupt) || !v.suspect.CompareAndSwap(nil, &damagedDB{db: bad, err: err}) {
 		return
 	}
-	chans.Signal(v.ill)
+	chans.Signal(v.damageFound)
 }
 
-// suspect is a database that cannot be trusted, and why.
-type suspect struct {
+// damagedDB is a database that cannot be trusted, and why.
+type damagedDB struct {
 	db  *store.DB
 	err error
 }
 
-// heal replaces a damaged database with an empty one. It waits for current
+// replaceDamaged replaces a damaged database with an empty one. It waits for current
 // readers. Later users of the old database get store.ErrClosed and retry.
-func (v *Views) heal() {
+func (v *Views) replaceDamaged() {
 	if v.suspect.Load() == nil {
 		return
 	}
@@ -141,7 +141,7 @@ func (v *Views) heal() {
 	default:
 		return // the database has already been replaced
 	}
-	db, err := v.begin()
+	db, err := v.createEmpty()
 	if err != nil {
 		v.cfg.Logger.Error("coordinators' views cannot be begun again yet: nothing is coordinated here", "dir", v.cfg.Dir, "err", err)
 		v.suspect.Store(s)
@@ -155,7 +155,7 @@ func (v *Views) Sync() error {
 	if !v.dirty.Swap(false) {
 		return nil
 	}
-	db, err := v.live()
+	db, err := v.currentDB()
 	if err == nil {
 		err = db.SyncCommitted()
 	}
@@ -171,14 +171,14 @@ func (v *Views) Sync() error {
 // Retain drops the views of the partitions for which keep is false. Call it while no
 // runtime uses the views.
 func (v *Views) Retain(keep func(cluster.TopicPartition) bool) error {
-	db, err := v.live()
+	db, err := v.currentDB()
 	if err != nil {
 		return err
 	}
 	var gone []cluster.TopicPartition
 	for e, err := range db.Scan(store.ViewPositions()) {
 		if err != nil {
-			v.damaged(db, err)
+			v.reportIfDamaged(db, err)
 			return fmt.Errorf("coordinators' views: %w", err)
 		}
 		if tp, ok := store.ViewPositionPartition(e.Key); ok && !keep(tp) {
@@ -195,12 +195,12 @@ func (v *Views) Retain(keep func(cluster.TopicPartition) bool) error {
 
 // drop removes everything of a partition's view.
 func (v *Views) drop(tp cluster.TopicPartition) error {
-	db, err := v.live()
+	db, err := v.currentDB()
 	if err != nil {
 		return err
 	}
 	b := db.NewBatch()
-	for _, r := range store.View(tp) {
+	for _, r := range store.ViewRanges(tp) {
 		b.DeleteRange(r)
 	}
 	return v.commit(b.WriteBatch)
@@ -215,7 +215,7 @@ func (v *Views) commit(b *store.WriteBatch) error {
 
 // Stats returns the database's statistics, or zero after Close.
 func (v *Views) Stats() store.Stats {
-	db, err := v.live()
+	db, err := v.currentDB()
 	if err != nil {
 		return store.Stats{}
 	}

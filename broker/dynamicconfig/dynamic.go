@@ -41,7 +41,7 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-type follower struct {
+type overrideApplier struct {
 	Config
 	atStart config.Layers
 	started bool
@@ -50,9 +50,9 @@ type follower struct {
 
 // Follow applies the stored broker overrides, and then their changes until stop is called.
 func Follow(ctx context.Context, cfg Config) (stop func()) {
-	d := &follower{Config: cfg, warned: map[config.Warning]bool{}}
+	d := &overrideApplier{Config: cfg, warned: map[config.Warning]bool{}}
 	d.atStart = d.layers()
-	d.Broker.SizePools(d.atStart)
+	d.Broker.SetPoolSizes(d.atStart)
 	d.apply(ctx)
 	d.started = true
 
@@ -82,24 +82,24 @@ func Follow(ctx context.Context, cfg Config) (stop func()) {
 	}
 }
 
-func (d *follower) layers() config.Layers {
+func (d *overrideApplier) layers() config.Layers {
 	img, b := d.Watch.Image(), d.Broker
 	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: b.Static}
 }
 
-func (d *follower) apply(ctx context.Context) {
+func (d *overrideApplier) apply(ctx context.Context) {
 	layers, listeners := d.layers(), d.Broker.Listeners
 	rates := config.EffectiveTierRates(layers)
 	d.setRate(d.Fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
 	d.setRate(d.Copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)
 	limits := config.EffectiveConnections(layers, listeners)
-	limits.Overrides = d.resolve(ctx, limits.Overrides)
+	limits.Overrides = d.resolveHosts(ctx, limits.Overrides)
 	d.SetConnections(limits)
 
 	if len(d.warned) > warnedMax {
 		clear(d.warned)
 	}
-	layers.Broker = d.Stores.inactive(layers.Broker, d.started)
+	layers.Broker = d.Stores.unappliedOverrides(layers.Broker, d.started)
 	for _, w := range config.DynamicWarnings(layers, listeners) {
 		d.warnOnce(w)
 	}
@@ -110,16 +110,16 @@ func (d *follower) apply(ctx context.Context) {
 	}
 }
 
-func (d *follower) setRate(limiter *ratelimit.Limiter, key string, rate int64) {
+func (d *overrideApplier) setRate(limiter *ratelimit.Limiter, key string, rate int64) {
 	if before, _ := limiter.State(); cmp.Or(before, math.MaxInt64) != float64(rate) {
 		d.Logger.Info("the tier's rate limit is set", key, rate)
 	}
 	limiter.SetRate(float64(rate))
 }
 
-// resolve turns limits by host into limits by IP address. An entry for an address
+// resolveHosts turns limits by host into limits by IP address. An entry for an address
 // wins over an entry for a name that resolves to it.
-func (d *follower) resolve(ctx context.Context, byHost map[string]int) map[string]int {
+func (d *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]int) map[string]int {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	byIP := map[string]int{}
@@ -144,7 +144,7 @@ func (d *follower) resolve(ctx context.Context, byHost map[string]int) map[strin
 	return byIP
 }
 
-func (d *follower) warnOnce(w config.Warning) {
+func (d *overrideApplier) warnOnce(w config.Warning) {
 	if !d.warned[w] {
 		d.warned[w] = true
 		d.Warn(w)

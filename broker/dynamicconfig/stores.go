@@ -48,7 +48,7 @@ func OpenStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*Stores, erro
 		err = errors.New("it is damaged")
 	}
 	for _, listener := range s.listeners(slices.Collect(maps.Keys(s.active))) {
-		err = errors.Join(err, s.with(listener, s.active, keys.Use))
+		err = errors.Join(err, s.withListenerSettings(listener, s.active, keys.Override))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s holds key or trust stores that were set at run time; delete it to return to the server configuration: %w", s.file(), err)
@@ -81,7 +81,7 @@ func (s *Stores) change(c request.AlterConfig, apply bool) error {
 		maps.Copy(next, s.active)
 	}
 	for _, op := range c.Ops {
-		if _, ok := s.broker.StoreListener(op.Key); ok {
+		if _, ok := s.broker.ListenerOfKeyStoreKey(op.Key); ok {
 			touched = append(touched, op.Key)
 			delete(next, op.Key)
 			if op.Op == request.ConfigSet {
@@ -91,7 +91,7 @@ func (s *Stores) change(c request.AlterConfig, apply bool) error {
 	}
 	listeners := s.listeners(touched)
 	for _, listener := range listeners {
-		if err := s.with(listener, next, s.keys.Check); err != nil {
+		if err := s.withListenerSettings(listener, next, s.keys.CheckOverride); err != nil {
 			return err
 		}
 	}
@@ -105,13 +105,13 @@ func (s *Stores) change(c request.AlterConfig, apply bool) error {
 	}
 	s.active = next
 	for _, listener := range listeners {
-		err = errors.Join(err, s.with(listener, next, s.keys.Use))
+		err = errors.Join(err, s.withListenerSettings(listener, next, s.keys.Override))
 	}
 	return err
 }
 
-// with calls f with a listener's settings under the overrides.
-func (s *Stores) with(listener string, overrides map[string]string, f func(string, keystore.Settings) error) error {
+// withListenerSettings calls f with a listener's settings under the overrides.
+func (s *Stores) withListenerSettings(listener string, overrides map[string]string, f func(string, keystore.Settings) error) error {
 	settings, err := s.broker.OverriddenTLS(listener, overrides)
 	if err != nil {
 		return err
@@ -122,16 +122,16 @@ func (s *Stores) with(listener string, overrides map[string]string, f func(strin
 // listeners returns the TLS listeners that the key store settings apply to.
 func (s *Stores) listeners(keys []string) (names []string) {
 	for _, key := range keys {
-		if name, ok := s.broker.StoreListener(key); ok && !slices.Contains(names, name) {
+		if name, ok := s.broker.ListenerOfKeyStoreKey(key); ok && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// inactive returns the stored overrides without the stores that are in effect. A change
+// unappliedOverrides returns the stored overrides without the stores that are in effect. A change
 // is stored just before Apply, so with later it also leaves out keys that Apply takes.
-func (s *Stores) inactive(stored map[string]string, later bool) map[string]string {
+func (s *Stores) unappliedOverrides(stored map[string]string, later bool) map[string]string {
 	if s == nil {
 		return stored
 	}
@@ -140,7 +140,7 @@ func (s *Stores) inactive(stored map[string]string, later bool) map[string]strin
 	stored = maps.Clone(stored)
 	maps.DeleteFunc(stored, func(key, _ string) bool {
 		_, active := s.active[key]
-		_, store := s.broker.StoreListener(key)
+		_, store := s.broker.ListenerOfKeyStoreKey(key)
 		return store && (active || later)
 	})
 	return stored

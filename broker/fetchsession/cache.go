@@ -21,8 +21,8 @@ var (
 const (
 	// InitialEpoch and FinalEpoch mark a full fetch request. The first asks for a new session,
 	// the second for none.
-	Initial int32 = 0
-	Final   int32 = -1
+	InitialEpoch int32 = 0
+	FinalEpoch   int32 = -1
 	// NoSession is the session id of a fetch without a session.
 	NoSession int32 = 0
 	// PartitionsMax is the default bound on the partitions of all sessions.
@@ -49,11 +49,11 @@ type Cache struct {
 	used     list.List // holds *Session, least recently used first
 	parts    int
 	evicted  uint64
-	old      evictable // sessions that a larger one may evict
+	old      evictionHeap // sessions that a larger one may evict
 }
 
-// place is the cache's bookkeeping for one session. Cache.mu guards it.
-type place struct {
+// cacheEntry is the cache's bookkeeping for one session. Cache.mu guards it.
+type cacheEntry struct {
 	element  *list.Element // nil: not in the cache
 	created  time.Time
 	lastUsed time.Time
@@ -75,8 +75,8 @@ func New(cfg Config) *Cache {
 	return &Cache{cfg: cfg, sessions: map[int32]*Session{}}
 }
 
-// Head holds a request's session fields.
-type Head struct {
+// Header holds a request's session fields.
+type Header struct {
 	ID, Epoch int32
 	ByID      bool // the request names topics by id
 	// Principal is the caller. To other principals, its session does not exist.
@@ -84,42 +84,42 @@ type Head struct {
 }
 
 // IsFull reports whether the request is a full fetch, not an incremental one.
-func (h Head) IsFull() bool { return h.Epoch == Initial || h.Epoch == Final }
+func (h Header) IsFull() bool { return h.Epoch == InitialEpoch || h.Epoch == FinalEpoch }
 
 // Begin finds a request's session and updates its partitions. It returns false,
 // and closes the session, if the request is full or no partition is left.
-func (c *Cache) Begin(now time.Time, h Head, asks []Ask, forget []Key) (Turn, bool, error) {
+func (c *Cache) Begin(now time.Time, h Header, asks []PartitionRequest, forget []Key) (Handle, bool, error) {
 	if h.IsFull() {
 		if h.ID != NoSession {
-			c.end(h)
+			c.closeSession(h)
 		}
-		return Turn{}, false, nil
+		return Handle{}, false, nil
 	}
 	c.mu.Lock()
 	s := c.sessions[h.ID]
 	c.mu.Unlock()
 	if s == nil || s.principal != h.Principal {
-		return Turn{}, false, ErrUnknown
+		return Handle{}, false, ErrUnknown
 	}
 	t, size, err := s.begin(h, asks, forget)
 	if err != nil {
-		return Turn{}, false, err
+		return Handle{}, false, err
 	}
 	if size == 0 {
-		c.end(h)
-		return Turn{}, false, nil
+		c.closeSession(h)
+		return Handle{}, false, nil
 	}
 	return t, true, c.touch(s, now, size)
 }
 
-func (s *Session) begin(h Head, asks []Ask, forget []Key) (Turn, int, error) {
+func (s *Session) begin(h Header, asks []PartitionRequest, forget []Key) (Handle, int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.epoch != h.Epoch:
-		return Turn{}, 0, ErrEpoch
+		return Handle{}, 0, ErrEpoch
 	case s.byID != h.ByID:
-		return Turn{}, 0, ErrTopicIDs
+		return Handle{}, 0, ErrTopicIDs
 	}
 	for i := range asks {
 		s.add(asks[i])
@@ -130,15 +130,15 @@ func (s *Session) begin(h Head, asks []Ask, forget []Key) (Turn, int, error) {
 	if s.epoch++; s.epoch < 0 {
 		s.epoch = 1
 	}
-	return Turn{session: s, epoch: s.epoch}, len(s.parts), nil
+	return Handle{session: s, epoch: s.epoch}, len(s.parts), nil
 }
 
 // Create starts a session from an answered full request, if there is room, and
 // returns its id. fill adds each partition's request and response.
-func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, string, Answer))) int32 {
+func (c *Cache) Create(now time.Time, h Header, size int, fill func(add func(PartitionRequest, string, PartitionResult))) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.room(now, size) {
+	if !c.makeRoom(now, size) {
 		return NoSession
 	}
 	id := c.cfg.Random()
@@ -146,22 +146,22 @@ func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, 
 		id = c.cfg.Random()
 	}
 	s := newSession(id, h, size)
-	fill(func(a Ask, topic string, said Answer) {
+	fill(func(a PartitionRequest, topic string, said PartitionResult) {
 		p := s.add(a)
 		p.Topic = topic
-		if p.said = said.offsets(); said.Failed {
-			p.said = unseen
+		if p.sent = said.offsets(); said.Failed {
+			p.sent = unsentOffsets
 		}
 	})
-	s.place = place{created: now, index: -1}
+	s.cacheEntry = cacheEntry{created: now, index: -1}
 	s.element = c.used.PushBack(s)
 	c.sessions[id] = s
-	c.place(s, now, len(s.parts))
+	c.updateEntry(s, now, len(s.parts))
 	return id
 }
 
-// room evicts sessions as needed, and reports whether a new one fits.
-func (c *Cache) room(now time.Time, size int) bool {
+// makeRoom evicts sessions as needed, and reports whether a new one fits.
+func (c *Cache) makeRoom(now time.Time, size int) bool {
 	full := len(c.sessions) >= c.cfg.Slots
 	tooMany := c.parts+size > c.cfg.Partitions
 	if full || tooMany {
@@ -201,11 +201,11 @@ func (c *Cache) touch(s *Session, now time.Time, size int) error {
 		c.remove(s)
 		return ErrUnknown
 	}
-	c.place(s, now, size)
+	c.updateEntry(s, now, size)
 	return nil
 }
 
-func (c *Cache) place(s *Session, now time.Time, size int) {
+func (c *Cache) updateEntry(s *Session, now time.Time, size int) {
 	c.used.MoveToBack(s.element)
 	c.parts += size - s.size
 	resized := s.size != size
@@ -213,7 +213,7 @@ func (c *Cache) place(s *Session, now time.Time, size int) {
 	c.old.set(s, now.Sub(s.created) > idleMax, resized)
 }
 
-func (c *Cache) end(h Head) {
+func (c *Cache) closeSession(h Header) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.sessions[h.ID]; s != nil && s.principal == h.Principal {
@@ -242,12 +242,12 @@ func (c *Cache) Stats() Stats {
 	return Stats{Sessions: len(c.sessions), Partitions: c.parts, Evicted: c.evicted}
 }
 
-// evictable is a heap of sessions, the first to be evicted on top.
-type evictable struct {
+// evictionHeap is a heap of sessions, the first to be evicted on top.
+type evictionHeap struct {
 	sessions []*Session
 }
 
-func (e *evictable) set(s *Session, member, resized bool) {
+func (e *evictionHeap) set(s *Session, member, resized bool) {
 	switch at := s.index; {
 	case member && at < 0:
 		heap.Push(e, s)
@@ -258,31 +258,31 @@ func (e *evictable) set(s *Session, member, resized bool) {
 	}
 }
 
-func (e *evictable) drop(s *Session) {
+func (e *evictionHeap) drop(s *Session) {
 	if at := s.index; at >= 0 {
 		heap.Remove(e, at)
 	}
 }
 
-func (e *evictable) Len() int { return len(e.sessions) }
+func (e *evictionHeap) Len() int { return len(e.sessions) }
 
-func (e *evictable) Less(i, j int) bool {
+func (e *evictionHeap) Less(i, j int) bool {
 	a, b := e.sessions[i], e.sessions[j]
 	return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.id, b.id)) < 0
 }
 
-func (e *evictable) Swap(i, j int) {
+func (e *evictionHeap) Swap(i, j int) {
 	e.sessions[i], e.sessions[j] = e.sessions[j], e.sessions[i]
 	e.sessions[i].index, e.sessions[j].index = i, j
 }
 
-func (e *evictable) Push(x any) {
+func (e *evictionHeap) Push(x any) {
 	s := x.(*Session)
 	s.index = len(e.sessions)
 	e.sessions = append(e.sessions, s)
 }
 
-func (e *evictable) Pop() any {
+func (e *evictionHeap) Pop() any {
 	last := len(e.sessions) - 1
 	s := e.sessions[last]
 	e.sessions[last] = nil

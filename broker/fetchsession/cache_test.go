@@ -12,18 +12,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func asks(n int) []Ask {
-	out := make([]Ask, n)
+func asks(n int) []PartitionRequest {
+	out := make([]PartitionRequest, n)
 	for i := range out {
 		out[i].Key = Key{Name: "t", Partition: int32(i)}
 	}
 	return out
 }
 
-func create(c *Cache, now time.Time, h Head, n int) int32 {
-	return c.Create(now, h, n, func(add func(Ask, string, Answer)) {
+func create(c *Cache, now time.Time, h Header, n int) int32 {
+	return c.Create(now, h, n, func(add func(PartitionRequest, string, PartitionResult)) {
 		for _, a := range asks(n) {
-			add(a, "", Answer{})
+			add(a, "", PartitionResult{})
 		}
 	})
 }
@@ -31,25 +31,25 @@ func create(c *Cache, now time.Time, h Head, n int) int32 {
 // A request that comes twice is answered once (F1).
 func TestALaterRequestWins(t *testing.T) {
 	c := New(Config{Slots: 1})
-	id := create(c, time.Time{}, Head{}, 2)
-	first, ok, err := c.Begin(time.Time{}, Head{ID: id, Epoch: 1}, nil, nil)
+	id := create(c, time.Time{}, Header{}, 2)
+	first, ok, err := c.Begin(time.Time{}, Header{ID: id, Epoch: 1}, nil, nil)
 	require.True(t, ok)
 	require.NoError(t, err)
-	second, _, err := c.Begin(time.Time{}, Head{ID: id, Epoch: 2}, nil, nil)
+	second, _, err := c.Begin(time.Time{}, Header{ID: id, Epoch: 2}, nil, nil)
 	require.NoError(t, err)
-	require.ErrorIs(t, first.Answer(func(func(*Part, Answer) bool) { t.Error("called") }), ErrEpoch)
+	require.ErrorIs(t, first.RecordResults(func(func(*CachedPartition, PartitionResult) bool) { t.Error("called") }), ErrEpoch)
 	called := false
-	require.NoError(t, second.Answer(func(func(*Part, Answer) bool) { called = true }))
+	require.NoError(t, second.RecordResults(func(func(*CachedPartition, PartitionResult) bool) { called = true }))
 	require.True(t, called)
 }
 
 func TestEpochsBeginAgainAfterTheLast(t *testing.T) {
 	c := New(Config{Slots: 1})
-	id := create(c, time.Time{}, Head{}, 1)
+	id := create(c, time.Time{}, Header{}, 1)
 	c.sessions[id].epoch = 1<<31 - 1
-	_, _, err := c.Begin(time.Time{}, Head{ID: id, Epoch: 1<<31 - 1}, nil, nil)
+	_, _, err := c.Begin(time.Time{}, Header{ID: id, Epoch: 1<<31 - 1}, nil, nil)
 	require.NoError(t, err)
-	_, ok, err := c.Begin(time.Time{}, Head{ID: id, Epoch: 1}, nil, nil)
+	_, ok, err := c.Begin(time.Time{}, Header{ID: id, Epoch: 1}, nil, nil)
 	require.NoError(t, err)
 	require.True(t, ok)
 }
@@ -62,7 +62,7 @@ func TestTheIndexStaysTrue(t *testing.T) {
 		epochs := map[int32]int32{}
 		for range 400 {
 			now = now.Add(time.Duration(rng.IntN(20)) * time.Second)
-			h := Head{}
+			h := Header{}
 			if rng.IntN(3) == 0 {
 				if id := create(c, now, h, 1+rng.IntN(12)); id != NoSession {
 					epochs[id] = 1
@@ -71,7 +71,7 @@ func TestTheIndexStaysTrue(t *testing.T) {
 				for id, epoch := range epochs { // any
 					h.ID, h.Epoch = id, epoch
 					if rng.IntN(10) == 0 {
-						h.Epoch = Final
+						h.Epoch = FinalEpoch
 					}
 					var forget []Key
 					for _, a := range asks(rng.IntN(12)) {
@@ -123,21 +123,21 @@ func TestManyClientsAtOnce(t *testing.T) {
 	for range 8 {
 		wg.Go(func() {
 			for range 200 {
-				id := create(c, time.Now(), Head{}, 3)
+				id := create(c, time.Now(), Header{}, 3)
 				for epoch := int32(1); epoch < 5; epoch++ {
-					turn, ok, err := c.Begin(time.Now(), Head{ID: id, Epoch: epoch}, asks(4), nil)
+					turn, ok, err := c.Begin(time.Now(), Header{ID: id, Epoch: epoch}, asks(4), nil)
 					if err != nil || !ok {
 						break
 					}
-					var parts []*Part
-					turn.Parts(func(int) {}, func(p *Part) { parts = append(parts, p) })
-					_ = turn.Answer(func(say func(*Part, Answer) bool) {
+					var parts []*CachedPartition
+					turn.EachPartition(func(int) {}, func(p *CachedPartition) { parts = append(parts, p) })
+					_ = turn.RecordResults(func(record func(*CachedPartition, PartitionResult) bool) {
 						for _, p := range parts {
-							say(p, Answer{Data: true})
+							record(p, PartitionResult{Data: true})
 						}
 					})
 				}
-				_, _, _ = c.Begin(time.Now(), Head{ID: id, Epoch: Final}, nil, nil)
+				_, _, _ = c.Begin(time.Now(), Header{ID: id, Epoch: FinalEpoch}, nil, nil)
 			}
 		})
 	}
@@ -149,21 +149,21 @@ func TestManyClientsAtOnce(t *testing.T) {
 // An incremental request that changes nothing costs the session next to nothing.
 func TestAnIdleTurnDoesNotAllocate(t *testing.T) {
 	c := New(Config{Slots: 1})
-	id := create(c, time.Now(), Head{}, 100)
+	id := create(c, time.Now(), Header{}, 100)
 	epoch := int32(0)
-	var parts [100]*Part
+	var parts [100]*CachedPartition
 	n := 0
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		epoch++
-		turn, _, err := c.Begin(time.Now(), Head{ID: id, Epoch: epoch}, nil, nil)
+		turn, _, err := c.Begin(time.Now(), Header{ID: id, Epoch: epoch}, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		n = 0
-		turn.Parts(func(int) {}, func(p *Part) { parts[n] = p; n++ })
-		_ = turn.Answer(func(say func(*Part, Answer) bool) {
+		turn.EachPartition(func(int) {}, func(p *CachedPartition) { parts[n] = p; n++ })
+		_ = turn.RecordResults(func(record func(*CachedPartition, PartitionResult) bool) {
 			for _, p := range parts[:n] {
-				say(p, Answer{Data: true})
+				record(p, PartitionResult{Data: true})
 			}
 		})
 	}))

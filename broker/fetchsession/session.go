@@ -14,8 +14,8 @@ type Key struct {
 	Partition int32
 }
 
-// Ask holds a request's fields for one partition.
-type Ask struct {
+// PartitionRequest holds a request's fields for one partition.
+type PartitionRequest struct {
 	Key
 	Offset             cluster.Offset
 	MaxBytes           int32
@@ -23,8 +23,8 @@ type Ask struct {
 	LastFetchedEpoch   cluster.LeaderEpoch
 }
 
-// Answer holds a response's fields for one partition.
-type Answer struct {
+// PartitionResult holds a response's fields for one partition.
+type PartitionResult struct {
 	HighWatermark    cluster.Offset
 	LastStableOffset cluster.Offset
 	LogStartOffset   cluster.Offset
@@ -32,23 +32,23 @@ type Answer struct {
 	Data, Failed, Diverging bool
 }
 
-func (a Answer) offsets() offsets {
+func (a PartitionResult) offsets() offsets {
 	return offsets{a.HighWatermark, a.LastStableOffset, a.LogStartOffset}
 }
 
 type offsets struct{ highWatermark, lastStable, logStart cluster.Offset }
 
-// unseen marks a partition whose offsets the client has not received yet.
-var unseen = offsets{-1, -1, -1}
+// unsentOffsets marks a partition whose offsets the client has not received yet.
+var unsentOffsets = offsets{-1, -1, -1}
 
-// Part is one partition of a session.
-type Part struct {
-	Ask
+// CachedPartition is one partition of a session.
+type CachedPartition struct {
+	PartitionRequest
 	// Topic is the name that the key's topic id resolved to, or "" before that.
 	Topic string
 
-	said       offsets
-	prev, next *Part
+	sent       offsets
+	prev, next *CachedPartition
 }
 
 // Session is one client's fetch session. mu guards its content, except for fields
@@ -57,35 +57,35 @@ type Session struct {
 	id        int32
 	byID      bool
 	principal string
-	place
+	cacheEntry
 
 	mu    sync.Mutex
 	epoch int32 // the epoch that the next request must carry
-	parts map[Key]*Part
-	ring  Part // sentinel of the partition list: next is served first, prev last
+	parts map[Key]*CachedPartition
+	ring  CachedPartition // sentinel of the partition list: next is served first, prev last
 
-	saying func(*Part, Answer) bool // recordResult, bound once to save an allocation per response
+	recordResultFn func(*CachedPartition, PartitionResult) bool // recordResult, bound once to save an allocation per response
 }
 
-func newSession(id int32, h Head, size int) *Session {
-	s := &Session{id: id, byID: h.ByID, principal: h.Principal, epoch: 1, parts: make(map[Key]*Part, size)}
+func newSession(id int32, h Header, size int) *Session {
+	s := &Session{id: id, byID: h.ByID, principal: h.Principal, epoch: 1, parts: make(map[Key]*CachedPartition, size)}
 	s.ring.next, s.ring.prev = &s.ring, &s.ring
-	s.saying = s.say
+	s.recordResultFn = s.recordResult
 	return s
 }
 
-func (s *Session) add(a Ask) *Part {
+func (s *Session) add(a PartitionRequest) *CachedPartition {
 	if p, ok := s.parts[a.Key]; ok {
-		p.Ask = a
+		p.PartitionRequest = a
 		return p
 	}
-	p := &Part{Ask: a, said: unseen}
+	p := &CachedPartition{PartitionRequest: a, sent: unsentOffsets}
 	s.parts[a.Key] = p
 	s.link(p)
 	return p
 }
 
-func (s *Session) link(p *Part) {
+func (s *Session) link(p *CachedPartition) {
 	p.prev, p.next = s.ring.prev, &s.ring
 	p.prev.next, p.next.prev = p, p
 }
@@ -97,16 +97,16 @@ func (s *Session) forget(k Key) {
 	}
 }
 
-func (p *Part) unlink() { p.prev.next, p.next.prev = p.next, p.prev }
+func (p *CachedPartition) unlink() { p.prev.next, p.next.prev = p.next, p.prev }
 
-// say records a partition's result and reports whether the response must include
+// recordResult records a partition's result and reports whether the response must include
 // it.
-func (s *Session) say(p *Part, a Answer) bool {
+func (s *Session) recordResult(p *CachedPartition, a PartitionResult) bool {
 	now := a.offsets()
-	must := a.Data || a.Failed || a.Diverging || now != p.said
-	p.said = now
+	must := a.Data || a.Failed || a.Diverging || now != p.sent
+	p.sent = now
 	if a.Failed {
-		p.said = unseen
+		p.sent = unsentOffsets
 	}
 	if a.Data { // a partition with data moves to the end of the order (F3)
 		p.unlink()
@@ -115,18 +115,18 @@ func (s *Session) say(p *Part, a Answer) bool {
 	return must
 }
 
-// Turn is one fetch request's access to its session.
-type Turn struct {
+// Handle is one fetch request's access to its session.
+type Handle struct {
 	session *Session
 	epoch   int32 // the session's epoch after this request
 }
 
 // ID is the id of the session.
-func (t Turn) ID() int32 { return t.session.id }
+func (t Handle) ID() int32 { return t.session.id }
 
-// Parts calls fn with each partition, in the order in which they are to be served. fn may
+// EachPartition calls fn with each partition, in the order in which they are to be served. fn may
 // set Topic and must not block.
-func (t Turn) Parts(size func(int), fn func(*Part)) {
+func (t Handle) EachPartition(size func(int), fn func(*CachedPartition)) {
 	s := t.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,16 +136,16 @@ func (t Turn) Parts(size func(int), fn func(*Part)) {
 	}
 }
 
-// Answer calls fn, which calls record once per partition to learn whether the response
+// RecordResults calls fn, which calls record once per partition to learn whether the response
 // must include it. If a later request has overtaken this one, it returns ErrEpoch without
 // calling fn (F1).
-func (t Turn) Answer(fn func(say func(*Part, Answer) bool)) error {
+func (t Handle) RecordResults(fn func(record func(*CachedPartition, PartitionResult) bool)) error {
 	s := t.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.epoch != t.epoch {
 		return ErrEpoch
 	}
-	fn(s.saying)
+	fn(s.recordResultFn)
 	return nil
 }

@@ -29,12 +29,12 @@ type script struct {
 	cache *Cache
 	ids   int32
 	hits  int
-	found map[string]Answer
+	found map[string]PartitionResult
 }
 
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s := &script{t: t, now: time.Unix(1000, 0), found: map[string]Answer{}}
+		s := &script{t: t, now: time.Unix(1000, 0), found: map[string]PartitionResult{}}
 		datadriven.RunTest(t, path, s.run)
 	})
 }
@@ -63,10 +63,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 func (s *script) fetch(d *datadriven.TestData) string {
-	h := Head{ByID: d.HasArg("ids")}
+	h := Header{ByID: d.HasArg("ids")}
 	d.ScanArgs(s.t, "id", &h.ID)
 	d.ScanArgs(s.t, "epoch", &h.Epoch)
-	var asks []Ask
+	var asks []PartitionRequest
 	var forget []Key
 	for line := range strings.Lines(d.Input) {
 		name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -78,7 +78,7 @@ func (s *script) fetch(d *datadriven.TestData) string {
 		}
 		s.found[name] = found(s.t, s.found[name], rest)
 		if asked || h.IsFull() {
-			asks = append(asks, Ask{Key: key, Offset: 7})
+			asks = append(asks, PartitionRequest{Key: key, Offset: 7})
 		}
 	}
 	turn, ok, err := s.cache.Begin(s.now, h, asks, forget)
@@ -87,10 +87,10 @@ func (s *script) fetch(d *datadriven.TestData) string {
 		return err.Error()
 	case ok:
 		return s.incremental(turn)
-	case h.Epoch != Initial:
+	case h.Epoch != InitialEpoch:
 		return "no session"
 	}
-	id := s.cache.Create(s.now, h, len(asks), func(add func(Ask, string, Answer)) {
+	id := s.cache.Create(s.now, h, len(asks), func(add func(PartitionRequest, string, PartitionResult)) {
 		for _, a := range asks {
 			add(a, "", s.found[nameOf(a.Key)])
 		}
@@ -99,13 +99,13 @@ func (s *script) fetch(d *datadriven.TestData) string {
 	return fmt.Sprintf("session %d", id)
 }
 
-func (s *script) incremental(turn Turn) string {
+func (s *script) incremental(turn Handle) string {
 	out := fmt.Sprintf("session %d:", turn.ID())
-	var parts []*Part
-	turn.Parts(func(int) {}, func(p *Part) { parts = append(parts, p) })
-	err := turn.Answer(func(say func(*Part, Answer) bool) {
+	var parts []*CachedPartition
+	turn.EachPartition(func(int) {}, func(p *CachedPartition) { parts = append(parts, p) })
+	err := turn.RecordResults(func(record func(*CachedPartition, PartitionResult) bool) {
 		for _, p := range parts {
-			if say(p, s.found[nameOf(p.Key)]) {
+			if record(p, s.found[nameOf(p.Key)]) {
 				out += " " + nameOf(p.Key)
 			}
 		}
@@ -125,7 +125,7 @@ func (s *script) seen() {
 	}
 }
 
-func found(t *testing.T, a Answer, words string) Answer {
+func found(t *testing.T, a PartitionResult, words string) PartitionResult {
 	for word := range strings.FieldsSeq(words) {
 		name, value, _ := strings.Cut(word, "=")
 		var n cluster.Offset

@@ -25,7 +25,7 @@ const (
 // ConsumerHeartbeatRequest joins a KIP-848 group, stays in it, or leaves it. A
 // nil field has not changed since the member's last request.
 type ConsumerHeartbeatRequest struct {
-	Token    Token
+	Token    RequestToken
 	MemberID string
 	// InstanceID makes the member a static one; "" is a dynamic one.
 	InstanceID  string

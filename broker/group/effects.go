@@ -3,9 +3,9 @@ package group
 // Record is one record of __consumer_offsets; a nil Value is a tombstone.
 type Record struct{ Key, Value []byte }
 
-// Token identifies a waiting request. The caller chooses it, and it is unique
+// RequestToken identifies a waiting request. The caller chooses it, and it is unique
 // within a shard.
-type Token uint64
+type RequestToken uint64
 
 // Effects is the work that an event leaves to its caller. The caller appends
 // Records atomically and in order. It sends Replies only after these and all
@@ -22,7 +22,7 @@ type Effects struct {
 // set; neither means success without data. A reply to a JoinRequest has Join even with
 // Err, since ErrMemberIDRequired needs the member id.
 type Reply struct {
-	Token Token
+	Token RequestToken
 	Err   error
 
 	Join              *JoinResponse

@@ -12,8 +12,8 @@ type ListFilter struct {
 	Types  []Type
 }
 
-// Listed is a group as ListGroups shows it.
-type Listed struct {
+// Listing is a group as ListGroups shows it.
+type Listing struct {
 	GroupID string
 	// ProtocolType is "" for a group that only ever committed offsets.
 	ProtocolType string
@@ -22,7 +22,7 @@ type Listed struct {
 }
 
 // Selects reports whether the filter selects the group.
-func (f ListFilter) Selects(l Listed) bool {
+func (f ListFilter) Selects(l Listing) bool {
 	return (len(f.States) == 0 || slices.Contains(f.States, l.State)) &&
 		(len(f.Types) == 0 || slices.Contains(f.Types, l.Type))
 }

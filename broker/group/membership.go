@@ -34,7 +34,7 @@ func DistinctProtocols(list []Protocol) []Protocol {
 
 // JoinRequest joins or rejoins a classic group.
 type JoinRequest struct {
-	Token Token
+	Token RequestToken
 	// MemberID is "" if the client has none yet.
 	MemberID string
 	// InstanceID makes the member a static one (KIP-345); "" is a dynamic one.
@@ -90,7 +90,7 @@ type JoinMember struct {
 
 // SyncRequest asks for the member's assignment; the leader's request carries all assignments.
 type SyncRequest struct {
-	Token      Token
+	Token      RequestToken
 	MemberID   string
 	InstanceID string
 	Generation int32
@@ -117,7 +117,7 @@ type SyncResponse struct {
 // HeartbeatRequest keeps a classic member's session. It is answered with
 // ErrRebalanceInProgress where the member has to join again.
 type HeartbeatRequest struct {
-	Token      Token
+	Token      RequestToken
 	MemberID   string
 	InstanceID string
 	Generation int32
@@ -125,7 +125,7 @@ type HeartbeatRequest struct {
 
 // LeaveRequest removes members from a classic group.
 type LeaveRequest struct {
-	Token   Token
+	Token   RequestToken
 	Members []LeavingMember
 }
 

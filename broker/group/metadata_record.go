@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	newestGroupMetadata  = 4
-	writtenGroupMetadata = 3
+	groupMetadataVersionMax     = 4
+	groupMetadataVersionWritten = 3
 )
 
 // Metadata is the stored form of one generation of a classic group.
@@ -44,7 +44,7 @@ func MetadataKey(group string) RecordKey { return RecordKey{Type: GroupMetadataR
 // schema. Times are kept to the millisecond.
 func MetadataRecord(group string, m Metadata) Record {
 	v := kmsg.GroupMetadataValue{
-		Version:               writtenGroupMetadata,
+		Version:               groupMetadataVersionWritten,
 		ProtocolType:          m.ProtocolType,
 		Generation:            m.Generation,
 		Protocol:              orNil(m.Protocol),
@@ -76,7 +76,7 @@ func MetadataTombstone(group string) Record { return Record{Key: MetadataKey(gro
 // keeps no part of value. Errors: ErrUnknownRecord, ErrMalformedRecord.
 func ParseMetadata(value []byte) (Metadata, error) {
 	var v kmsg.GroupMetadataValue
-	if err := parseValue("group metadata", value, newestGroupMetadata, v.ReadFrom); err != nil {
+	if err := parseValue("group metadata", value, groupMetadataVersionMax, v.ReadFrom); err != nil {
 		return Metadata{}, err
 	}
 	m := Metadata{ProtocolType: v.ProtocolType, Generation: v.Generation, Protocol: orEmpty(v.Protocol), Leader: orEmpty(v.Leader)}

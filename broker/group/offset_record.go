@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	newestOffsetCommit   = 4
-	offsetCommitExpiring = 1 // the only version that carries ExpireTime
+	offsetCommitVersionMax        = 4
+	offsetCommitVersionWithExpiry = 1 // the only version that carries ExpireTime
 )
 
 // OffsetKey is the key of the record of a committed offset.
@@ -31,7 +31,7 @@ func offsetRecordBytes(group, topic, metadata string) int {
 // the millisecond.
 func appendOffsetRecord(buf []byte, group, topic string, partition int32, o CommittedOffset) (Record, []byte) {
 	v := kmsg.OffsetCommitValue{
-		Version:         newestOffsetCommit,
+		Version:         offsetCommitVersionMax,
 		Offset:          int64(o.Offset),
 		LeaderEpoch:     int32(o.LeaderEpoch),
 		Metadata:        o.Metadata,
@@ -39,7 +39,7 @@ func appendOffsetRecord(buf []byte, group, topic string, partition int32, o Comm
 		TopicID:         o.TopicID,
 	}
 	if !o.ExpireTime.IsZero() {
-		v.Version, v.ExpireTimestamp = offsetCommitExpiring, o.ExpireTime.UnixMilli()
+		v.Version, v.ExpireTimestamp = offsetCommitVersionWithExpiry, o.ExpireTime.UnixMilli()
 	}
 	at := len(buf)
 	buf = OffsetKey(group, topic, partition).Append(buf)
@@ -57,7 +57,7 @@ func OffsetTombstone(group, topic string, partition int32) Record {
 // Errors: ErrUnknownRecord, ErrMalformedRecord.
 func ParseOffset(value []byte) (CommittedOffset, error) {
 	v := kmsg.OffsetCommitValue{LeaderEpoch: int32(cluster.NoLeaderEpoch), ExpireTimestamp: -1}
-	if err := parseValue("committed offset", value, newestOffsetCommit, v.ReadFrom); err != nil {
+	if err := parseValue("committed offset", value, offsetCommitVersionMax, v.ReadFrom); err != nil {
 		return CommittedOffset{}, err
 	}
 	o := CommittedOffset{
@@ -70,7 +70,7 @@ func ParseOffset(value []byte) (CommittedOffset, error) {
 	if v.LeaderEpoch >= 0 && v.Version >= 3 {
 		o.LeaderEpoch = cluster.LeaderEpoch(v.LeaderEpoch)
 	}
-	if v.ExpireTimestamp >= 0 && v.Version == offsetCommitExpiring {
+	if v.ExpireTimestamp >= 0 && v.Version == offsetCommitVersionWithExpiry {
 		o.ExpireTime = time.UnixMilli(v.ExpireTimestamp)
 	}
 	return o, nil

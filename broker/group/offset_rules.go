@@ -17,8 +17,8 @@ type OffsetConfig struct {
 	Retention time.Duration
 }
 
-// Rules decides when a group's offsets may be committed, deleted or expired. Each kind of group implements it.
-type Rules interface {
+// OffsetRules decides when a group's offsets may be committed, deleted or expired. Each kind of group implements it.
+type OffsetRules interface {
 	// CheckCommit reports whether the group accepts the commit now. Errors:
 	// ErrCoordinatorNotAvailable, ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
 	// ErrStaleMemberEpoch, ErrUnsupportedVersion, ErrRebalanceInProgress.
@@ -52,14 +52,14 @@ func (e Expiry) Expired(now time.Time, retention time.Duration, o CommittedOffse
 	return now.Sub(since) >= retention
 }
 
-// Of reports whether the offset belongs to the topic with this id. A missing id
+// MatchesTopic reports whether the offset belongs to the topic with this id. A missing id
 // on either side matches.
-func (o CommittedOffset) Of(topic cluster.TopicID) bool {
+func (o CommittedOffset) MatchesTopic(topic cluster.TopicID) bool {
 	return o.TopicID.IsZero() || topic.IsZero() || o.TopicID == topic
 }
 
 // CommitOffsets validates a commit, and returns the reply and the records of the accepted offsets.
-func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules, req CommitRequest) Effects {
+func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules OffsetRules, req CommitRequest) Effects {
 	if err := rules.CheckCommit(req); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}
 	}
@@ -75,7 +75,7 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules,
 	}
 	buf := make([]byte, 0, size)
 	for i, p := range req.Partitions {
-		if longer(p.Metadata, cfg.MetadataMax) || len(p.Metadata) > recordTextMax {
+		if exceedsUTF16Length(p.Metadata, cfg.MetadataMax) || len(p.Metadata) > recordTextMax {
 			response.Partitions[i] = ErrOffsetMetadataTooLarge
 			continue
 		}
@@ -93,8 +93,8 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules,
 // recordTextMax bounds a string in a record: its length has 16 bits there.
 const recordTextMax = 1<<15 - 1
 
-// longer reports whether s has more than limit UTF-16 code units.
-func longer(s string, limit int) bool {
+// exceedsUTF16Length reports whether s has more than limit UTF-16 code units.
+func exceedsUTF16Length(s string, limit int) bool {
 	if len(s) <= limit {
 		return false
 	}
@@ -108,7 +108,7 @@ func longer(s string, limit int) bool {
 // DeleteOffsets deletes the requested offsets, except in subscribed topics
 // (ErrSubscribedToTopic). A missing offset is no error. hasOffset reports whether a
 // partition has one, committed or in an open transaction.
-func DeleteOffsets(groupID string, rules Rules, req OffsetDeleteRequest, there func(PartitionName) (bool, error)) (Effects, error) {
+func DeleteOffsets(groupID string, rules OffsetRules, req OffsetDeleteRequest, hasOffset func(PartitionName) (bool, error)) (Effects, error) {
 	if err := rules.CheckOffsetDelete(); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}, nil
 	}
@@ -119,7 +119,7 @@ func DeleteOffsets(groupID string, rules Rules, req OffsetDeleteRequest, there f
 			response.Partitions[i] = ErrSubscribedToTopic
 			continue
 		}
-		ok, err := there(p)
+		ok, err := hasOffset(p)
 		if err != nil {
 			return Effects{}, err
 		}
@@ -140,7 +140,7 @@ type StoredOffset struct {
 }
 
 // OffsetExpired reports whether a group no longer needs one of its offsets.
-func OffsetExpired(now time.Time, cfg OffsetConfig, rules Rules, o StoredOffset) bool {
+func OffsetExpired(now time.Time, cfg OffsetConfig, rules OffsetRules, o StoredOffset) bool {
 	expiry, ok := rules.Expiry()
 	return ok && !o.Pending && expiry.Expired(now, cfg.Retention, o.CommittedOffset) && !rules.Subscribed(o.Topic)
 }

@@ -125,10 +125,10 @@ func TestExpiry(t *testing.T) {
 func TestOffsetsOfADeletedTopic(t *testing.T) {
 	old, gone := cluster.TopicID{1}, cluster.TopicID{2}
 	unsaid, before, of := CommittedOffset{}, CommittedOffset{TopicID: old}, CommittedOffset{TopicID: gone}
-	require.True(t, unsaid.Of(gone))
-	require.True(t, of.Of(gone))
-	require.False(t, before.Of(gone))
-	require.True(t, before.Of(cluster.TopicID{}), "who asks without an id")
+	require.True(t, unsaid.MatchesTopic(gone))
+	require.True(t, of.MatchesTopic(gone))
+	require.False(t, before.MatchesTopic(gone))
+	require.True(t, before.MatchesTopic(cluster.TopicID{}), "who asks without an id")
 }
 
 func TestMemberIDs(t *testing.T) {

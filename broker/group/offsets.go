@@ -25,7 +25,7 @@ type CommittedOffset struct {
 
 // CommitRequest commits offsets of a group of either type.
 type CommitRequest struct {
-	Token Token
+	Token RequestToken
 	// MemberID is "" and Generation negative for a non-member.
 	MemberID   string
 	InstanceID string
@@ -67,7 +67,7 @@ type CommitResponse struct{ Partitions []error }
 
 // OffsetDeleteRequest deletes offsets that a group has committed (KIP-496).
 type OffsetDeleteRequest struct {
-	Token      Token
+	Token      RequestToken
 	Partitions []PartitionName
 }
 

@@ -100,8 +100,8 @@ type StoredQueue struct {
 	Queue
 }
 
-// Cut returns the queue without the state of the offsets from end on.
-func (q Queue) Cut(end cluster.Offset) Queue {
+// Truncate returns the queue without the state of the offsets from end on.
+func (q Queue) Truncate(end cluster.Offset) Queue {
 	runs := q.Runs
 	q.Start, q.Runs = min(q.Start, end), nil
 	for _, r := range runs {
@@ -115,7 +115,7 @@ func (q Queue) Cut(end cluster.Offset) Queue {
 
 // Lag counts the unfinished offsets from Start, which must be set, up to end.
 func (q Queue) Lag(end cluster.Offset) int64 {
-	q = q.Cut(end)
+	q = q.Truncate(end)
 	lag := end - q.Start
 	for _, r := range q.Runs {
 		if r.State == RunDone {

@@ -40,7 +40,7 @@ func TestAQueueKeepsItsStoredForm(t *testing.T) {
 func TestLagLeavesOutWhatIsDone(t *testing.T) {
 	for end, lag := range map[cluster.Offset]int64{5: 0, 10: 0, 12: 2, 15: 2, 35: 13, 50: 22} {
 		require.Equal(t, lag, someQueue.Lag(end), "end %d", end)
-		require.NoError(t, someQueue.Cut(end).Check())
+		require.NoError(t, someQueue.Truncate(end).Check())
 	}
 }
 

@@ -64,16 +64,16 @@ var ErrUnknownRecord = errors.New("not a record that is understood here")
 // ErrMalformedRecord: the bytes do not match their type and version.
 var ErrMalformedRecord = errors.New("malformed group record")
 
-// fields describes the key fields that follow the group id.
-type fields uint8
+// keyLayout describes the key fields that follow the group id.
+type keyLayout uint8
 
 const (
-	groupOnly fields = iota
+	groupOnly keyLayout = iota
 	topicAndPartition
 	member
 )
 
-func (t RecordType) fields() (fields, bool) {
+func (t RecordType) keyLayout() (keyLayout, bool) {
 	switch t {
 	case LegacyOffsetCommitRecord, OffsetCommitRecord, QueueRecord:
 		return topicAndPartition, true
@@ -94,7 +94,7 @@ func (t RecordType) fields() (fields, bool) {
 func (k RecordKey) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(k.Type))
 	dst = appendString(dst, k.Group)
-	switch f, _ := k.Type.fields(); f {
+	switch f, _ := k.Type.keyLayout(); f {
 	case topicAndPartition:
 		dst = binary.BigEndian.AppendUint32(appendString(dst, k.Topic), uint32(k.Partition))
 	case member:
@@ -113,7 +113,7 @@ func ParseRecordKey(key []byte) (RecordKey, error) {
 		return RecordKey{}, fmt.Errorf("record key of %d bytes: %w", len(key), ErrMalformedRecord)
 	}
 	why := ErrMalformedRecord
-	if _, known := k.typ.fields(); !known {
+	if _, known := k.typ.keyLayout(); !known {
 		why = ErrUnknownRecord
 	}
 	return RecordKey{}, fmt.Errorf("record key of type %d: %w", k.typ, why)
@@ -140,7 +140,7 @@ type keyParts struct {
 func splitKey(key []byte) (keyParts, bool) {
 	r := keyReader{rest: key}
 	k := keyParts{typ: RecordType(r.int16())}
-	f, known := k.typ.fields()
+	f, known := k.typ.keyLayout()
 	if r.bad || !known {
 		return k, false
 	}
@@ -164,13 +164,13 @@ type keyReader struct {
 	bad  bool
 }
 
-var noBytes [4]byte
+var zeroBytes [4]byte
 
 // next consumes n bytes. If too few are left, it returns up to 4 zero bytes.
 func (r *keyReader) next(n int) []byte {
 	if r.bad || n < 0 || n > len(r.rest) {
 		r.bad = true
-		return noBytes[:max(0, min(n, len(noBytes)))]
+		return zeroBytes[:max(0, min(n, len(zeroBytes)))]
 	}
 	b := r.rest[:n]
 	r.rest = r.rest[n:]

@@ -86,24 +86,24 @@ func ViewPrefixBytes(viewKey []byte) int {
 	}
 }
 
-type text interface{ string | []byte }
+type stringOrBytes interface{ string | []byte }
 
-func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition int32, memberID T) []byte {
-	switch f, _ := typ.fields(); {
+func appendViewKey[T stringOrBytes](dst []byte, typ RecordType, group, topic T, partition int32, memberID T) []byte {
+	switch f, _ := typ.keyLayout(); {
 	case f == topicAndPartition:
-		dst = appendEscaped(appendPrefix(dst, typ.view(), group), topic)
+		dst = appendEscaped(appendPrefix(dst, typ.viewKind(), group), topic)
 		return binary.BigEndian.AppendUint32(dst, uint32(partition))
 	case typ == GroupMetadataRecord:
-		return appendPrefix(dst, typ.view(), group)
+		return appendPrefix(dst, typ.viewKind(), group)
 	case f == member:
-		return appendEscaped(append(appendPrefix(dst, typ.view(), group), byte(typ)), memberID)
+		return appendEscaped(append(appendPrefix(dst, typ.viewKind(), group), byte(typ)), memberID)
 	default:
-		return append(appendPrefix(dst, typ.view(), group), byte(typ))
+		return append(appendPrefix(dst, typ.viewKind(), group), byte(typ))
 	}
 }
 
-// view returns the ViewKind under which records of a known type are stored.
-func (t RecordType) view() ViewKind {
+// viewKind returns the ViewKind under which records of a known type are stored.
+func (t RecordType) viewKind() ViewKind {
 	switch {
 	case t <= OffsetCommitRecord:
 		return OffsetKind
@@ -124,11 +124,11 @@ func ViewPrefix(kind ViewKind, group string) []byte {
 	return appendPrefix(make([]byte, 0, len(group)+3), kind, group)
 }
 
-func appendPrefix[T text](dst []byte, kind ViewKind, group T) []byte {
+func appendPrefix[T stringOrBytes](dst []byte, kind ViewKind, group T) []byte {
 	return appendEscaped(append(dst, byte(kind)), group)
 }
 
-func appendEscaped[T text](dst []byte, s T) []byte {
+func appendEscaped[T stringOrBytes](dst []byte, s T) []byte {
 	for i := range len(s) {
 		if dst = append(dst, s[i]); s[i] == 0 {
 			dst = append(dst, 0xff)

@@ -83,7 +83,7 @@ func TestViewKeysSortAsTheirParts(t *testing.T) {
 	var keys []RecordKey
 	for range 1500 {
 		k := RecordKey{Type: types[rng.IntN(len(types))], Group: text()}
-		switch f, _ := k.Type.fields(); f {
+		switch f, _ := k.Type.keyLayout(); f {
 		case topicAndPartition:
 			k.Topic, k.Partition = text(), []int32{0, 1, 255, 256, math.MaxInt32}[rng.IntN(5)]
 		case member:

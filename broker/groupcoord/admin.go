@@ -16,17 +16,17 @@ import (
 	"strandline/internal/cluster"
 )
 
-// deleteMax and deleteBytesMax bound the offsets that one event of a deletion drops,
+// deleteOffsetsMax and deleteBytesMax bound the offsets that one event of a deletion drops,
 // so that their records fit one batch.
 const (
-	deleteMax      = 256
-	deleteBytesMax = 512 << 10
+	deleteOffsetsMax = 256
+	deleteBytesMax   = 512 << 10
 )
 
 // Describe implements broker/api's GroupAdmin.
 func (g *Groups) Describe(ctx context.Context, groupID string) (group.Description, error) {
 	var d group.Description
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		err := s.describe(now, groupID, &d)
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
@@ -42,17 +42,17 @@ func (s *shard) describe(now time.Time, id string, d *group.Description) error {
 		return err
 	}
 	defer s.keepOrEvict(e)
-	if c, ok := as[classicGroup](e); ok {
+	if c, ok := groupAs[classicGroup](e); ok {
 		*d = c.Describe()
 		return nil
 	}
 	if e != nil {
 		return notOfKind(id, group.Classic)
 	}
-	if _, err := s.rules(now, id, nil); err != nil {
+	if _, err := s.offsetRules(now, id, nil); err != nil {
 		return err
 	}
-	*d = s.g.simple(now, id).Describe()
+	*d = s.g.newSimpleGroup(now, id).Describe()
 	return nil
 }
 
@@ -73,9 +73,9 @@ func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, t
 		return none, err
 	}
 	var d D
-	_, err := g.ask(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		e, err := s.find(now, id)
-		switch live, ok := as[G](e); {
+		switch live, ok := groupAs[G](e); {
 		case err != nil:
 		case e == nil && typ == group.Share: // an id with only offsets counts as a group of another kind
 			_, _, err = s.findShare(now, id, false)
@@ -99,12 +99,12 @@ func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, t
 // in several steps, of which the last one deletes the group; a failure leaves the
 // remaining offsets.
 func (g *Groups) Delete(ctx context.Context, groupID string) error {
-	if len(groupID) > textMax {
+	if len(groupID) > stringBytesMax {
 		return group.ErrInvalidGroupID
 	}
 	for {
 		more := false
-		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+		_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 			var err error
 			if more, err = s.delete(now, tx, groupID, token); err != nil {
 				s.reply(tx, group.Reply{Token: token, Err: err})
@@ -117,13 +117,13 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 }
 
 // delete deletes one batch of a group's offsets or queues. The last batch also deletes the group.
-func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token group.Token) (more bool, err error) {
+func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken) (more bool, err error) {
 	e, err := s.find(now, id)
 	if err != nil {
 		return false, err
 	}
 	defer s.keepOrEvict(e)
-	rules, err := s.rules(now, id, e)
+	rules, err := s.offsetRules(now, id, e)
 	if err != nil {
 		return false, err
 	}
@@ -132,16 +132,16 @@ func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token grou
 	}
 	var fx group.Effects
 	bytes := 0
-	for o, err := range s.everyOffset(id) {
+	for o, err := range s.partitionsWithOffsets(id) {
 		if err != nil {
 			return false, err
 		}
-		if len(fx.Records) == deleteMax || bytes >= deleteBytesMax {
+		if len(fx.Records) == deleteOffsetsMax || bytes >= deleteBytesMax {
 			more = true
 			break
 		}
 		fx.Records = append(fx.Records, group.OffsetTombstone(id, o.Topic, o.Partition))
-		bytes += size(fx.Records[len(fx.Records)-1:])
+		bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 	}
 	if !more {
 		if more, err = s.dropQueues(id, func(cluster.TopicID) bool { return true }, &fx); err != nil {
@@ -163,9 +163,9 @@ func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token grou
 	return false, nil
 }
 
-// everyOffset yields the partitions in which a group has offsets, including those of open
+// partitionsWithOffsets yields the partitions in which a group has offsets, including those of open
 // transactions.
-func (s *shard) everyOffset(id string) iter.Seq2[group.PartitionName, error] {
+func (s *shard) partitionsWithOffsets(id string) iter.Seq2[group.PartitionName, error] {
 	return func(yield func(group.PartitionName, error) bool) {
 		pending, err := s.g.pendingOffsets(s.reader, id)
 		if err != nil {
@@ -193,18 +193,18 @@ func (s *shard) everyOffset(id string) iter.Seq2[group.PartitionName, error] {
 }
 
 // List implements broker/api's GroupAdmin. Partitions are listed in parallel.
-func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Listed, error) {
-	loaded, loading := g.runtime.Led()
+func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Listing, error) {
+	loaded, loading := g.runtime.LedPartitions()
 	if len(loading) > 0 {
 		return nil, group.ErrCoordinatorLoading
 	}
 	slices.Sort(loaded)
-	lists, errs := make([][]group.Listed, len(loaded)), make([]error, len(loaded))
+	lists, errs := make([][]group.Listing, len(loaded)), make([]error, len(loaded))
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for range min(len(loaded), runtime.GOMAXPROCS(0)) {
 		wg.Go(func() {
-			defer quota.Of(ctx).Work().End()
+			defer quota.FromContext(ctx).MeasureWork().End()
 			for i := next.Add(1) - 1; i < int64(len(loaded)); i = next.Add(1) - 1 {
 				lists[i], errs[i] = g.listPartition(ctx, loaded[i], filter)
 				if errs[i] != nil {
@@ -223,13 +223,13 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 }
 
 // listPartition lists a partition's groups: those in memory, and then the others from the view.
-func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFilter) ([]group.Listed, error) {
-	var list []group.Listed
+func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFilter) ([]group.Listing, error) {
+	var list []group.Listing
 	seen := map[string]bool{}
-	_, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		for _, e := range s.groups {
 			seen[e.id] = true
-			if l := e.group.Listed(); filter.Selects(l) {
+			if l := e.group.Listing(); filter.Selects(l) {
 				list = append(list, l)
 			}
 		}
@@ -252,16 +252,16 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 		return nil
 	})
 	if err != nil {
-		return nil, translate(err)
+		return nil, toGroupError(err)
 	}
 	return list, nil
 }
 
 // storedGroups yields each group in the view once, listed as empty. It skips the groups in seen.
-func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
-	return func(yield func(group.Listed, error) bool) {
-		onlyOffsets := kind{typ: group.Classic, view: group.OffsetKind, set: true}
-		for _, k := range append(slices.Clip(kinds), onlyOffsets) {
+func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.Listing, error] {
+	return func(yield func(group.Listing, error) bool) {
+		onlyOffsets := groupKind{typ: group.Classic, view: group.OffsetKind, multiRecord: true}
+		for _, k := range append(slices.Clip(groupKinds), onlyOffsets) {
 			for l, err := range k.list(r) {
 				if err == nil && seen[l.GroupID] {
 					continue

@@ -12,42 +12,42 @@ import (
 	"strandline/broker/quota"
 )
 
-// call is a request that waits for its reply from a shard.
-type call struct {
+// pendingCall is a request that waits for its reply from a shard.
+type pendingCall struct {
 	done chan group.Reply // capacity 1, so the shard never blocks
 }
 
 // event is the work that a call runs on a shard. token identifies the call.
-type event func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token)
+type event func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken)
 
-// ask runs an event on a group's shard and waits for the reply, until ctx ends or a
+// runOnGroup runs an event on a group's shard and waits for the reply, until ctx ends or a
 // positive timeout passes.
-func (g *Groups) ask(ctx context.Context, groupID string, patience time.Duration, ev event) (group.Reply, error) {
+func (g *Groups) runOnGroup(ctx context.Context, groupID string, timeout time.Duration, ev event) (group.Reply, error) {
 	p, err := g.partition(groupID)
 	if err != nil {
 		return group.Reply{}, err
 	}
-	return g.askPartition(ctx, p, patience, ev)
+	return g.runOnPartition(ctx, p, timeout, ev)
 }
 
-func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Duration, ev event) (group.Reply, error) {
-	c := &call{done: make(chan group.Reply, 1)}
+func (g *Groups) runOnPartition(ctx context.Context, p int32, timeout time.Duration, ev event) (group.Reply, error) {
+	c := &pendingCall{done: make(chan group.Reply, 1)}
 	err := g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
-		defer quota.Of(ctx).Work().End()
+		defer quota.FromContext(ctx).MeasureWork().End()
 		s, ok := m.(*shard)
 		if !ok {
 			c.done <- group.Reply{Err: fmt.Errorf("coordinator ran %T", m)}
 			return
 		}
-		s.begin(now)
-		ev(s, now, tx, s.wait(c))
+		s.beginEvent(now)
+		ev(s, now, tx, s.registerCall(c))
 	})
 	if err != nil {
-		return group.Reply{}, translate(err)
+		return group.Reply{}, toGroupError(err)
 	}
 	var late <-chan time.Time
-	if patience > 0 {
-		timer := time.NewTimer(patience)
+	if timeout > 0 {
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		late = timer.C
 	}
@@ -55,16 +55,16 @@ func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Durati
 	case r := <-c.done:
 		return r, r.Err
 	case <-late:
-		return group.Reply{}, fmt.Errorf("%w: no answer in %s", group.ErrCoordinatorNotAvailable, patience)
+		return group.Reply{}, fmt.Errorf("%w: no answer in %s", group.ErrCoordinatorNotAvailable, timeout)
 	case <-ctx.Done():
 		return group.Reply{}, ctx.Err()
 	}
 }
 
-// translate maps log and view errors to group errors. The remaining ones mean
+// toGroupError maps log and view errors to group errors. The remaining ones mean
 // corruption, an oversized group or a bug. It keeps only the cause's text: the cause
 // has a Kafka code of its own, which consumers would not retry.
-func translate(err error) error {
+func toGroupError(err error) error {
 	kind := error(nil)
 	switch {
 	case errors.Is(err, coordruntime.ErrLoading):

@@ -187,7 +187,7 @@ func TestEmptyGroupsMakeRoomForTheOtherProtocol(t *testing.T) {
 		k.mustBeat("g", "m", 0, "t")
 		require.Equal(t, group.Consumer, k.list()["g"].Type)
 		k.mustBeat("g", "m", group.LeaveEpoch)
-		require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Consumer}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Consumer}, k.list()["g"])
 		require.ErrorIs(t, k.join(t.Context(), "g", "stranger", "t").err, group.ErrUnknownMember)
 		require.Empty(t, k.inMemory(), "a refused join keeps no empty group in memory")
 		k.stable("g", "t")
@@ -208,7 +208,7 @@ func TestAChangeOfProtocolThatTheLogRefuses(t *testing.T) {
 		_, err := k.beat("g", "new", 0, "t")
 		require.ErrorIs(t, err, group.ErrCoordinatorNotAvailable)
 		r.fail(nil)
-		require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.Stable, Type: group.Classic}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Stable, Type: group.Classic}, k.list()["g"])
 		require.NoError(t, k.heartbeat("g", old))
 
 		k.mustBeat("g", "new", 0, "t")

@@ -11,15 +11,15 @@ import (
 	"strandline/broker/group"
 )
 
-// counts holds the metrics of all groups. It is safe for concurrent use.
-type counts struct {
+// groupMetrics holds the metrics of all groups. It is safe for concurrent use.
+type groupMetrics struct {
 	commits atomic.Int64
 	expired atomic.Int64
 
 	mu         sync.Mutex
-	members    map[counted]int64 // groups in memory
+	members    map[metricLabels]int64 // groups in memory
 	rebalances map[group.Type]int64
-	tallies    map[*shard]tally // counts from each shard's last complete sweep
+	tallies    map[*shard]sweepCounts // counts from each shard's last complete sweep
 }
 
 // Stats describes the groups of the partitions that this broker leads.
@@ -53,11 +53,11 @@ func (g *Groups) Stats() Stats {
 	for _, t := range c.tallies {
 		st.Offsets += t.offsets
 	}
-	for _, k := range kinds {
+	for _, k := range groupKinds {
 		typ := k.typ
 		st.Rebalances[typ] = c.rebalances[typ]
 		for _, t := range c.tallies {
-			all[counted{typ, group.Empty}] += t.empty[typ]
+			all[metricLabels{typ, group.Empty}] += t.empty[typ]
 		}
 	}
 	for of, n := range all {
@@ -69,50 +69,50 @@ func (g *Groups) Stats() Stats {
 	return st
 }
 
-// count moves a group from its old type and state to the new ones in the metrics. The zero
+// moveGroup moves a group from its old type and state to the new ones in the metrics. The zero
 // value means not counted.
-func (c *counts) count(at *counted, now counted) {
+func (c *groupMetrics) moveGroup(at *metricLabels, now metricLabels) {
 	if *at == now {
 		return
 	}
 	if now.state == group.PreparingRebalance {
-		c.rebalanced(now.typ)
+		c.countRebalance(now.typ)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if *at != (counted{}) {
+	if *at != (metricLabels{}) {
 		if c.members[*at]--; c.members[*at] == 0 {
 			delete(c.members, *at)
 		}
 	}
-	if now != (counted{}) {
+	if now != (metricLabels{}) {
 		c.members[now]++
 	}
 	*at = now
 }
 
-// appended counts the rebalances among records.
-func (c *counts) appended(records []group.Record) {
+// countRebalances counts the rebalances among records.
+func (c *groupMetrics) countRebalances(records []group.Record) {
 	for _, r := range records {
 		if r.Value == nil || len(r.Key) < 2 {
 			continue
 		}
-		for _, k := range kinds {
-			if k.set && k.target == group.RecordType(binary.BigEndian.Uint16(r.Key)) {
-				c.rebalanced(k.typ)
+		for _, k := range groupKinds {
+			if k.multiRecord && k.target == group.RecordType(binary.BigEndian.Uint16(r.Key)) {
+				c.countRebalance(k.typ)
 			}
 		}
 	}
 }
 
-func (c *counts) rebalanced(typ group.Type) {
+func (c *groupMetrics) countRebalance(typ group.Type) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rebalances[typ]++
 }
 
-// answered counts the successful commits in a reply.
-func (c *counts) answered(r group.Reply) {
+// countCommits counts the successful commits in a reply.
+func (c *groupMetrics) countCommits(r group.Reply) {
 	if r.Commit == nil || r.Err != nil {
 		return
 	}
@@ -123,15 +123,15 @@ func (c *counts) answered(r group.Reply) {
 	}
 }
 
-// swept stores the counts from a shard's completed sweep.
-func (c *counts) swept(s *shard, t tally) {
+// setSweepCounts stores the counts from a shard's completed sweep.
+func (c *groupMetrics) setSweepCounts(s *shard, t sweepCounts) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tallies[s] = t
 }
 
-// left drops an unloaded shard's counts.
-func (c *counts) left(s *shard) {
+// removeShard drops an unloaded shard's counts.
+func (c *groupMetrics) removeShard(s *shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.tallies, s)

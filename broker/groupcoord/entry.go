@@ -6,30 +6,30 @@ import (
 	"strandline/broker/group"
 )
 
-// entry is a group in memory, with its timer and its metric labels.
-type entry struct {
+// groupEntry is a group in memory, with its timer and its metric labels.
+type groupEntry struct {
 	id    string
 	group liveGroup
 
-	due   time.Time
-	place int // position in the timer heap, or -1
+	due       time.Time
+	heapIndex int // position in the timer heap, or -1
 
-	counted counted
+	counted metricLabels
 }
 
-// counted are the type and state under which a group is counted in the metrics.
-type counted struct {
+// metricLabels are the type and state under which a group is counted in the metrics.
+type metricLabels struct {
 	typ   group.Type
 	state group.State
 }
 
 // find returns a group from memory or from the view. It returns nil for an unknown group,
 // and for an id that has only offsets.
-func (s *shard) find(now time.Time, id string) (*entry, error) {
+func (s *shard) find(now time.Time, id string) (*groupEntry, error) {
 	if e := s.groups[id]; e != nil {
 		return e, nil
 	}
-	if !s.stored.maybe(id) {
+	if !s.stored.mayContain(id) {
 		return nil, nil
 	}
 	g, err := s.load(now, id)
@@ -41,7 +41,7 @@ func (s *shard) find(now time.Time, id string) (*entry, error) {
 
 // load rebuilds a group from its records. It returns nil if there are none, or on an error.
 func (s *shard) load(now time.Time, id string) (liveGroup, error) {
-	for _, k := range kinds {
+	for _, k := range groupKinds {
 		records, err := k.read(s.reader, id)
 		if err != nil {
 			return nil, err
@@ -54,26 +54,26 @@ func (s *shard) load(now time.Time, id string) (liveGroup, error) {
 }
 
 // insert keeps a group in memory, until keepOrEvict finds it idle.
-func (s *shard) insert(id string, g liveGroup) *entry {
-	e := &entry{id: id, group: g, place: -1}
+func (s *shard) insert(id string, g liveGroup) *groupEntry {
+	e := &groupEntry{id: id, group: g, heapIndex: -1}
 	s.groups[id] = e
 	s.timers.set(e, g.Deadline())
 	return e
 }
 
 // remove drops a group from memory.
-func (s *shard) remove(e *entry) {
+func (s *shard) remove(e *groupEntry) {
 	if s.groups[e.id] != e {
 		return
 	}
 	delete(s.groups, e.id)
 	s.timers.set(e, time.Time{})
-	s.g.counts.count(&e.counted, counted{})
+	s.g.counts.moveGroup(&e.counted, metricLabels{})
 }
 
 // keepOrEvict runs after each event of a group, and evicts the group from memory if it is
 // idle. e may be nil.
-func (s *shard) keepOrEvict(e *entry) {
+func (s *shard) keepOrEvict(e *groupEntry) {
 	if e == nil || s.groups[e.id] != e {
 		return
 	}
@@ -82,13 +82,13 @@ func (s *shard) keepOrEvict(e *entry) {
 		return
 	}
 	s.timers.set(e, e.group.Deadline())
-	l := e.group.Listed()
-	s.g.counts.count(&e.counted, counted{l.Type, l.State})
+	l := e.group.Listing()
+	s.g.counts.moveGroup(&e.counted, metricLabels{l.Type, l.State})
 }
 
-// as returns the entry's group if e is not nil and the group is a T. It is for requests
+// groupAs returns the entry's group if e is not nil and the group is a T. It is for requests
 // that belong to one protocol.
-func as[T any](e *entry) (g T, ok bool) {
+func groupAs[T any](e *groupEntry) (g T, ok bool) {
 	if e != nil {
 		g, ok = e.group.(T)
 	}

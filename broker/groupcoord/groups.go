@@ -16,8 +16,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// regexRefresh is how often regex subscriptions are matched again if no topic was created.
-const regexRefresh = 10 * time.Minute
+// regexRefreshInterval is how often regex subscriptions are matched again if no topic was created.
+const regexRefreshInterval = 10 * time.Minute
 
 // Topic is the topic that groups are kept in.
 const Topic = "__consumer_offsets"
@@ -30,8 +30,8 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 // SetBytes implements coordruntime.Schema: the offsets of a group form a key set, and so
 // are its own records if its kind has several.
 func (Schema) SetBytes(viewKey []byte) int {
-	isSet := func(k kind) bool { return k.set && viewKey[0] == byte(k.view) }
-	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(kinds, isSet) {
+	isSet := func(k groupKind) bool { return k.multiRecord && viewKey[0] == byte(k.view) }
+	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(groupKinds, isSet) {
 		return 0
 	}
 	return group.ViewPrefixBytes(viewKey)
@@ -58,7 +58,7 @@ type Groups struct {
 	classic classic.Config
 	runtime Runtime
 	topics  *latestTopics
-	counts  counts
+	counts  groupMetrics
 	cancel  func()
 
 	newQueues chan int32
@@ -67,9 +67,9 @@ type Groups struct {
 		sync.Mutex
 		// names are the recently deleted topics, newest last, up to deletedTopicsMax. A full sweep
 		// covers older ones.
-		names []droppedTopic
+		names []deletedTopic
 	}
-	dropped atomic.Int64 // counts the metadata changes that deleted topics
+	topicDeletions atomic.Int64 // counts the metadata changes that deleted topics
 }
 
 // New returns Groups that do not serve yet. Build a runtime with NewMachine, and pass it to Start.
@@ -80,7 +80,7 @@ func New(cfg Config) *Groups {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	g := &Groups{cfg: cfg, counts: counts{members: map[counted]int64{}, rebalances: map[group.Type]int64{}, tallies: map[*shard]tally{}}}
+	g := &Groups{cfg: cfg, counts: groupMetrics{members: map[metricLabels]int64{}, rebalances: map[group.Type]int64{}, tallies: map[*shard]sweepCounts{}}}
 	g.newQueues = make(chan int32, 4096)
 	g.offsets = group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
 	g.classic = classic.Config{
@@ -92,8 +92,8 @@ func New(cfg Config) *Groups {
 	return g
 }
 
-// Machine makes the state of a partition; see coordruntime.Config.NewMachine.
-func (g *Groups) Machine(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
+// NewMachine makes the state of a partition; see coordruntime.Config.NewMachine.
+func (g *Groups) NewMachine(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
 	s := newShard(g, partition)
 	s.leaderEpoch = epoch
 	return s
@@ -102,7 +102,7 @@ func (g *Groups) Machine(partition int32, epoch cluster.LeaderEpoch) coordruntim
 // Start begins to serve. It is called once, before any other method.
 func (g *Groups) Start(r Runtime) {
 	g.runtime = r
-	g.cancel = g.cfg.Watch.Subscribe(g.changed)
+	g.cancel = g.cfg.Watch.Subscribe(g.applyImage)
 }
 
 // Close ends the subscription to the image. The runtime, which is closed by its
@@ -127,7 +127,7 @@ func (g *Groups) consumerConfig(img *image.Image, groupID string) consumer.Confi
 	return consumer.Config{
 		MaxSize:        int(c.ConsumerMaxSize),
 		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval,
-		RegexRefreshInterval: regexRefresh, Assignors: c.Assignors, Migration: consumer.MigrationPolicy(c.MigrationPolicy),
+		RegexRefreshInterval: regexRefreshInterval, Assignors: c.Assignors, Migration: consumer.MigrationPolicy(c.MigrationPolicy),
 		Classic: g.classic,
 	}
 }
@@ -141,9 +141,9 @@ func (g *Groups) partition(groupID string) (int32, error) {
 	return cluster.CoordinatorPartition(groupID, int32(len(t.Partitions))), nil
 }
 
-// changed handles a metadata change.
-func (g *Groups) changed(img *image.Image, d *image.Delta) {
-	g.topics.follow(img, d)
+// applyImage handles a metadata change.
+func (g *Groups) applyImage(img *image.Image, d *image.Delta) {
+	g.topics.applyImage(img, d)
 	var names []string
 	for _, c := range d.Topics {
 		if c.New == nil {
@@ -151,12 +151,12 @@ func (g *Groups) changed(img *image.Image, d *image.Delta) {
 		}
 	}
 	if len(names) > 0 {
-		g.drop(names)
+		g.onTopicsDeleted(names)
 	}
 }
 
-// droppedTopic is a topic that was deleted, and when.
-type droppedTopic struct {
+// deletedTopic is a topic that was deleted, and when.
+type deletedTopic struct {
 	name string
 	at   time.Time
 }

@@ -35,7 +35,7 @@ func TestAMemberJoinsCommitsAndIsMissed(t *testing.T) {
 		require.NoError(t, k.heartbeat("g", j))
 		<-time.After(11 * time.Second)
 		require.ErrorIs(t, k.heartbeat("g", j), group.ErrUnknownMember, "its session has ended")
-		require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}, k.list()["g"])
 		require.Empty(t, k.inMemory(), "the view has all there is of it")
 		require.Equal(t, cluster.Offset(5), k.committed("g", "t"))
 	})
@@ -258,7 +258,7 @@ func TestDeletedGroupsStayGone(t *testing.T) {
 
 		// One with more offsets than a batch of tombstones.
 		many := group.CommitRequest{Generation: -1, Retention: -1}
-		for p := range int32(3*deleteMax + 7) {
+		for p := range int32(3*deleteOffsetsMax + 7) {
 			many.Partitions = append(many.Partitions, group.CommitPartition{Topic: "many", Partition: p, Offset: 1})
 		}
 		_, err = k.groups.Commit(ctx, "big", many)
@@ -274,9 +274,9 @@ func TestDeletedGroupsStayGone(t *testing.T) {
 // not only their number.
 func TestOffsetsOfALongNameGo(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
-		deleted, expires := strings.Repeat("d", textMax), strings.Repeat("e", textMax)
+		deleted, expires := strings.Repeat("d", stringBytesMax), strings.Repeat("e", stringBytesMax)
 		for _, id := range []string{deleted, expires} {
-			for p := range int32(deleteMax / 4) {
+			for p := range int32(deleteOffsetsMax / 4) {
 				_, err := k.groups.Commit(t.Context(), id, group.CommitRequest{Generation: -1, Retention: -1, Partitions: []group.CommitPartition{{Topic: "t", Partition: p}}})
 				require.NoError(t, err)
 			}
@@ -387,7 +387,7 @@ func TestAnEmptyGroupStaysUntilTheRetentionCheck(t *testing.T) {
 
 func TestTextsThatNoRecordHoldsAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
-		ctx, long := t.Context(), strings.Repeat("x", textMax+1)
+		ctx, long := t.Context(), strings.Repeat("x", stringBytesMax+1)
 		_, err := k.groups.Join(ctx, long, group.JoinRequest{})
 		require.ErrorIs(t, err, group.ErrInvalidGroupID)
 		_, err = k.groups.Join(ctx, "", group.JoinRequest{})
@@ -426,7 +426,7 @@ func TestADeletionThatFindsNothingWaitsForTheOneBefore(t *testing.T) {
 		beating := start(func() (struct{}, error) {
 			return struct{}{}, k.heartbeat("g", group.JoinResponse{MemberID: "m", Generation: 1})
 		})
-		listing := start(func() ([]group.Listed, error) { return k.groups.List(ctx, group.ListFilter{}) })
+		listing := start(func() ([]group.Listing, error) { return k.groups.List(ctx, group.ListFilter{}) })
 		require.True(t, whole.pending())
 		require.True(t, beating.pending())
 		require.True(t, listing.pending())

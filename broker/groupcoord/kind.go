@@ -9,13 +9,13 @@ import (
 	"strandline/broker/group"
 )
 
-// kinds are all kinds of groups. An id has the records of one kind. If a log has
+// groupKinds are all kinds of groups. An id has the records of one kind. If a log has
 // those of several, the first kind here counts.
-var kinds = []kind{consumerKind, shareKind, streamsKind, classicKind}
+var groupKinds = []groupKind{consumerKind, shareKind, streamsKind, classicKind}
 
-// kind describes classic, consumer, share or Streams groups. Offsets, deletion, expiry, listing, timers, loading and
+// groupKind describes classic, consumer, share or Streams groups. Offsets, deletion, expiry, listing, timers, loading and
 // metrics know a group only through its kind and the liveGroup that the kind loads.
-type kind struct {
+type groupKind struct {
 	typ  group.Type
 	view group.ViewKind
 	// head is the record that each group has exactly one of.
@@ -25,22 +25,22 @@ type kind struct {
 	// load rebuilds a group from its records. It may keep their bytes, but not the slice.
 	load func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
 
-	// set says that a group has more records than its head; see Schema.SetBytes. Only such
+	// multiRecord says that a group has more records than its head; see Schema.SetBytes. Only such
 	// a kind has the fields below.
-	set          bool
+	multiRecord  bool
 	protocolType string
 	// target is the record that is written once for each rebalance.
 	target group.RecordType
 	// checkFetch reports whether a member may read its group's offsets; nil allows every
 	// member. It runs outside the shard's goroutine, so it reads only r.
-	checkFetch func(k kind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
+	checkFetch func(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
 }
 
 // liveGroup is a group in memory. Its own protocol's requests are not part of this
 // interface: their handlers ask for the concrete type.
 type liveGroup interface {
-	group.Rules
-	Listed() group.Listed
+	group.OffsetRules
+	Listing() group.Listing
 	// Idle says that the view has all of the group's state, so it may leave memory.
 	Idle() bool
 	// Deadline is when Tick is due; zero: never.
@@ -56,13 +56,13 @@ type liveGroup interface {
 }
 
 // list yields the kind's groups in the view, each as it is without members.
-func (k kind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	if !k.set {
+func (k groupKind) list(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
+	if !k.multiRecord {
 		return listClassic(r)
 	}
-	return func(yield func(group.Listed, error) bool) {
+	return func(yield func(group.Listing, error) bool) {
 		for id, err := range storedIDs(r, k.view) {
-			if !yield(group.Listed{GroupID: id, ProtocolType: k.protocolType, State: group.Empty, Type: k.typ}, err) {
+			if !yield(group.Listing{GroupID: id, ProtocolType: k.protocolType, State: group.Empty, Type: k.typ}, err) {
 				return
 			}
 		}
@@ -70,17 +70,17 @@ func (k kind) list(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 }
 
 // readHead returns a group's main metadata record; false if the group is not of this kind.
-func (k kind) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
+func (k groupKind) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
 	return r.Get(group.RecordKey{Type: k.head, Group: id}.ViewKey())
 }
 
 // read returns a group's records; none if the group is not of this kind.
-func (k kind) read(r coordruntime.Reader, id string) ([]group.Record, error) {
+func (k groupKind) read(r coordruntime.Reader, id string) ([]group.Record, error) {
 	head, ok, err := k.readHead(r, id)
 	if err != nil || !ok {
 		return nil, err
 	}
-	if !k.set {
+	if !k.multiRecord {
 		return []group.Record{{Key: head.Key, Value: head.Value}}, nil
 	}
 	var records []group.Record

@@ -10,7 +10,7 @@ import (
 )
 
 // classicKind is the kind of the classic protocol, in which the group leader assigns the partitions.
-var classicKind = kind{
+var classicKind = groupKind{
 	typ: group.Classic, view: group.ClassicKind, head: group.GroupMetadataRecord, member: group.GroupMetadataRecord,
 	load: loadClassic,
 }
@@ -23,11 +23,11 @@ func loadClassic(g *Groups, now time.Time, id string, records []group.Record) (l
 	return classicGroup{c}, nil
 }
 
-func listClassic(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
-	return func(yield func(group.Listed, error) bool) {
+func listClassic(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
+	return func(yield func(group.Listing, error) bool) {
 		for e, err := range r.Scan([]byte{byte(group.ClassicKind)}) {
 			if err != nil {
-				yield(group.Listed{}, err)
+				yield(group.Listing{}, err)
 				return
 			}
 			k, kerr := group.ParseRecordKey(e.Key)
@@ -35,7 +35,7 @@ func listClassic(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 			if kerr != nil || merr != nil {
 				continue // a request for the group reports the error
 			}
-			if !yield(group.Listed{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {
+			if !yield(group.Listing{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {
 				return
 			}
 		}
@@ -45,9 +45,9 @@ func listClassic(r coordruntime.Reader) iter.Seq2[group.Listed, error] {
 // classicGroup is the liveGroup of classicKind.
 type classicGroup struct{ *classic.Group }
 
-// simple returns a group that has no record of its own. Its rules hold for an id
+// newSimpleGroup returns a group that has no record of its own. Its rules hold for an id
 // that has only offsets, and a first join makes it a full classic group.
-func (g *Groups) simple(now time.Time, id string) classicGroup {
+func (g *Groups) newSimpleGroup(now time.Time, id string) classicGroup {
 	return classicGroup{classic.New(g.classic, id, now)}
 }
 

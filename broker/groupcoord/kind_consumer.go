@@ -10,8 +10,8 @@ import (
 )
 
 // consumerKind is the kind of the groups of KIP-848.
-var consumerKind = kind{
-	typ: group.Consumer, view: group.ConsumerKind, set: true,
+var consumerKind = groupKind{
+	typ: group.Consumer, view: group.ConsumerKind, multiRecord: true,
 	head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
 	target: group.ConsumerTargetAssignmentMetadataRecord, load: loadConsumer,
 	protocolType: group.ConsumerProtocol, checkFetch: checkConsumerFetch,
@@ -25,7 +25,7 @@ func loadConsumer(g *Groups, now time.Time, id string, records []group.Record) (
 	return &consumerGroup{c, g}, nil
 }
 
-func checkConsumerFetch(k kind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
+func checkConsumerFetch(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
 		return err
 	} else if ok {
@@ -85,8 +85,8 @@ func (c *consumerGroup) Leave(now time.Time, req group.LeaveRequest) group.Effec
 
 // downgraded returns the classic group that the last event turned g into, or else g.
 func downgraded(g liveGroup) liveGroup {
-	if c, ok := g.(*consumerGroup); ok && c.Successor() != nil {
-		return classicGroup{c.Successor()}
+	if c, ok := g.(*consumerGroup); ok && c.DowngradedGroup() != nil {
+		return classicGroup{c.DowngradedGroup()}
 	}
 	return g
 }

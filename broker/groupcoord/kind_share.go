@@ -16,8 +16,8 @@ import (
 )
 
 // shareKind is the kind of share groups (KIP-932). Their queues are in queues.go.
-var shareKind = kind{
-	typ: group.Share, view: group.ShareKind, set: true,
+var shareKind = groupKind{
+	typ: group.Share, view: group.ShareKind, multiRecord: true,
 	head: group.ShareGroupMetadataRecord, member: group.ShareMemberMetadataRecord,
 	target: group.ShareTargetAssignmentMetadataRecord, load: loadShare,
 	protocolType: share.ProtocolType,
@@ -71,14 +71,14 @@ func (g *Groups) shareEnv(groupID string) share.Env {
 	}}
 }
 
-var resets = map[string]group.OffsetReset{"latest": group.ResetLatest, "earliest": group.ResetEarliest, "by_duration": group.ResetByDuration}
+var offsetResets = map[string]group.OffsetReset{"latest": group.ResetLatest, "earliest": group.ResetEarliest, "by_duration": group.ResetByDuration}
 
 // ShareSettings returns the present settings of a share group. It works on any broker.
 func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 	c := g.shareConfig(g.cfg.Watch.Image(), groupID)
 	return group.ShareSettings{
 		LockDuration: c.LockDuration, DeliveryLimit: c.DeliveryLimit, MaxRecordLocks: c.MaxRecordLocks,
-		Reset: resets[c.Reset], ResetAge: c.ResetAge, ReadCommitted: c.ReadCommitted, RenewEnabled: c.RenewEnabled,
+		Reset: offsetResets[c.Reset], ResetAge: c.ResetAge, ReadCommitted: c.ReadCommitted, RenewEnabled: c.RenewEnabled,
 		RetryBackoff: c.RetryBackoff, RetryBackoffMax: c.RetryBackoffMax,
 		DeadLetterTopic: c.DeadLetterTopic, DeadLetterCopy: c.DeadLetterCopy,
 		DeadLetterPrefix: c.DeadLetterPrefix, DeadLetterAutoCreate: c.DeadLetterAutoCreate,
@@ -88,11 +88,11 @@ func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 // findShare returns a share group. If the id is unused and create is set, the group is a
 // new one without a record. Errors: ErrGroupIDNotFound. The caller must pass e to apply or
 // refuse.
-func (s *shard) findShare(now time.Time, id string, create bool) (e *entry, c *shareGroup, err error) {
+func (s *shard) findShare(now time.Time, id string, create bool) (e *groupEntry, c *shareGroup, err error) {
 	if e, err = s.find(now, id); err != nil {
 		return nil, nil, err
 	}
-	if c, ok := as[*shareGroup](e); ok {
+	if c, ok := groupAs[*shareGroup](e); ok {
 		return e, c, nil
 	}
 	switch has, err := hasOffsets(s.reader, id); {
@@ -116,7 +116,7 @@ func (g *Groups) ShareHeartbeat(ctx context.Context, groupID string, req share.H
 	var resp *group.ConsumerHeartbeatResponse
 	for more := true; more; {
 		first := resp == nil
-		r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+		r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 			req.Token = token
 			more = s.shareHeartbeat(now, tx, groupID, req, first)
 		})
@@ -134,8 +134,8 @@ func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
 	if strings.TrimSpace(groupID) == "" {
 		return fmt.Errorf("%w: a group id is missing", group.ErrInvalidRequest)
 	}
-	texts := heartbeatTexts(group.ConsumerHeartbeatRequest{MemberID: req.MemberID, RackID: req.RackID, SubscribedTopics: req.SubscribedTopics})
-	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics), checkTexts(texts...))
+	texts := heartbeatStrings(group.ConsumerHeartbeatRequest{MemberID: req.MemberID, RackID: req.RackID, SubscribedTopics: req.SubscribedTopics})
+	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics), checkStringLengths(texts...))
 }
 
 // shareHeartbeat runs the heartbeat if first is set, and creates missing queues of the
@@ -150,7 +150,7 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, re
 	fx := group.Effects{Replies: []group.Reply{{Token: req.Token}}}
 	if first {
 		if c.Empty() && req.MemberEpoch == group.JoinEpoch {
-			s.g.warnOfClamps(id)
+			s.g.warnOfClampedSettings(id)
 		}
 		fx = c.Heartbeat(now, env, req)
 	}
@@ -162,8 +162,8 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, re
 	return more
 }
 
-// warnOfClamps logs a group's stored settings that are outside the broker's current bounds.
-func (g *Groups) warnOfClamps(id string) {
+// warnOfClampedSettings logs a group's stored settings that are outside the broker's current bounds.
+func (g *Groups) warnOfClampedSettings(id string) {
 	if err := config.ValidateGroup(g.cfg.Watch.Image().GroupConfig(id), g.cfg.Groups); err != nil {
 		g.cfg.Logger.Warn("a setting of a group is not valid; the nearest bound or the default applies", "group", id, "error", err)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // streamsKind is the kind of the groups of KIP-1071.
-var streamsKind = kind{
-	typ: group.Streams, view: group.StreamsKind, set: true,
+var streamsKind = groupKind{
+	typ: group.Streams, view: group.StreamsKind, multiRecord: true,
 	head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
 	target: group.StreamsTargetAssignmentMetadataRecord, load: loadStreams,
 	protocolType: streams.ProtocolType, checkFetch: checkStreamsFetch,
@@ -29,7 +29,7 @@ func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (l
 	return &streamsGroup{s, g}, nil
 }
 
-func checkStreamsFetch(_ kind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
+func checkStreamsFetch(_ groupKind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	current, ok, err := r.Get(group.RecordKey{Type: group.StreamsCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey())
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 		return streams.Response{}, err
 	}
 	var resp streams.Response
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		e, err := s.find(now, groupID)
 		var fx group.Effects
 		if err == nil {
@@ -108,9 +108,9 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 
 // streamsHeartbeat runs a heartbeat on the group in old, which may be nil, and returns the group's entry. A first join
 // creates a group, which takes the place and the offsets of an empty classic group.
-func (s *shard) streamsHeartbeat(now time.Time, id string, old *entry, req streams.Request) (e *entry, resp streams.Response, fx group.Effects, err error) {
-	g, exists := as[*streamsGroup](old)
-	_, isClassic := as[classicGroup](old)
+func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req streams.Request) (e *groupEntry, resp streams.Response, fx group.Effects, err error) {
+	g, exists := groupAs[*streamsGroup](old)
+	_, isClassic := groupAs[classicGroup](old)
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
 	case exists:
 	case old == nil && !joins:
@@ -121,7 +121,7 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *entry, req strea
 		return old, resp, fx, fmt.Errorf("%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty", notOfKind(id, group.Streams))
 	}
 	if g.Empty() && req.MemberEpoch == group.JoinEpoch {
-		s.g.warnOfClamps(id)
+		s.g.warnOfClampedSettings(id)
 	}
 	resp, records, err := g.Heartbeat(now, s.g.streamsEnv(id), req)
 	if err != nil || exists {

@@ -13,7 +13,7 @@ const third group.Type = "third"
 
 // thirdKind borrows the records of consumer groups. Its groups have the methods of
 // liveGroup and no others, and they never expire.
-func thirdKind() kind {
+func thirdKind() groupKind {
 	k := consumerKind
 	k.typ = third
 	k.load = func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
@@ -25,8 +25,8 @@ func thirdKind() kind {
 
 type thirdGroup struct{ liveGroup }
 
-func (g thirdGroup) Listed() group.Listed {
-	l := g.liveGroup.Listed()
+func (g thirdGroup) Listing() group.Listing {
+	l := g.liveGroup.Listing()
 	l.Type = third
 	return l
 }
@@ -34,14 +34,14 @@ func (g thirdGroup) Listed() group.Listed {
 func (thirdGroup) Expires() bool { return false }
 
 func TestAnotherKindNeedsOnlyTheInterface(t *testing.T) {
-	defer func(known []kind) { kinds = known }(kinds)
+	defer func(known []groupKind) { groupKinds = known }(groupKinds)
 	bubble(t, func(t *testing.T, k *kit) {
 		ctx := t.Context()
 		k.w.topic("t", 1)
 		m := group.JoinResponse{MemberID: "m", Generation: k.mustBeat("g", "m", 0, "t").MemberEpoch}
 		require.Subset(t, k.groups.Stats().Rebalances, map[group.Type]int64{group.Classic: 0, group.Consumer: 1})
 		k.close()
-		kinds = []kind{thirdKind(), classicKind}
+		groupKinds = []groupKind{thirdKind(), classicKind}
 		k.open()
 
 		refusesOtherProtocols := func() {

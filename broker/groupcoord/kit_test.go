@@ -221,7 +221,7 @@ func (k *kit) open() {
 	k.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{FS: k.fs, Dir: "/m/views"})
 	require.NoError(k.t, err)
 	k.groups = New(Config{Watch: k.w, Verifier: k, Groups: k.cfg})
-	k.runtime = coordruntime.New(coordruntime.Config{Topic: Topic, Views: k.views, Schema: Schema{}, NewMachine: k.groups.Machine})
+	k.runtime = coordruntime.New(coordruntime.Config{Topic: Topic, Views: k.views, Schema: Schema{}, NewMachine: k.groups.NewMachine})
 	k.groups.Start(k.runtime)
 	topic, _ := k.w.Image().Topic(Topic)
 	k.replicas = nil
@@ -312,7 +312,7 @@ func (k *kit) inMemory() []string {
 // pass waits for a whole pass over all partitions.
 func (k *kit) pass() {
 	synctest.Wait()
-	<-time.After(k.cfg.OffsetsRetentionCheck + firstSweep + time.Second)
+	<-time.After(k.cfg.OffsetsRetentionCheck + firstSweepDelay + time.Second)
 	synctest.Wait()
 }
 
@@ -415,10 +415,10 @@ func (k *kit) committed(groupID, topic string) cluster.Offset {
 	return res.Offsets[0].Offset
 }
 
-func (k *kit) list(states ...group.State) map[string]group.Listed {
+func (k *kit) list(states ...group.State) map[string]group.Listing {
 	list, err := k.groups.List(k.t.Context(), group.ListFilter{States: states})
 	require.NoError(k.t, err)
-	out := map[string]group.Listed{}
+	out := map[string]group.Listing{}
 	for _, l := range list {
 		require.NotContains(k.t, out, l.GroupID)
 		out[l.GroupID] = l

@@ -24,12 +24,12 @@ type GroupOffset struct {
 // no more than limit: those of groups with members come first. more says that
 // there are others. If ctx ends, it returns the offsets found so far.
 func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset, more bool) {
-	loaded, _ := g.runtime.Led()
+	loaded, _ := g.runtime.LedPartitions()
 	slices.Sort(loaded)
 	active := make([][]string, len(loaded))
 	for i, p := range loaded {
 		var ids []string
-		_, err := g.askPartition(ctx, p, 0, func(s *shard, _ time.Time, _ *coordruntime.Tx, token group.Token) {
+		_, err := g.runOnPartition(ctx, p, 0, func(s *shard, _ time.Time, _ *coordruntime.Tx, token group.RequestToken) {
 			for id := range s.groups {
 				ids = append(ids, id)
 			}
@@ -42,11 +42,11 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 			active[i] = ids
 		}
 	}
-	c := &collection{g: g, ctx: ctx, limit: limit, seen: map[string]bool{}}
+	c := &offsetCollector{g: g, ctx: ctx, limit: limit, seen: map[string]bool{}}
 	for i, p := range loaded {
 		c.read(p, func(r coordruntime.Reader) error {
 			for _, id := range active[i] {
-				if err := c.group(r, id, true); err != nil {
+				if err := c.addGroup(r, id, true); err != nil {
 					return err
 				}
 			}
@@ -58,7 +58,7 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 			for _, kind := range []group.ViewKind{group.OffsetKind, group.ShareKind} {
 				for id, err := range storedIDs(r, kind) {
 					if err == nil && !c.seen[id] {
-						err = c.group(r, id, false)
+						err = c.addGroup(r, id, false)
 					}
 					if err != nil {
 						return err
@@ -71,8 +71,8 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 	return c.offsets, c.more
 }
 
-// collection collects offsets, up to a limit.
-type collection struct {
+// offsetCollector collects offsets, up to a limit.
+type offsetCollector struct {
 	g       *Groups
 	ctx     context.Context
 	limit   int
@@ -81,15 +81,15 @@ type collection struct {
 	more    bool
 }
 
-func (c *collection) read(partition int32, fn func(coordruntime.Reader) error) {
+func (c *offsetCollector) read(partition int32, fn func(coordruntime.Reader) error) {
 	if !c.more {
 		_ = c.g.runtime.Read(partition, fn) // fails if leadership was lost or the limit is reached
 	}
 }
 
-// group adds a group's offsets and queues. It fails if the limit is reached or the view
+// addGroup adds a group's offsets and queues. It fails if the limit is reached or the view
 // cannot be read.
-func (c *collection) group(r coordruntime.Reader, id string, active bool) error {
+func (c *offsetCollector) addGroup(r coordruntime.Reader, id string, active bool) error {
 	c.seen[id] = true
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), nil) {
 		if err == nil {
@@ -110,7 +110,7 @@ func (c *collection) group(r coordruntime.Reader, id string, active bool) error 
 	return nil
 }
 
-func (c *collection) add(o GroupOffset) error {
+func (c *offsetCollector) add(o GroupOffset) error {
 	if len(c.offsets) >= c.limit || c.ctx.Err() != nil {
 		c.more = true
 		return context.Canceled

@@ -14,14 +14,14 @@ import (
 	"strandline/broker/group/consumer"
 )
 
-// textMax bounds the strings that records keep: their lengths have 16 bits there.
-const textMax = math.MaxInt16
+// stringBytesMax bounds the strings that records keep: their lengths have 16 bits there.
+const stringBytesMax = math.MaxInt16
 
-// checkTexts refuses strings that no record can hold.
-func checkTexts(texts ...string) error {
+// checkStringLengths refuses strings that no record can hold.
+func checkStringLengths(texts ...string) error {
 	for _, t := range texts {
-		if len(t) > textMax {
-			return fmt.Errorf("%w: a string of %d bytes, at most %d", group.ErrInvalidRequest, len(t), textMax)
+		if len(t) > stringBytesMax {
+			return fmt.Errorf("%w: a string of %d bytes, at most %d", group.ErrInvalidRequest, len(t), stringBytesMax)
 		}
 	}
 	return nil
@@ -44,7 +44,7 @@ func checkSubscription(names []string) error {
 }
 
 func checkGroupID(id string) error {
-	if id == "" || len(id) > textMax {
+	if id == "" || len(id) > stringBytesMax {
 		return group.ErrInvalidGroupID
 	}
 	return nil
@@ -71,10 +71,10 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 	for _, p := range req.Protocols {
 		texts = append(texts, p.Name)
 	}
-	if err := checkTexts(texts...); err != nil {
+	if err := checkStringLengths(texts...); err != nil {
 		return refused, err
 	}
-	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
 		s.join(now, tx, groupID, req)
 	})
@@ -86,9 +86,9 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 
 func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.JoinRequest) {
 	e, err := s.find(now, id)
-	c, takesJoins := as[classicProtocol](e)
-	_, isConsumer := as[*consumerGroup](e)
-	_, isStreams := as[*streamsGroup](e)
+	c, takesJoins := groupAs[classicProtocol](e)
+	_, isConsumer := groupAs[*consumerGroup](e)
+	_, isStreams := groupAs[*streamsGroup](e)
 	switch {
 	case err != nil:
 	case e == nil, (isConsumer || isStreams) && e.group.Idle():
@@ -104,7 +104,7 @@ func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.Jo
 }
 
 // joinFirst creates a classic group for its first join. old is nil, or an empty group that it replaces.
-func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *entry, req group.JoinRequest) (err error) {
+func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *groupEntry, req group.JoinRequest) (err error) {
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
 	}
@@ -115,14 +115,14 @@ func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *en
 		}
 		s.remove(old)
 	}
-	c := s.g.simple(now, id)
+	c := s.g.newSimpleGroup(now, id)
 	fx.Append(c.Join(now, req))
 	s.apply(tx, s.insert(id, c), fx)
 	return nil
 }
 
 // refuse answers a request with an error. e is the request's group, or nil.
-func (s *shard) refuse(tx *coordruntime.Tx, e *entry, token group.Token, err error) {
+func (s *shard) refuse(tx *coordruntime.Tx, e *groupEntry, token group.RequestToken, err error) {
 	s.reply(tx, group.Reply{Token: token, Err: err})
 	s.keepOrEvict(e)
 }
@@ -132,9 +132,9 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 	if err := checkGroupID(groupID); err != nil {
 		return group.SyncResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
-		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Sync(now, req) })
+		s.runMemberEvent(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Sync(now, req) })
 	})
 	if r.Sync != nil {
 		return *r.Sync, err
@@ -142,10 +142,10 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 	return group.SyncResponse{}, err
 }
 
-// ofMember runs an event for a client that claims to be a member of the group.
-func (s *shard) ofMember(now time.Time, tx *coordruntime.Tx, id string, token group.Token, run func(classicProtocol) group.Effects) {
+// runMemberEvent runs an event for a client that claims to be a member of the group.
+func (s *shard) runMemberEvent(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken, run func(classicProtocol) group.Effects) {
 	e, err := s.find(now, id)
-	if c, ok := as[classicProtocol](e); ok && !c.Idle() {
+	if c, ok := groupAs[classicProtocol](e); ok && !c.Idle() {
 		s.apply(tx, e, run(c))
 		return
 	}
@@ -157,9 +157,9 @@ func (g *Groups) Heartbeat(ctx context.Context, groupID string, req group.Heartb
 	if err := checkGroupID(groupID); err != nil {
 		return err
 	}
-	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
-		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Heartbeat(now, req) })
+		s.runMemberEvent(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Heartbeat(now, req) })
 	})
 	return err
 }
@@ -169,10 +169,10 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 	if err := checkGroupID(groupID); err != nil {
 		return group.LeaveResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
 		e, err := s.find(now, groupID)
-		if c, ok := as[classicProtocol](e); ok {
+		if c, ok := groupAs[classicProtocol](e); ok {
 			s.apply(tx, e, c.Leave(now, req))
 			return
 		}
@@ -196,10 +196,10 @@ func (g *Groups) ConsumerHeartbeat(ctx context.Context, groupID string, req grou
 	if err := checkSubscription(req.SubscribedTopics); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
-	if err := checkTexts(heartbeatTexts(req)...); err != nil {
+	if err := checkStringLengths(heartbeatStrings(req)...); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
 		s.consumerHeartbeat(now, tx, groupID, req)
 	})
@@ -209,7 +209,7 @@ func (g *Groups) ConsumerHeartbeat(ctx context.Context, groupID string, req grou
 	return group.ConsumerHeartbeatResponse{}, err
 }
 
-func heartbeatTexts(req group.ConsumerHeartbeatRequest) []string {
+func heartbeatStrings(req group.ConsumerHeartbeatRequest) []string {
 	texts := append([]string{req.MemberID, req.InstanceID}, req.SubscribedTopics...)
 	for _, t := range []*string{req.RackID, req.SubscribedRegex, req.Assignor} {
 		if t != nil {

@@ -30,10 +30,10 @@ func checkKeys[P any](groupID string, partitions []P, topic func(P) string, refu
 
 // Commit implements broker/api's Groups. The group id may be "".
 func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitRequest) (group.CommitResponse, error) {
-	if len(groupID) > textMax {
+	if len(groupID) > stringBytesMax {
 		return group.CommitResponse{}, group.ErrInvalidGroupID
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
 		e, fx := s.commit(now, groupID, req)
 		s.applyOffsets(tx, e, fx)
@@ -45,8 +45,8 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 }
 
 // commit validates and encodes a group's offsets. The returned entry is nil for an id that has only offsets.
-func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entry, group.Effects) {
-	var e *entry
+func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*groupEntry, group.Effects) {
+	var e *groupEntry
 	err := checkKeys(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
 	if err == nil {
 		e, err = s.find(now, id)
@@ -56,16 +56,16 @@ func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entr
 	case e != nil:
 		return e, e.group.Commit(now, req)
 	case req.Generation >= 0:
-		err = s.noMember(id)
+		err = s.missingGroupError(id)
 	default: // the first commit creates a group that has only offsets
-		return nil, s.g.simple(now, id).Commit(now, req)
+		return nil, s.g.newSimpleGroup(now, id).Commit(now, req)
 	}
 	return nil, group.Effects{Replies: []group.Reply{{Token: req.Token, Err: err}}}
 }
 
-// noMember returns the error for a member of a group without a record. Either the group
+// missingGroupError returns the error for a member of a group without a record. Either the group
 // does not exist or it has only offsets.
-func (s *shard) noMember(id string) error {
+func (s *shard) missingGroupError(id string) error {
 	has, err := hasOffsets(s.reader, id)
 	switch {
 	case err != nil:
@@ -101,13 +101,13 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 		if req.All {
 			resp.Offsets, err = g.allOffsets(r, groupID, unstable)
 		} else {
-			resp.Offsets, err = g.someOffsets(r, groupID, req.Partitions, unstable)
+			resp.Offsets, err = g.requestedOffsets(r, groupID, req.Partitions, unstable)
 		}
 		return err
 	})
 	switch {
 	case err != nil:
-		return group.OffsetFetchResponse{}, translate(err)
+		return group.OffsetFetchResponse{}, toGroupError(err)
 	case refused != nil:
 		return group.OffsetFetchResponse{}, refused
 	}
@@ -119,7 +119,7 @@ func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFe
 	if req.MemberID == "" && req.MemberEpoch < 0 {
 		return nil
 	}
-	for _, k := range kinds {
+	for _, k := range groupKinds {
 		if k.checkFetch == nil {
 			continue
 		}
@@ -134,7 +134,7 @@ func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFe
 	return nil
 }
 
-func (g *Groups) someOffsets(r coordruntime.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
+func (g *Groups) requestedOffsets(r coordruntime.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
 	out := make([]group.FetchedOffset, len(asked))
 	for i, p := range asked {
 		name := group.PartitionName{Topic: p.Topic, Partition: p.Partition}
@@ -155,8 +155,8 @@ func (g *Groups) someOffsets(r coordruntime.Reader, id string, asked []group.Fet
 			return nil, err
 		}
 		// Without a topic id in the request, hide an offset of a deleted topic. The next sweep drops it.
-		if o.Of(p.TopicID) && (!p.TopicID.IsZero() || !gone(g.cfg.Watch.Image(), group.StoredOffset{PartitionName: name, CommittedOffset: o})) {
-			out[i] = fetched(name, o)
+		if o.MatchesTopic(p.TopicID) && (!p.TopicID.IsZero() || !topicDeleted(g.cfg.Watch.Image(), group.StoredOffset{PartitionName: name, CommittedOffset: o})) {
+			out[i] = toFetchedOffset(name, o)
 		}
 	}
 	return out, nil
@@ -169,19 +169,19 @@ func (g *Groups) allOffsets(r coordruntime.Reader, id string, unstable map[group
 		switch {
 		case err != nil:
 			return nil, err
-		case gone(img, o):
+		case topicDeleted(img, o):
 		case o.Pending:
 			out = append(out, group.NothingCommitted(o.PartitionName, group.ErrUnstableOffset))
 		default:
-			out = append(out, fetched(o.PartitionName, o.CommittedOffset))
+			out = append(out, toFetchedOffset(o.PartitionName, o.CommittedOffset))
 		}
 	}
 	return out, nil
 }
 
-// gone reports whether an offset's topic was deleted, judging by its topic id if
+// topicDeleted reports whether an offset's topic was deleted, judging by its topic id if
 // it has one.
-func gone(img *image.Image, o group.StoredOffset) bool {
+func topicDeleted(img *image.Image, o group.StoredOffset) bool {
 	if o.TopicID == (cluster.TopicID{}) {
 		return false
 	}
@@ -189,7 +189,7 @@ func gone(img *image.Image, o group.StoredOffset) bool {
 	return !ok || t.ID != o.TopicID
 }
 
-func fetched(name group.PartitionName, o group.CommittedOffset) group.FetchedOffset {
+func toFetchedOffset(name group.PartitionName, o group.CommittedOffset) group.FetchedOffset {
 	return group.FetchedOffset{PartitionName: name, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
 }
 
@@ -223,7 +223,7 @@ func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.Of
 	if err := cmp.Or(checkGroupID(groupID), checkKeys(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
 		if err := s.deleteOffsets(now, tx, groupID, req); err != nil {
 			s.reply(tx, group.Reply{Token: token, Err: err})
@@ -240,7 +240,7 @@ func (s *shard) deleteOffsets(now time.Time, tx *coordruntime.Tx, id string, req
 	if err != nil {
 		return err
 	}
-	rules, err := s.rules(now, id, e)
+	rules, err := s.offsetRules(now, id, e)
 	if err != nil {
 		return err
 	}
@@ -259,9 +259,9 @@ func (s *shard) deleteOffsets(now time.Time, tx *coordruntime.Tx, id string, req
 	return nil
 }
 
-// rules returns the offset rules of the group in e. If e is nil, it returns those of a
+// offsetRules returns the offset rules of the group in e. If e is nil, it returns those of a
 // simple group, or ErrGroupIDNotFound if the id has no offsets either.
-func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
+func (s *shard) offsetRules(now time.Time, id string, e *groupEntry) (group.OffsetRules, error) {
 	if e != nil {
 		return e.group, nil
 	}
@@ -272,7 +272,7 @@ func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 	case !has:
 		return nil, notFound(id)
 	}
-	return s.g.simple(now, id), nil
+	return s.g.newSimpleGroup(now, id), nil
 }
 
 // hasOffsets reports whether a group has offsets, committed or in an open transaction.

@@ -13,7 +13,7 @@ import (
 type Runtime interface {
 	Do(partition int32, fn func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx)) error
 	Read(partition int32, fn func(coordruntime.Reader) error) error
-	Led() (loaded, loading []int32)
+	LedPartitions() (loaded, loading []int32)
 	BeginVerification(partition int32, p coordruntime.Producer, adds bool) (coordruntime.Producer, error)
 }
 

@@ -23,7 +23,7 @@ func storedQueues(r coordruntime.Reader, img *image.Image, prefix []byte) iter.S
 			if err == nil {
 				q.Queue, err = group.ParseQueue(e.Value)
 			}
-			if (err != nil || img.ExistsOrMayReturn(q.Topic)) && !yield(q, err) {
+			if (err != nil || img.ExistsOrRecoverable(q.Topic)) && !yield(q, err) {
 				return
 			}
 		}
@@ -46,7 +46,7 @@ func (g *Groups) Queues(_ context.Context, groupID string) (queues []group.Store
 		}
 		return nil
 	})
-	return queues, translate(err)
+	return queues, toGroupError(err)
 }
 
 // AllQueues calls fn with every committed queue in a partition of Topic, in a stable order.
@@ -68,16 +68,16 @@ func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
 // reset or truncated. It is for one reader, which misses partitions if it falls far behind.
 func (g *Groups) NewQueues() <-chan int32 { return g.newQueues }
 
-// inSteps runs step on a share group until it reports that nothing is left. Each step is
+// runInBatches runs step on a share group until it reports that nothing is left. Each step is
 // one batch, so a failure leaves the earlier ones done. With create, an unused id becomes
 // an empty group.
-func (g *Groups) inSteps(ctx context.Context, groupID string, create bool, step func(*shard, *shareGroup, *group.Effects) (more bool, err error)) error {
+func (g *Groups) runInBatches(ctx context.Context, groupID string, create bool, step func(*shard, *shareGroup, *group.Effects) (more bool, err error)) error {
 	if err := checkGroupID(groupID); err != nil {
 		return err
 	}
 	for {
 		more := false
-		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+		_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 			e, c, err := s.findShare(now, groupID, create)
 			fx := group.Effects{Replies: []group.Reply{{Token: token}}}
 			if err == nil {
@@ -101,7 +101,7 @@ func (g *Groups) inSteps(ctx context.Context, groupID string, create bool, step 
 // putQueues stores queues under new state epochs, and creates the group if need be. A reset
 // needs an empty group and replaces stored queues. Otherwise stored queues stay.
 func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.StoredQueue, reset bool) error {
-	return g.inSteps(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+	return g.runInBatches(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 		if reset && !c.Empty() {
 			return false, group.ErrNonEmptyGroup
 		}
@@ -127,7 +127,7 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 				return false, err
 			}
 			fx.Records = append(fx.Records, queueRecord(given.QueueKey, q))
-			bytes += size(fx.Records[len(fx.Records)-1:])
+			bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 		}
 		return len(queues) > 0, nil
 	})
@@ -155,7 +155,7 @@ func (g *Groups) RestoreQueues(ctx context.Context, groupID string, queues []gro
 // DeleteQueues implements broker/api's ShareGroups.
 func (g *Groups) DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (map[cluster.TopicID]bool, error) {
 	had := map[cluster.TopicID]bool{}
-	err := g.inSteps(ctx, groupID, false, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+	err := g.runInBatches(ctx, groupID, false, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 		if err := c.CheckDelete(); err != nil {
 			return false, err
 		}

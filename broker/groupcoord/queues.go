@@ -51,7 +51,7 @@ func (s *shard) createQueues(now time.Time, img *image.Image, c *shareGroup, nam
 	bytes := 0
 	for _, name := range names {
 		t, ok := img.Topic(name)
-		if !ok || c.queued[t.ID] >= len(t.Partitions) || awaitsQueues(img, t) {
+		if !ok || c.queued[t.ID] >= len(t.Partitions) || awaitsQueueRestore(img, t) {
 			continue
 		}
 		var missing []int32
@@ -78,24 +78,24 @@ func (s *shard) createQueues(now time.Time, img *image.Image, c *shareGroup, nam
 				start = 0
 			}
 			fx.Records = append(fx.Records, queueRecord(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}, s.newQueue(now, start)))
-			bytes += size(fx.Records[len(fx.Records)-1:])
+			bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 		}
 		c.queued[t.ID] = len(t.Partitions)
 	}
 	return false, nil
 }
 
-// awaitsQueues reports whether a recovery may yet bring back queues of a topic. A new
+// awaitsQueueRestore reports whether a recovery may yet bring back queues of a topic. A new
 // queue would take the place of such a one, and skip its backlog.
-func awaitsQueues(img *image.Image, t *image.Topic) bool {
+func awaitsQueueRestore(img *image.Image, t *image.Topic) bool {
 	return img.Recovering() || t.Hold == cluster.HoldOffline
 }
 
-// onQueue runs change on a stored queue, and stores the queue if change reports true. It
+// updateQueue runs change on a stored queue, and stores the queue if change reports true. It
 // returns the queue once it is committed.
-func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error)) (group.Queue, error) {
+func (g *Groups) updateQueue(ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error)) (group.Queue, error) {
 	var q group.Queue
-	_, err := g.ask(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.Token) {
+	_, err := g.runOnGroup(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		var changed bool
 		var err error
 		if q, err = readQueue(s.reader, k); err == nil {
@@ -118,7 +118,7 @@ func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*gro
 
 // LoadQueue gives a partition's leader a queue; see group.LoadQueueRequest.
 func (g *Groups) LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error) {
-	return g.onQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
+	return g.updateQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
 		switch {
 		case req.LeaderEpoch < q.LeaderEpoch:
 			return false, group.ErrQueueLeaderFenced
@@ -138,7 +138,7 @@ func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) erro
 	if err := next.Check(); err != nil {
 		return fmt.Errorf("%w: %s", group.ErrInvalidRequest, err.Error())
 	}
-	_, err := g.onQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
+	_, err := g.updateQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
 		switch {
 		case next.LeaderEpoch < q.LeaderEpoch:
 			return false, group.ErrQueueLeaderFenced
@@ -182,7 +182,7 @@ func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *gro
 			return true, nil
 		default:
 			fx.Records = append(fx.Records, group.Record{Key: k.RecordKey().Append(nil)})
-			bytes += size(fx.Records[len(fx.Records)-1:])
+			bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 		}
 	}
 	return false, nil
@@ -204,8 +204,8 @@ func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 			break
 		}
 		k, err := group.ParseQueueKey(e.Key)
-		if err == nil && !img.ExistsOrMayReturn(k.Topic) {
-			if c, ok := as[*shareGroup](s.groups[k.Group]); ok {
+		if err == nil && !img.ExistsOrRecoverable(k.Topic) {
+			if c, ok := groupAs[*shareGroup](s.groups[k.Group]); ok {
 				delete(c.queued, k.Topic)
 			}
 			fx.Records = append(fx.Records, group.Record{Key: k.RecordKey().Append(nil)})

@@ -14,7 +14,7 @@ import (
 
 // Restore commits those of the offsets that the group lacks, even if it has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
-	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		e, err := s.find(now, groupID)
 		req := group.CommitRequest{Token: token, Generation: -1, Retention: -1}
 		for _, o := range offsets {
@@ -28,8 +28,8 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 			return
 		}
 		cfg := g.offsets
-		cfg.MetadataMax = textMax // the lost cluster's limit may have been higher
-		s.applyOffsets(tx, e, group.CommitOffsets(now, cfg, groupID, g.simple(now, groupID), req))
+		cfg.MetadataMax = stringBytesMax // the lost cluster's limit may have been higher
+		s.applyOffsets(tx, e, group.CommitOffsets(now, cfg, groupID, g.newSimpleGroup(now, groupID), req))
 	})
 	if r.Commit != nil {
 		return errors.Join(append(r.Commit.Partitions, err)...)
@@ -46,9 +46,9 @@ func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 	})
 }
 
-// Committed calls fn with every committed offset in a partition of Topic, in a stable order.
+// EachCommittedOffset calls fn with every committed offset in a partition of Topic, in a stable order.
 // Offsets of open transactions and of deleted topics are left out. Each has its topic's id.
-func (g *Groups) Committed(partition int32, fn func(groupID string, o group.StoredOffset)) error {
+func (g *Groups) EachCommittedOffset(partition int32, fn func(groupID string, o group.StoredOffset)) error {
 	return g.runtime.Read(partition, func(r coordruntime.Reader) error {
 		img := g.cfg.Watch.Image()
 		for e, err := range r.Scan([]byte{byte(group.OffsetKind)}) {
@@ -57,7 +57,7 @@ func (g *Groups) Committed(partition int32, fn func(groupID string, o group.Stor
 			}
 			id, _ := group.ViewKeyGroup(e.ViewKey)
 			o, err := storedOffset(e)
-			if t, ok := img.Topic(o.Topic); err == nil && ok && !gone(img, o) { // an unreadable offset is not served either
+			if t, ok := img.Topic(o.Topic); err == nil && ok && !topicDeleted(img, o) { // an unreadable offset is not served either
 				o.TopicID = t.ID
 				fn(id, o)
 			}

@@ -21,12 +21,12 @@ type shard struct {
 	g         *Groups
 	partition int32
 	reader    coordruntime.Reader
-	groups    map[string]*entry
-	stored    stored
-	timers    timers
-	waiting   map[group.Token]*call
-	token     group.Token // the last request token issued
-	now       time.Time   // time of the last event
+	groups    map[string]*groupEntry
+	stored    groupFilter
+	timers    timerHeap
+	waiting   map[group.RequestToken]*pendingCall
+	token     group.RequestToken // the last request token issued
+	now       time.Time          // time of the last event
 	sweep     sweep
 	// stateEpoch is the last state epoch that was given to a queue.
 	stateEpoch  int64
@@ -36,11 +36,11 @@ type shard struct {
 }
 
 func newShard(g *Groups, partition int32) *shard {
-	return &shard{g: g, partition: partition, groups: map[string]*entry{}, waiting: map[group.Token]*call{}}
+	return &shard{g: g, partition: partition, groups: map[string]*groupEntry{}, waiting: map[group.RequestToken]*pendingCall{}}
 }
 
-// wait records a waiting request and returns its token.
-func (s *shard) wait(c *call) group.Token {
+// registerCall records a waiting request and returns its token.
+func (s *shard) registerCall(c *pendingCall) group.RequestToken {
 	s.token++
 	s.waiting[s.token] = c
 	return s.token
@@ -54,16 +54,16 @@ func (s *shard) answer(r group.Reply) {
 	}
 }
 
-// begin is called before each event.
-func (s *shard) begin(now time.Time) {
+// beginEvent is called before each event.
+func (s *shard) beginEvent(now time.Time) {
 	s.now = now
-	s.noticeDrops(now)
+	s.sweepIfTopicsDeleted(now)
 }
 
 // Load implements coordruntime.Machine: groups with members come into memory (G4).
 func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.reader, s.now = r, now
-	for _, k := range kinds {
+	for _, k := range groupKinds {
 		if err := s.loadKind(now, k); err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	return nil
 }
 
-func (s *shard) loadKind(now time.Time, of kind) error {
+func (s *shard) loadKind(now time.Time, of groupKind) error {
 	id, members := "", false
 	var records []group.Record
 	flush := func() {
@@ -80,7 +80,7 @@ func (s *shard) loadKind(now time.Time, of kind) error {
 			return
 		}
 		if g, err := of.load(s.g, now, id, records); err != nil {
-			s.damaged(id, err)
+			s.logLoadFailure(id, err)
 		} else if !g.Idle() {
 			s.keepOrEvict(s.insert(id, g))
 		}
@@ -91,7 +91,7 @@ func (s *shard) loadKind(now time.Time, of kind) error {
 		}
 		k, err := group.ParseRecordKey(r.Key)
 		if err != nil {
-			s.damaged("", err)
+			s.logLoadFailure("", err)
 			continue
 		}
 		if len(records) == 0 || k.Group != id {
@@ -106,15 +106,15 @@ func (s *shard) loadKind(now time.Time, of kind) error {
 	return nil
 }
 
-// damaged logs that a group cannot be loaded. Its requests fail with that error;
+// logLoadFailure logs that a group cannot be loaded. Its requests fail with that error;
 // other groups are unaffected.
-func (s *shard) damaged(id string, err error) {
+func (s *shard) logLoadFailure(id string, err error) {
 	s.g.cfg.Logger.Error("a group cannot be read", "group", id, "partition", s.partition, "error", err)
 }
 
 // Deadline implements coordruntime.Machine.
 func (s *shard) Deadline() time.Time {
-	due := s.timers.first()
+	due := s.timers.earliest()
 	if at := s.sweep.next; !at.IsZero() && (due.IsZero() || at.Before(due)) {
 		due = at
 	}
@@ -123,28 +123,28 @@ func (s *shard) Deadline() time.Time {
 
 // Tick implements coordruntime.Machine.
 func (s *shard) Tick(now time.Time, tx *coordruntime.Tx) {
-	s.begin(now)
+	s.beginEvent(now)
 	bytes, n := 0, 0
 	for ; n < tickGroupsMax && bytes < tickBytesMax; n++ {
-		due := s.timers.first()
+		due := s.timers.earliest()
 		if due.IsZero() || due.After(now) {
 			break
 		}
 		e := s.timers[0]
 		fx := e.group.Tick(now)
-		bytes += size(fx.Records)
+		bytes += recordBytes(fx.Records)
 		s.apply(tx, e, fx)
-		if s.groups[e.id] == e && e.place >= 0 && !e.due.After(now) {
+		if s.groups[e.id] == e && e.heapIndex >= 0 && !e.due.After(now) {
 			// A timer started by this Tick waits for the next one.
 			s.timers.set(e, now.Add(time.Millisecond))
 		}
 	}
 	if n == 0 {
-		s.sweepSome(now, tx)
+		s.sweepStep(now, tx)
 	}
 }
 
-func size(records []group.Record) int {
+func recordBytes(records []group.Record) int {
 	n := 0
 	for _, r := range records {
 		n += len(r.Key) + len(r.Value)
@@ -153,15 +153,15 @@ func size(records []group.Record) int {
 }
 
 // apply carries out the effects of a group event (G2, G3).
-func (s *shard) apply(tx *coordruntime.Tx, e *entry, fx group.Effects) {
+func (s *shard) apply(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	e.group = downgraded(e.group)
-	s.append(tx, fx, func(err error) { s.failed(e, err) })
+	s.append(tx, fx, func(err error) { s.reloadAfterFailure(e, err) })
 	s.keepOrEvict(e)
 }
 
 // applyOffsets is apply for effects that change only offsets. A failure needs no
 // reload of the group.
-func (s *shard) applyOffsets(tx *coordruntime.Tx, e *entry, fx group.Effects) {
+func (s *shard) applyOffsets(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
 	s.keepOrEvict(e)
 }
@@ -173,11 +173,11 @@ func (s *shard) append(tx *coordruntime.Tx, fx group.Effects, failed func(error)
 	for _, r := range fx.Records {
 		tx.Append(coordruntime.Record{Key: r.Key, Value: r.Value})
 	}
-	s.store(fx.Records)
+	s.addToFilter(fx.Records)
 	records, replies, newQueues := len(fx.Records) > 0, fx.Replies, s.newQueues
 	s.newQueues = false
-	s.g.counts.appended(fx.Records)
-	tx.Then(func(err error) {
+	s.g.counts.countRebalances(fx.Records)
+	tx.AfterCommit(func(err error) {
 		if err != nil && records {
 			failed(err)
 		}
@@ -189,16 +189,16 @@ func (s *shard) append(tx *coordruntime.Tx, fx group.Effects, failed func(error)
 		}
 		for _, r := range replies {
 			if err != nil {
-				r = refusal(r, translate(err))
+				r = errorReply(r, toGroupError(err))
 			}
-			s.g.counts.answered(r)
+			s.g.counts.countCommits(r)
 			s.answer(r)
 		}
 	})
 }
 
-// refusal answers the request of r with an error.
-func refusal(r group.Reply, err error) group.Reply {
+// errorReply answers the request of r with an error.
+func errorReply(r group.Reply, err error) group.Reply {
 	out := group.Reply{Token: r.Token, Err: err}
 	if r.Join != nil {
 		out.Join = &group.JoinResponse{MemberID: r.Join.MemberID}
@@ -209,18 +209,18 @@ func refusal(r group.Reply, err error) group.Reply {
 	return out
 }
 
-// failed drops a group whose records were not appended and loads it again.
-func (s *shard) failed(e *entry, err error) {
+// reloadAfterFailure drops a group whose records were not appended and loads it again.
+func (s *shard) reloadAfterFailure(e *groupEntry, err error) {
 	if s.groups[e.id] != e {
 		return
 	}
-	var parked []group.Token
-	if c, ok := as[classicGroup](e); ok { // the other kinds answer each event at once
-		parked = c.Parked()
+	var parked []group.RequestToken
+	if c, ok := groupAs[classicGroup](e); ok { // the other kinds answer each event at once
+		parked = c.WaitingRequests()
 	}
 	s.remove(e)
 	for _, token := range parked {
-		s.answer(group.Reply{Token: token, Err: translate(err)})
+		s.answer(group.Reply{Token: token, Err: toGroupError(err)})
 	}
 	if errors.Is(err, coordruntime.ErrNotCoordinator) || errors.Is(err, coordruntime.ErrClosed) {
 		return // the whole shard is about to unload
@@ -228,7 +228,7 @@ func (s *shard) failed(e *entry, err error) {
 	again, lerr := s.load(s.now, e.id)
 	switch {
 	case lerr != nil:
-		s.damaged(e.id, lerr)
+		s.logLoadFailure(e.id, lerr)
 	case again != nil:
 		s.keepOrEvict(s.insert(e.id, again))
 	}
@@ -237,12 +237,12 @@ func (s *shard) failed(e *entry, err error) {
 // Unload implements coordruntime.Machine.
 func (s *shard) Unload(err error) {
 	for token := range s.waiting {
-		s.answer(group.Reply{Token: token, Err: translate(err)})
+		s.answer(group.Reply{Token: token, Err: toGroupError(err)})
 	}
 	for _, e := range s.groups {
 		s.remove(e)
 	}
-	s.g.counts.left(s)
+	s.g.counts.removeShard(s)
 }
 
 // notFound returns the error for a missing group.

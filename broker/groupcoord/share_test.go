@@ -125,7 +125,7 @@ func TestAShareGroupOutlivesItsMembersAndTopics(t *testing.T) {
 		_, err := k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{QueueKey: key})
 		require.ErrorIs(t, err, group.ErrQueueNotFound)
 		require.Len(t, k.starts("g"), 1)
-		require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "share", State: group.Empty, Type: group.Share}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "share", State: group.Empty, Type: group.Share}, k.list()["g"])
 	}, "offsets.retention.minutes", "1")
 }
 

@@ -43,7 +43,7 @@ func TestAStreamsGroupIsStableAfterAReload(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, group.Stable, d.State)
 			require.Len(t, d.Members[0].Assigned.Active, 2)
-			require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "streams", State: group.Stable, Type: group.Streams}, k.list()["g"])
+			require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "streams", State: group.Stable, Type: group.Streams}, k.list()["g"])
 			require.Contains(t, k.groups.Stats().Groups, GroupCount{group.Streams, group.Stable, 1})
 			require.EqualValues(t, 5, k.committed("g", "t"))
 			require.Equal(t, m, k.mustStream(m.Generation))

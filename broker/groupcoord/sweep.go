@@ -15,11 +15,11 @@ const (
 	sweepEntries = 2048
 	sweepRecords = 512
 	sweepPause   = 5 * time.Millisecond
-	// firstSweep delays a new shard's first sweep, so that members are served first.
-	firstSweep = 30 * time.Second
-	// droppedMax bounds the remembered names of deleted topics. They are needed for offsets
+	// firstSweepDelay delays a new shard's first sweep, so that members are served first.
+	firstSweepDelay = 30 * time.Second
+	// deletedTopicsMax bounds the remembered names of deleted topics. They are needed for offsets
 	// stored without a topic id.
-	droppedMax = 1024
+	deletedTopicsMax = 1024
 )
 
 // sweep is the pass that drops obsolete offsets and groups. It goes over the
@@ -37,30 +37,30 @@ type sweep struct {
 	// deleted are the names of topics that were deleted before the sweep began.
 	deleted map[string]time.Time
 	seen    int64 // the last seen value of Groups.topicDeletions
-	tally   tally
-	stored  stored // the new Bloom filter, filled as the sweep proceeds
+	tally   sweepCounts
+	stored  groupFilter // the new Bloom filter, filled as the sweep proceeds
 
 	// State of the group at the cursor.
 	groupID string
 	entered bool // rules and pending have been loaded for groupID in this step
-	rules   group.Rules
+	rules   group.OffsetRules
 	pending map[group.PartitionName]bool
 }
 
-// tally holds the offsets and empty groups that one sweep has counted.
-type tally struct {
+// sweepCounts holds the offsets and empty groups that one sweep has counted.
+type sweepCounts struct {
 	offsets int64
 	empty   map[group.Type]int64 // groups that are not in memory
 }
 
 func (s *shard) beginSweeping(now time.Time) {
-	s.sweep = sweep{next: now.Add(min(firstSweep, s.g.cfg.Groups.OffsetsRetentionCheck)), seen: s.g.dropped.Load()}
+	s.sweep = sweep{next: now.Add(min(firstSweepDelay, s.g.cfg.Groups.OffsetsRetentionCheck)), seen: s.g.topicDeletions.Load()}
 	s.sweep.expiry = now.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 }
 
-// noticeDrops schedules a sweep if a topic was deleted since the last one.
-func (s *shard) noticeDrops(now time.Time) {
-	n := s.g.dropped.Load()
+// sweepIfTopicsDeleted schedules a sweep if a topic was deleted since the last one.
+func (s *shard) sweepIfTopicsDeleted(now time.Time) {
+	n := s.g.topicDeletions.Load()
 	if n == s.sweep.seen {
 		return
 	}
@@ -72,31 +72,31 @@ func (s *shard) noticeDrops(now time.Time) {
 	}
 }
 
-// drop tells the shards of deleted topics.
-func (g *Groups) drop(names []string) {
+// onTopicsDeleted tells the shards of deleted topics.
+func (g *Groups) onTopicsDeleted(names []string) {
 	at := g.cfg.Now()
 	g.drops.Lock()
 	for _, name := range names {
-		g.drops.names = append(g.drops.names, droppedTopic{name, at})
+		g.drops.names = append(g.drops.names, deletedTopic{name, at})
 	}
-	if n := len(g.drops.names) - droppedMax; n > 0 {
+	if n := len(g.drops.names) - deletedTopicsMax; n > 0 {
 		g.drops.names = slices.Delete(g.drops.names, 0, n)
 	}
 	g.drops.Unlock()
-	g.dropped.Add(1)
-	loaded, _ := g.runtime.Led()
+	g.topicDeletions.Add(1)
+	loaded, _ := g.runtime.LedPartitions()
 	for _, p := range loaded {
 		// If this fails, the shard is busy or loading. Its next event or first sweep then notices
 		// the deletion.
 		_ = g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
 			if s, ok := m.(*shard); ok {
-				s.begin(now)
+				s.beginEvent(now)
 			}
 		})
 	}
 }
 
-func (g *Groups) droppedNames() map[string]time.Time {
+func (g *Groups) deletedTopics() map[string]time.Time {
 	g.drops.Lock()
 	defer g.drops.Unlock()
 	names := make(map[string]time.Time, len(g.drops.names))
@@ -106,14 +106,14 @@ func (g *Groups) droppedNames() map[string]time.Time {
 	return names
 }
 
-// sweepSome runs the next step of the sweep.
-func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
+// sweepStep runs the next step of the sweep.
+func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 	w := &s.sweep
 	if w.next.IsZero() || w.next.After(now) {
 		return
 	}
 	if !w.running {
-		*w = sweep{running: true, began: now, expiry: w.expiry, deleted: s.g.droppedNames(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
+		*w = sweep{running: true, began: now, expiry: w.expiry, deleted: s.g.deletedTopics(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
 		w.tally.empty = map[group.Type]int64{}
 	}
 	var done bool
@@ -121,10 +121,10 @@ func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	switch w.phase {
 	case 0:
 		done, err = s.sweepOffsets(now, tx)
-	case len(kinds) + 1:
+	case len(groupKinds) + 1:
 		done, err = s.sweepQueues(tx)
 	default:
-		done, err = s.sweepGroups(now, tx, kinds[w.phase-1])
+		done, err = s.sweepGroups(now, tx, groupKinds[w.phase-1])
 	}
 	if err != nil {
 		s.g.cfg.Logger.Error("a pass over committed offsets failed", "partition", s.partition, "error", err)
@@ -135,12 +135,12 @@ func (s *shard) sweepSome(now time.Time, tx *coordruntime.Tx) {
 	if !done {
 		return
 	}
-	if w.phase <= len(kinds) {
+	if w.phase <= len(groupKinds) {
 		w.cursor = nil
 		w.phase++
 	} else {
-		s.g.counts.swept(s, w.tally)
-		s.stored, w.stored = w.stored, stored{}
+		s.g.counts.setSweepCounts(s, w.tally)
+		s.stored, w.stored = w.stored, groupFilter{}
 		if !w.began.Before(w.expiry) {
 			w.expiry = w.began.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 		}
@@ -174,15 +174,15 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue // keep a record that is damaged or has a newer version
 		}
 		w.tally.offsets++
-		if err := s.enter(now, k.Group); err != nil {
-			s.damaged(k.Group, err)
+		if err := s.beginGroupSweep(now, k.Group); err != nil {
+			s.logLoadFailure(k.Group, err)
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
 		// A tombstone would also drop a pending offset of the next topic of that name.
-		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || !o.Pending && w.isGone(img, o) {
+		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || !o.Pending && w.topicDeleted(img, o) {
 			drop = append(drop, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
-			bytes += size(drop[len(drop)-1:])
+			bytes += recordBytes(drop[len(drop)-1:])
 		}
 	}
 	s.dropOffsets(tx, drop)
@@ -190,8 +190,8 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 	return true, nil
 }
 
-// enter loads a group's rules and pending offsets before its offsets are swept.
-func (s *shard) enter(now time.Time, id string) error {
+// beginGroupSweep loads a group's rules and pending offsets before its offsets are swept.
+func (s *shard) beginGroupSweep(now time.Time, id string) error {
 	w := &s.sweep
 	if w.entered && w.groupID == id {
 		return nil
@@ -202,7 +202,7 @@ func (s *shard) enter(now time.Time, id string) error {
 	var err error
 	if e := s.groups[id]; e != nil {
 		g = e.group
-	} else if s.stored.maybe(id) {
+	} else if s.stored.mayContain(id) {
 		if g, err = s.load(now, id); err != nil {
 			return err
 		}
@@ -211,9 +211,9 @@ func (s *shard) enter(now time.Time, id string) error {
 		return err
 	}
 	if g == nil {
-		g = s.g.simple(now, id)
+		g = s.g.newSimpleGroup(now, id)
 		if first {
-			w.tally.empty[g.Listed().Type]++
+			w.tally.empty[g.Listing().Type]++
 		}
 	}
 	w.rules = g
@@ -221,9 +221,9 @@ func (s *shard) enter(now time.Time, id string) error {
 	return nil
 }
 
-// isGone reports whether the topic of an offset was deleted.
-func (w *sweep) isGone(img *image.Image, o group.StoredOffset) bool {
-	if gone(img, o) {
+// topicDeleted reports whether the topic of an offset was deleted.
+func (w *sweep) topicDeleted(img *image.Image, o group.StoredOffset) bool {
+	if topicDeleted(img, o) {
 		return true
 	}
 	at, ok := w.deleted[o.Topic]
@@ -242,7 +242,7 @@ func (s *shard) dropOffsets(tx *coordruntime.Tx, records []group.Record) {
 
 // sweepGroups scans the next groups of one kind, and expires those that have neither
 // members nor offsets.
-func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l kind) (done bool, err error) {
+func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l groupKind) (done bool, err error) {
 	w := &s.sweep
 	n, bytesOut := 0, 0
 	for r, err := range s.reader.ScanFrom([]byte{byte(l.view)}, w.cursor) {
@@ -270,7 +270,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l kind) (done bo
 		}
 		g, err := s.load(now, k.Group)
 		if err != nil {
-			s.damaged(k.Group, err)
+			s.logLoadFailure(k.Group, err)
 			continue
 		}
 		if g == nil || !g.Idle() || !g.Expires() {
@@ -280,7 +280,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l kind) (done bo
 		if err == nil {
 			w.tally.empty[l.typ]--
 		}
-		bytesOut += size(fx.Records)
+		bytesOut += recordBytes(fx.Records)
 		s.append(tx, fx, func(error) {})
 	}
 	w.groupID, w.entered = "", false

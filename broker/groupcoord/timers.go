@@ -5,50 +5,50 @@ import (
 	"time"
 )
 
-// timers is a min-heap of groups by their next deadline.
-type timers []*entry
+// timerHeap is a min-heap of groups by their next deadline.
+type timerHeap []*groupEntry
 
-func (t timers) Len() int           { return len(t) }
-func (t timers) Less(i, j int) bool { return t[i].due.Before(t[j].due) }
-func (t timers) Swap(i, j int) {
+func (t timerHeap) Len() int           { return len(t) }
+func (t timerHeap) Less(i, j int) bool { return t[i].due.Before(t[j].due) }
+func (t timerHeap) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
-	t[i].place, t[j].place = i, j
+	t[i].heapIndex, t[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
-func (t *timers) Push(x any) {
-	e := x.(*entry)
-	e.place = len(*t)
+func (t *timerHeap) Push(x any) {
+	e := x.(*groupEntry)
+	e.heapIndex = len(*t)
 	*t = append(*t, e)
 }
 
 // Pop implements heap.Interface.
-func (t *timers) Pop() any {
+func (t *timerHeap) Pop() any {
 	last := len(*t) - 1
 	e := (*t)[last]
 	(*t)[last] = nil
-	*t, e.place = (*t)[:last], -1
+	*t, e.heapIndex = (*t)[:last], -1
 	return e
 }
 
 // set schedules a group's timer. A zero time cancels it.
-func (t *timers) set(e *entry, due time.Time) {
+func (t *timerHeap) set(e *groupEntry, due time.Time) {
 	switch {
 	case due.IsZero():
-		if e.place >= 0 {
-			heap.Remove(t, e.place)
+		if e.heapIndex >= 0 {
+			heap.Remove(t, e.heapIndex)
 		}
-	case e.place < 0:
+	case e.heapIndex < 0:
 		e.due = due
 		heap.Push(t, e)
 	case !e.due.Equal(due):
 		e.due = due
-		heap.Fix(t, e.place)
+		heap.Fix(t, e.heapIndex)
 	}
 }
 
-// first is when the first group is due; zero: never.
-func (t timers) first() time.Time {
+// earliest is when the first group is due; zero: never.
+func (t timerHeap) earliest() time.Time {
 	if len(t) == 0 {
 		return time.Time{}
 	}

@@ -16,11 +16,11 @@ import (
 type latestTopics struct {
 	watch Watch
 	mu    sync.Mutex
-	last  *topics
+	last  *imageTopics
 }
 
 // get returns the topics of the image that Watch.Image returns now.
-func (l *latestTopics) get() *topics {
+func (l *latestTopics) get() *imageTopics {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if img := l.watch.Image(); img != l.last.img {
@@ -29,8 +29,8 @@ func (l *latestTopics) get() *topics {
 	return l.last
 }
 
-// follow applies a metadata delta, so that the next call of get need not compare all topics.
-func (l *latestTopics) follow(img *image.Image, d *image.Delta) {
+// applyImage applies a metadata delta, so that the next call of get need not compare all topics.
+func (l *latestTopics) applyImage(img *image.Image, d *image.Delta) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if img.Index() <= l.last.img.Index() {
@@ -42,8 +42,8 @@ func (l *latestTopics) follow(img *image.Image, d *image.Delta) {
 	l.last = l.last.next(img, d)
 }
 
-// topics adapts the metadata image to consumer.Topics.
-type topics struct {
+// imageTopics adapts the metadata image to consumer.Topics.
+type imageTopics struct {
 	img *image.Image
 	// version is a metadata log index at or after the last change of a topic, its partitions
 	// or their racks. created is the same for the last topic creation or ACL change.
@@ -52,10 +52,10 @@ type topics struct {
 	racks bool
 }
 
-var _ consumer.Topics = (*topics)(nil)
+var _ consumer.Topics = (*imageTopics)(nil)
 
-func newTopics(img *image.Image) *topics {
-	return &topics{img: img, version: int64(img.Index()), created: int64(img.Index()), racks: anyRack(img)}
+func newTopics(img *image.Image) *imageTopics {
+	return &imageTopics{img: img, version: int64(img.Index()), created: int64(img.Index()), racks: anyRack(img)}
 }
 
 func anyRack(img *image.Image) bool {
@@ -63,15 +63,15 @@ func anyRack(img *image.Image) bool {
 }
 
 // next returns the topics of img, given the delta d from the previous image.
-func (t *topics) next(img *image.Image, d *image.Delta) *topics {
-	n := &topics{img: img, version: t.version, created: t.created, racks: anyRack(img)}
+func (t *imageTopics) next(img *image.Image, d *image.Delta) *imageTopics {
+	n := &imageTopics{img: img, version: t.version, created: t.created, racks: anyRack(img)}
 	if img.Access().ACLs != t.img.Access().ACLs { // expressions may match other topics now
 		n.created, n.version = int64(img.Index()), int64(img.Index())
 	}
 	for _, c := range d.Topics {
 		if c.Old == nil {
 			n.created, n.version = int64(img.Index()), int64(img.Index())
-		} else if c.New == nil || moved(c) {
+		} else if c.New == nil || placementChanged(c) {
 			n.version = int64(img.Index())
 		}
 	}
@@ -83,8 +83,8 @@ func (t *topics) next(img *image.Image, d *image.Delta) *topics {
 	return n
 }
 
-// moved reports whether a topic's partition count or replica assignment changed.
-func moved(c image.TopicChange) bool {
+// placementChanged reports whether a topic's partition count or replica assignment changed.
+func placementChanged(c image.TopicChange) bool {
 	if len(c.Old.Partitions) != len(c.New.Partitions) {
 		return true
 	}
@@ -100,7 +100,7 @@ func rackOf(b *image.Broker) string {
 	return b.Rack
 }
 
-func (t *topics) Topic(name string) (consumer.Topic, bool) {
+func (t *imageTopics) Topic(name string) (consumer.Topic, bool) {
 	found, ok := t.img.Topic(name)
 	if !ok {
 		return consumer.Topic{}, false
@@ -108,7 +108,7 @@ func (t *topics) Topic(name string) (consumer.Topic, bool) {
 	return t.topic(found), true
 }
 
-func (t *topics) TopicByID(id cluster.TopicID) (consumer.Topic, bool) {
+func (t *imageTopics) TopicByID(id cluster.TopicID) (consumer.Topic, bool) {
 	found, ok := t.img.TopicByID(id)
 	if !ok {
 		return consumer.Topic{}, false
@@ -116,7 +116,7 @@ func (t *topics) TopicByID(id cluster.TopicID) (consumer.Topic, bool) {
 	return t.topic(found), true
 }
 
-func (t *topics) topic(found *image.Topic) consumer.Topic {
+func (t *imageTopics) topic(found *image.Topic) consumer.Topic {
 	out := consumer.Topic{ID: found.ID, Name: found.Name, Partitions: int32(len(found.Partitions))}
 	if !t.racks {
 		return out
@@ -133,7 +133,7 @@ func (t *topics) topic(found *image.Topic) consumer.Topic {
 	return out
 }
 
-func (t *topics) Names() iter.Seq[string] {
+func (t *imageTopics) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for topic := range t.img.Topics() {
 			if !yield(topic.Name) {
@@ -143,5 +143,5 @@ func (t *topics) Names() iter.Seq[string] {
 	}
 }
 
-func (t *topics) Version() int64        { return t.version }
-func (t *topics) CreatedVersion() int64 { return t.created }
+func (t *imageTopics) Version() int64        { return t.version }
+func (t *imageTopics) CreatedVersion() int64 { return t.created }

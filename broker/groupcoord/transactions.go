@@ -32,7 +32,7 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 		if err != nil {
 			return group.CommitResponse{}, err
 		}
-		r, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.Token) {
+		r, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 			req.Token = token
 			e, fx := s.commit(now, groupID, req)
 			for _, r := range fx.Records {
@@ -64,7 +64,7 @@ func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coor
 	}
 	producer, err := g.runtime.BeginVerification(p, producer, t.Adds)
 	if err != nil || !producer.Guard.Needed() {
-		return producer, translate(err)
+		return producer, toGroupError(err)
 	}
 	return producer, errors.Join(g.cfg.Verifier.Verify(ctx, txnroute.Verification{
 		TransactionalID: t.ID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Add: t.Adds,
@@ -84,7 +84,7 @@ func (g *Groups) pendingOffsets(r coordruntime.Reader, id string) (map[group.Par
 		if err != nil {
 			return nil, err
 		}
-		pending[o.PartitionName] = pending[o.PartitionName] || !gone(g.cfg.Watch.Image(), o)
+		pending[o.PartitionName] = pending[o.PartitionName] || !topicDeleted(g.cfg.Watch.Image(), o)
 	}
 	return pending, nil
 }

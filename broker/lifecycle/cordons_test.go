@@ -23,9 +23,9 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 func TestWhenCordonsAreSettled(t *testing.T) {
 	dirs := []cluster.DirectoryID{{1}, {2}}
 	img := imageWith(t, command.MovementSet{Movement: request.Movement{Cordoned: []cluster.DirectoryID{{1}, {9}}}})
-	require.True(t, CordonsSettled(img, dirs, dirs[:1]), "another broker's directory does not count")
-	require.False(t, CordonsSettled(img, dirs, dirs), "a cordon is missing")
-	require.False(t, CordonsSettled(img, dirs, nil), "a cordon is left over")
+	require.True(t, CordonsUpToDate(img, dirs, dirs[:1]), "another broker's directory does not count")
+	require.False(t, CordonsUpToDate(img, dirs, dirs), "a cordon is missing")
+	require.False(t, CordonsUpToDate(img, dirs, nil), "a cordon is left over")
 	old := imageWith(t, command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.ClusterLevel}})
-	require.True(t, CordonsSettled(old, dirs, dirs), "no wait for what an old node prevents")
+	require.True(t, CordonsUpToDate(old, dirs, dirs), "no wait for what an old node prevents")
 }

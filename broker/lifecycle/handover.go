@@ -12,12 +12,12 @@ import (
 // Limits of the steps of an orderly stop in a cluster. Each normally takes a few
 // milliseconds. Together they leave part of the stop's time for syncing the logs.
 const (
-	drainMax   = 100 * time.Millisecond // for followers to copy the last appends
-	resignMax  = 3 * time.Second        // for the controller to move the leaders
-	spreadMax  = 50 * time.Millisecond  // for the other brokers to learn the new leaders
-	pauseMax   = 500 * time.Millisecond // the longest that writes are held back during a handover
-	lingerMax  = 600 * time.Millisecond // for clients to turn to the new leaders
-	lingerIdle = 150 * time.Millisecond // this long without a request ends the wait for clients
+	drainTimeout       = 100 * time.Millisecond // for followers to copy the last appends
+	resignTimeout      = 3 * time.Second        // for the controller to move the leaders
+	propagationTimeout = 50 * time.Millisecond  // for the other brokers to learn the new leaders
+	writePauseMax      = 500 * time.Millisecond // the longest that writes are held back during a handover
+	lingerMax          = 600 * time.Millisecond // for clients to turn to the new leaders
+	lingerIdle         = 150 * time.Millisecond // this long without a request ends the wait for clients
 )
 
 // HandOver passes this node's duties to others while it still answers clients. Writes
@@ -27,9 +27,9 @@ func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease
 	resume := t.pause()
 	drainAppends(ctx, cfg, t)
 	err := resign(ctx, cfg, lease)
-	spreading, cancel := context.WithTimeout(ctx, spreadMax)
+	spreading, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
-	cfg.Metadata.AwaitSpread(spreading)
+	cfg.Metadata.AwaitImagePropagation(spreading)
 	resume()
 	if err != nil {
 		cfg.Logger.Warn("stopping without handing partitions over, because no controller agreed; this is normal for the last nodes of a cluster")
@@ -43,7 +43,7 @@ func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease
 
 // drainAppends waits until the followers have all records of the partitions led here.
 func drainAppends(ctx context.Context, cfg HandoverConfig, t *WriteGate) {
-	ctx, cancel := context.WithTimeout(ctx, drainMax)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	t.awaitWrites(ctx)
 	img, w := cfg.Metadata.Image(), partition.NewWaiter()
@@ -65,7 +65,7 @@ func drainAppends(ctx context.Context, cfg HandoverConfig, t *WriteGate) {
 
 // resign asks the controller to move the leaders away.
 func resign(ctx context.Context, cfg HandoverConfig, lease Lease) error {
-	ctx, cancel := context.WithTimeout(ctx, resignMax)
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	go func() {
 		defer cancel()

@@ -26,7 +26,7 @@ type Metadata interface {
 	Image() *image.Image
 	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
 	CatchUp(ctx context.Context) error
-	AwaitSpread(ctx context.Context)
+	AwaitImagePropagation(ctx context.Context)
 	AwaitQuorumLoss(ctx context.Context)
 	HandOver(ctx context.Context)
 }
@@ -34,8 +34,8 @@ type Metadata interface {
 // Lease is the broker's registration; see lifecycle.Lifecycle.
 type Lease interface {
 	Leads(tp cluster.TopicPartition) bool
-	Outdated(p *image.Partition) bool
-	Lapsed() time.Duration
+	LeaderMayBeStale(p *image.Partition) bool
+	SinceLeaseExpiry() time.Duration
 	Epoch() cluster.BrokerEpoch
 	Poke()
 	Shutdown(ctx context.Context) error

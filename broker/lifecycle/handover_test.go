@@ -50,14 +50,14 @@ func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (
 	return b, HandoverConfig{Self: 1, Metadata: b, Replicas: slices.Values([]Replica{b}), Roles: b, Disks: b, Logger: slog.New(slog.DiscardHandler)}
 }
 
-func (b *broker) Image() *image.Image                { return b.img }
-func (b *broker) CatchUp(context.Context) error      { return nil }
-func (b *broker) AwaitSpread(context.Context)        {}
-func (b *broker) HandOver(context.Context)           { b.handedOver = true }
-func (b *broker) Shutdown(ctx context.Context) error { return b.shutdown(ctx) }
-func (b *broker) Leads(cluster.TopicPartition) bool  { return !b.cutOff }
-func (b *broker) Poke()                              {}
-func (b *broker) Topic() string                      { return "t" }
+func (b *broker) Image() *image.Image                   { return b.img }
+func (b *broker) CatchUp(context.Context) error         { return nil }
+func (b *broker) AwaitImagePropagation(context.Context) {}
+func (b *broker) HandOver(context.Context)              { b.handedOver = true }
+func (b *broker) Shutdown(ctx context.Context) error    { return b.shutdown(ctx) }
+func (b *broker) Leads(cluster.TopicPartition) bool     { return !b.cutOff }
+func (b *broker) Poke()                                 {}
+func (b *broker) Topic() string                         { return "t" }
 func (b *broker) TopicPartition() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: cluster.TopicID{1}}
 }
@@ -87,7 +87,7 @@ func await(ctx context.Context, c chan struct{}) bool {
 }
 
 func TestLeadersMoveOnceTheLastWriteIsReplicated(t *testing.T) {
-	for copied, want := range map[time.Duration]time.Duration{30*ms + 1: 30*ms + 1, time.Hour: drainMax} {
+	for copied, want := range map[time.Duration]time.Duration{30*ms + 1: 30*ms + 1, time.Hour: drainTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			b, cfg := newBroker(t, 1, 1, 2)
 			var gate WriteGate
@@ -128,7 +128,7 @@ func TestStopWithoutAControllerEndsWithTheQuorum(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(b.quorumLost) })
 		b.shutdown = func(ctx context.Context) error {
 			gate.Enter(&wire.Request{Key: wire.KeyProduce})
-			require.Equal(t, pauseMax, time.Since(began), "writes do not wait for the controller")
+			require.Equal(t, writePauseMax, time.Since(began), "writes do not wait for the controller")
 			<-ctx.Done()
 			return errors.New("no controller")
 		}
@@ -151,7 +151,7 @@ func TestRequestWaitsForARoleOnlyJustAfterAChange(t *testing.T) {
 		}
 		expect(false, 0)
 		b.follow(b.img, nil)
-		expect(false, roleMax)
+		expect(false, roleChangeTimeout)
 		expect(false, 0)
 		b.follow(b.img, nil)
 		time.AfterFunc(ms/2, func() { close(b.led) })

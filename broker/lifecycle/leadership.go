@@ -13,7 +13,7 @@ import (
 
 // roleChangeTimeout is how long after a change of the image a request may wait for a replica
 // to take its new role.
-const roleMax = 250 * time.Millisecond
+const roleChangeTimeout = 250 * time.Millisecond
 
 // Leadership says which partitions this broker is sure to lead. It implements api.Leadership.
 type Leadership struct {
@@ -45,7 +45,7 @@ func (s *Leadership) Follow(lease Lease) (cancel func()) {
 
 // Hung reports whether a disk of this broker hangs while other brokers could work.
 func (s *Leadership) Hung() bool {
-	return s.cfg.Disks.Condition() == cluster.Unfit && s.cfg.Metadata.Image().Clustered()
+	return s.cfg.Disks.Condition() == cluster.Unhealthy && s.cfg.Metadata.Image().Clustered()
 }
 
 // Blocked reports whether an append to a partition would wait for a hung disk.
@@ -69,7 +69,7 @@ func (s *Leadership) AwaitRole(tp cluster.TopicPartition) bool {
 	if !s.Leads(tp) {
 		return false
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), s.changed.Load().Add(roleMax))
+	ctx, cancel := context.WithDeadline(context.Background(), s.changed.Load().Add(roleChangeTimeout))
 	defer cancel()
 	return s.cfg.Roles.AwaitLeadership(ctx, tp) && s.Leads(tp)
 }

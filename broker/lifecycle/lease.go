@@ -16,25 +16,25 @@ import (
 type lease struct {
 	session time.Duration
 	until   time.Time
-	// harmless extends an expired lease: the time until which each other broker cannot have become leader.
-	harmless map[cluster.BrokerID]time.Time
+	// noTakeoverUntil extends an expired lease: the time until which each other broker cannot have become leader.
+	noTakeoverUntil map[cluster.BrokerID]time.Time
 }
 
-// witnessed returns the lease with the outcome of Cluster.Witnesses, asked at a time.
+// extendedByWitnesses returns the lease with the outcome of Cluster.LeaseWitnesses, asked at a time.
 // A future controller grants at least half a session. A broker that went down while
 // it could have led is no witness, because it may have accepted records.
-func (s lease) witnessed(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
+func (s lease) extendedByWitnesses(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
 	next := map[cluster.BrokerID]time.Time{}
-	maps.Copy(next, s.harmless)
+	maps.Copy(next, s.noTakeoverUntil)
 	for _, id := range vouching {
 		next[id] = asked.Add(s.session / 2)
 	}
 	for id, since := range down {
-		if since.Before(s.until) || since.Before(s.harmless[id]) {
+		if since.Before(s.until) || since.Before(s.noTakeoverUntil[id]) {
 			next[id] = asked.Add(s.session / 2)
 		}
 	}
-	s.harmless = next
+	s.noTakeoverUntil = next
 	return &s
 }
 
@@ -43,7 +43,7 @@ func (s lease) covers(img *image.Image, p *image.Partition, self cluster.BrokerI
 	return now.Before(s.until) || !slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool {
 		b, ok := img.Broker(id)
 		electable := ok && !b.Fenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
-		return id != self && electable && !now.Before(s.harmless[id])
+		return id != self && electable && !now.Before(s.noTakeoverUntil[id])
 	})
 }
 
@@ -56,59 +56,59 @@ func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
 	return ok && p.Leader == l.cfg.Registration.Broker && s.covers(img, p, p.Leader, time.Now())
 }
 
-// Outdated reports whether the image may name the wrong leader for a partition, because
+// LeaderMayBeStale reports whether the image may name the wrong leader for a partition, because
 // this broker has no lease that covers it. It takes no lock and does not allocate.
-func (l *Lifecycle) Outdated(p *image.Partition) bool {
+func (l *Lifecycle) LeaderMayBeStale(p *image.Partition) bool {
 	return !l.lease.Load().covers(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
 }
 
-// Lapsed returns how long ago the controller's last lease ended, or a negative time.
+// SinceLeaseExpiry returns how long ago the controller's last lease ended, or a negative time.
 // Witnesses do not count, so it bounds how far the image and the catalog may lag.
-func (l *Lifecycle) Lapsed() time.Duration { return time.Since(l.lease.Load().until) }
+func (l *Lifecycle) SinceLeaseExpiry() time.Duration { return time.Since(l.lease.Load().until) }
 
 // condition is what a heartbeat reports. A broker whose heartbeats arrive but are answered
 // too late would otherwise keep partitions that it does not serve.
 func (l *Lifecycle) condition() cluster.Condition {
 	if s := l.lease.Load(); s.session > 0 && !time.Now().Before(s.until) {
-		return cluster.Unfit
+		return cluster.Unhealthy
 	}
 	return l.cfg.Disks()
 }
 
-// forfeits reports whether a disk hangs and the image does not show the consequence yet.
+// mustDropLease reports whether a disk hangs and the image does not show the consequence yet.
 // The controller is then about to move partitions, and the image may never show it (F5).
-func (l *Lifecycle) forfeits() bool {
-	if l.cfg.Cluster == nil || l.cfg.Disks() != cluster.Unfit {
+func (l *Lifecycle) mustDropLease() bool {
+	if l.cfg.Cluster == nil || l.cfg.Disks() != cluster.Unhealthy {
 		return false
 	}
 	b, ok := l.cfg.Cluster.Image().Broker(l.cfg.Registration.Broker)
 	return !ok || b.Active()
 }
 
-func (l *Lifecycle) forfeitIfHung() {
-	if s := l.lease.Load(); l.forfeits() {
+func (l *Lifecycle) dropLeaseIfDiskHung() {
+	if s := l.lease.Load(); l.mustDropLease() {
 		l.lease.Store(&lease{session: s.session, until: slices.MinFunc([]time.Time{s.until, time.Now()}, time.Time.Compare)})
 	}
 }
 
-func (l *Lifecycle) renew(sent time.Time, session time.Duration) {
-	if !l.forfeits() {
+func (l *Lifecycle) renewLease(sent time.Time, session time.Duration) {
+	if !l.mustDropLease() {
 		l.lease.Store(&lease{session: session, until: sent.Add(session)})
 	}
 }
 
 // DisksChanged must be called when Config.Disks has become Unhealthy, or no longer is.
 func (l *Lifecycle) DisksChanged() {
-	l.forfeitIfHung()
+	l.dropLeaseIfDiskHung()
 	l.Poke()
 }
 
 // pollWitnesses asks the other nodes to vouch for this broker's lease while heartbeats go unanswered.
-func (l *Lifecycle) keepWitnesses() {
+func (l *Lifecycle) pollWitnesses() {
 	next := time.Now()
 	for chans.Sleep(l.ctx, time.Until(next)) {
 		s, asked := l.lease.Load(), time.Now()
-		if s.session == 0 || l.forfeits() { // no lease to continue
+		if s.session == 0 || l.mustDropLease() { // no lease to continue
 			next = asked.Add(l.cfg.HeartbeatEvery)
 			continue
 		}
@@ -117,8 +117,8 @@ func (l *Lifecycle) keepWitnesses() {
 		}
 		next = asked.Add(s.session / 8)
 		ctx, cancel := context.WithDeadline(l.ctx, next)
-		vouching, down := l.cfg.Cluster.Witnesses(ctx)
+		vouching, down := l.cfg.Cluster.LeaseWitnesses(ctx)
 		cancel()
-		l.lease.CompareAndSwap(s, s.witnessed(asked, vouching, down))
+		l.lease.CompareAndSwap(s, s.extendedByWitnesses(asked, vouching, down))
 	}
 }

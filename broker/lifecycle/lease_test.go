@@ -37,7 +37,7 @@ func (c *fakeCluster) Image() *image.Image { return c.img }
 
 func (c *fakeCluster) Controller() (cluster.BrokerID, <-chan struct{}) { return 2, c.elected }
 
-func (c *fakeCluster) Witnesses(context.Context) ([]cluster.BrokerID, map[cluster.BrokerID]time.Time) {
+func (c *fakeCluster) LeaseWitnesses(context.Context) ([]cluster.BrokerID, map[cluster.BrokerID]time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.vouching, c.dead

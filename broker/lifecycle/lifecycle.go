@@ -21,9 +21,9 @@ type Cluster interface {
 	Image() *image.Image
 	// Controller returns the controller, and a channel that is closed when it changes.
 	Controller() (cluster.BrokerID, <-chan struct{})
-	// Witnesses returns the nodes that know no controller and see this broker
+	// LeaseWitnesses returns the nodes that know no controller and see this broker
 	// active, and since when others are known to be down.
-	Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
+	LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
 }
 
 // Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, ReplicaLimit, Disks, Failed and Logger are required.
@@ -71,7 +71,7 @@ type Lifecycle struct {
 	unreached atomic.Pointer[[]cluster.BrokerID]
 
 	mu       sync.Mutex
-	machine  *machine
+	machine  *stateMachine
 	lastErr  error
 	changed  chan struct{} // closed and replaced when the phase changes
 	activate sync.Once
@@ -83,7 +83,7 @@ func Start(cfg Config) *Lifecycle {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Disks == nil {
-		cfg.Disks = func() cluster.Condition { return cluster.Fit }
+		cfg.Disks = func() cluster.Condition { return cluster.Healthy }
 	}
 	l := &Lifecycle{cfg: cfg, poke: make(chan struct{}, 1), changed: make(chan struct{})}
 	l.machine = newMachine(cfg, time.Now())
@@ -91,10 +91,10 @@ func Start(cfg Config) *Lifecycle {
 	l.lease.Store(&lease{})
 	l.wg.Go(l.run)
 	if cfg.Cluster != nil {
-		l.wg.Go(l.keepWitnesses)
+		l.wg.Go(l.pollWitnesses)
 	}
 	if cfg.Cluster != nil && cfg.Ping != nil {
-		l.wg.Go(l.keepLinks)
+		l.wg.Go(l.pingBrokers)
 	}
 	return l
 }
@@ -114,7 +114,7 @@ func (l *Lifecycle) run() {
 		if l.cfg.Cluster != nil {
 			_, elected = l.cfg.Cluster.Controller()
 		}
-		wait, more := l.step()
+		wait, more := l.sendNextRequest()
 		if !more {
 			if err := l.Err(); errors.Is(err, ErrReplaced) && l.cfg.Failed != nil {
 				l.cfg.Failed(err)
@@ -125,8 +125,8 @@ func (l *Lifecycle) run() {
 	}
 }
 
-// step sends one registration or heartbeat and handles the response.
-func (l *Lifecycle) step() (wait time.Duration, more bool) {
+// sendNextRequest sends one registration or heartbeat and handles the response.
+func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
 	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.condition(), Unreached: l.Unreached()}
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
@@ -134,11 +134,11 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	if l.cfg.ReplicaLimit != nil {
 		beat.ReplicaLimit = l.cfg.ReplicaLimit()
 	}
-	l.forfeitIfHung()
+	l.dropLeaseIfDiskHung()
 	l.mu.Lock()
 	before := l.machine.phase
-	req := l.machine.next(beat)
-	l.noteLocked(before)
+	req := l.machine.nextRequest(beat)
+	l.onPhaseChangeLocked(before)
 	l.mu.Unlock()
 	if req == nil {
 		return 0, false
@@ -151,11 +151,11 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 		return 0, false
 	}
 	if r, ok := result.(request.HeartbeatResult); ok && err == nil {
-		l.renew(sent, r.Session)
+		l.renewLease(sent, r.Session)
 	}
 	l.mu.Lock()
 	before = l.machine.phase
-	wait = l.machine.answered(result, err, time.Now())
+	wait = l.machine.handleResponse(result, err, time.Now())
 	epoch, failed := l.machine.epoch, err != nil && l.lastErr == nil && l.machine.fatal == nil
 	l.lastErr = err
 	l.mu.Unlock()
@@ -166,20 +166,20 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 		l.activate.Do(func() { l.cfg.Activate(epoch) })
 	}
 	l.mu.Lock()
-	l.noteLocked(before)
+	l.onPhaseChangeLocked(before)
 	l.mu.Unlock()
 	switch {
 	case err != nil:
 	case beat.Condition != l.condition():
 		wait = 0 // report the changed condition at once, since the controller acts on the old one
-	case beat.Condition == cluster.Unfit && l.Phase() == Fenced:
+	case beat.Condition == cluster.Unhealthy && l.Phase() == Fenced:
 		wait = l.cfg.HeartbeatEvery // faster heartbeats would not unfence the broker
 	}
 	return wait, true
 }
 
 // onPhaseChangeLocked logs a phase change and wakes the waiters.
-func (l *Lifecycle) noteLocked(before Phase) {
+func (l *Lifecycle) onPhaseChangeLocked(before Phase) {
 	if l.machine.phase == before {
 		return
 	}
@@ -256,7 +256,7 @@ func (l *Lifecycle) Shutdown(ctx context.Context) error {
 	l.mu.Lock()
 	before := l.machine.phase
 	l.machine.stop()
-	l.noteLocked(before)
+	l.onPhaseChangeLocked(before)
 	l.mu.Unlock()
 	l.Poke()
 	return l.WaitPhase(ctx, Stopped)

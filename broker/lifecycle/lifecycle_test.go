@@ -102,7 +102,7 @@ func TestUnfencedOnceCaughtUp(t *testing.T) {
 		began := time.Now()
 		r.apply(42)
 		require.NoError(t, r.l.WaitPhase(t.Context(), Running))
-		require.LessOrEqual(t, time.Since(began), 2*eagerEvery)
+		require.LessOrEqual(t, time.Since(began), 2*fastHeartbeatEvery)
 		ready, _ = r.l.Ready()
 		require.True(t, ready)
 		require.Equal(t, cluster.BrokerEpoch(42), r.l.Epoch())

@@ -13,7 +13,7 @@ const missedPingsMax = 2
 // pingBrokers pings the other unfenced brokers four times in a session. Replication cannot
 // tell as much: it stops dialling a broker that has lost its partitions, and would not
 // notice that the link is back.
-func (l *Lifecycle) keepLinks() {
+func (l *Lifecycle) pingBrokers() {
 	missed := map[cluster.BrokerID]int{}
 	for {
 		every := l.lease.Load().session / 4

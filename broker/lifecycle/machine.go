@@ -35,13 +35,13 @@ func (p Phase) String() string {
 
 // Waits between requests.
 const (
-	eagerEvery = 20 * time.Millisecond // while fenced or stopping
-	retryFirst = 50 * time.Millisecond
-	retryMost  = time.Second
+	fastHeartbeatEvery = 20 * time.Millisecond // while fenced or stopping
+	retryPauseMin      = 50 * time.Millisecond
+	retryPauseMax      = time.Second
 )
 
-// machine decides what to send. It is pure: time is passed in.
-type machine struct {
+// stateMachine decides what to send. It is pure: time is passed in.
+type stateMachine struct {
 	registration   request.RegisterBroker
 	heartbeatEvery time.Duration
 	registerWithin time.Duration
@@ -55,15 +55,15 @@ type machine struct {
 	fatal    error
 }
 
-func newMachine(cfg Config, now time.Time) *machine {
-	return &machine{
+func newMachine(cfg Config, now time.Time) *stateMachine {
+	return &stateMachine{
 		registration: cfg.Registration, heartbeatEvery: cfg.HeartbeatEvery, registerWithin: cfg.RegistrationTimeout,
 		leased: cfg.Cluster != nil, began: now, epoch: cluster.NoBrokerEpoch,
 	}
 }
 
-// next returns the request to send, or nil in phase Stopped. beat holds the state to report in a heartbeat.
-func (m *machine) next(beat request.Heartbeat) request.Request {
+// nextRequest returns the request to send, or nil in phase Stopped. beat holds the state to report in a heartbeat.
+func (m *stateMachine) nextRequest(beat request.Heartbeat) request.Request {
 	switch m.phase {
 	case Stopped:
 		return nil
@@ -78,11 +78,11 @@ func (m *machine) next(beat request.Heartbeat) request.Request {
 	return beat
 }
 
-// answered applies the controller's response and returns how long to wait before the next
+// handleResponse applies the controller's response and returns how long to wait before the next
 // request.
-func (m *machine) answered(result request.Result, err error, now time.Time) time.Duration {
+func (m *stateMachine) handleResponse(result request.Result, err error, now time.Time) time.Duration {
 	if err != nil {
-		return m.refused(err, now)
+		return m.handleError(err, now)
 	}
 	m.failures = 0
 	switch r := result.(type) {
@@ -91,20 +91,20 @@ func (m *machine) answered(result request.Result, err error, now time.Time) time
 		m.phase = Fenced
 		return 0
 	case request.HeartbeatResult:
-		m.beat(r)
+		m.handleHeartbeatResult(r)
 		if m.leased && r.Session > 0 {
 			m.heartbeatEvery = min(m.heartbeatEvery, r.Session/3) // or the lease would lapse
 		}
 	default:
-		return m.refused(fmt.Errorf("unexpected answer %T", result), now)
+		return m.handleError(fmt.Errorf("unexpected answer %T", result), now)
 	}
 	if m.phase == Running {
 		return m.heartbeatEvery
 	}
-	return min(eagerEvery, m.heartbeatEvery)
+	return min(fastHeartbeatEvery, m.heartbeatEvery)
 }
 
-func (m *machine) beat(r request.HeartbeatResult) {
+func (m *stateMachine) handleHeartbeatResult(r request.HeartbeatResult) {
 	switch {
 	case m.stopping && r.ShouldShutDown:
 		m.phase = Stopped
@@ -117,9 +117,9 @@ func (m *machine) beat(r request.HeartbeatResult) {
 	}
 }
 
-// refused handles a failed request and returns the pause before the next. If another
+// handleError handles a failed request and returns the pause before the next. If another
 // process has the node id, the broker waits, since its predecessor may still be stopping.
-func (m *machine) refused(err error, now time.Time) time.Duration {
+func (m *stateMachine) handleError(err error, now time.Time) time.Duration {
 	switch {
 	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:
 		m.phase, m.fatal = Stopped, fmt.Errorf("%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrReplaced, err)
@@ -129,11 +129,11 @@ func (m *machine) refused(err error, now time.Time) time.Duration {
 		return 0
 	}
 	m.failures++
-	return backoff.Pause(m.failures-1, retryFirst, retryMost)
+	return backoff.Pause(m.failures-1, retryPauseMin, retryPauseMax)
 }
 
 // stop asks for a controlled shutdown.
-func (m *machine) stop() {
+func (m *stateMachine) stop() {
 	m.stopping = true
 	if m.phase == Fenced || m.phase == Running {
 		m.phase = Stopping

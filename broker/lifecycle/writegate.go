@@ -14,10 +14,10 @@ import (
 type WriteGate struct {
 	requests atomic.Uint64
 	writing  atomic.Int64
-	paused   atomic.Pointer[pause]
+	paused   atomic.Pointer[writePause]
 }
 
-type pause struct {
+type writePause struct {
 	resumed chan struct{} // closed when the pause ends
 	left    chan struct{} // cap 1; the last write in progress has ended
 }
@@ -49,10 +49,10 @@ func (t *WriteGate) Leave() {
 
 // pause holds new writes back until resume is called, for writePauseMax at most.
 func (t *WriteGate) pause() (resume func()) {
-	p := &pause{resumed: make(chan struct{}), left: make(chan struct{}, 1)}
+	p := &writePause{resumed: make(chan struct{}), left: make(chan struct{}, 1)}
 	t.paused.Store(p)
 	resume = sync.OnceFunc(func() { close(p.resumed) })
-	time.AfterFunc(pauseMax, resume)
+	time.AfterFunc(writePauseMax, resume)
 	return resume
 }
 

@@ -9,9 +9,9 @@ import (
 
 // PendingAck is an append that is not yet as durable as its acks ask.
 type PendingAck struct {
-	done chan struct{}
-	err  error
-	need int // how many ack queues still hold this ack
+	done       chan struct{}
+	err        error
+	queuesLeft int // how many ack queues still hold this ack
 }
 
 // Done is closed when the outcome is known.
@@ -31,8 +31,8 @@ func (c *PendingAck) resolve(err error) {
 		return
 	default:
 	}
-	c.need--
-	if err == nil && c.need > 0 {
+	c.queuesLeft--
+	if err == nil && c.queuesLeft > 0 {
 		return
 	}
 	c.err = err
@@ -54,7 +54,7 @@ func (q *ackQueue) add(next cluster.Offset, c *PendingAck) {
 		at--
 	}
 	q.waiting = slices.Insert(q.waiting, at, waitingAck{next, c})
-	c.need++
+	c.queuesLeft++
 }
 
 // complete resolves everything that waits for an offset at or below bound.
@@ -86,7 +86,7 @@ func (p *Partition) failAcksLocked(err error) {
 
 // pendingAckLocked returns an ack that completes once all records below next are as durable as
 // acks requires, or nil if they already are.
-func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
+func (p *Partition) pendingAckLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil
 	}

@@ -19,17 +19,17 @@ import (
 // offsets and the write are serialised. A duplicate of one of the producer's last
 // batches is answered with the original's offsets, and waits as the original did.
 func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
-	r, err := p.leader(req.CurrentLeaderEpoch)
+	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
 	settings := p.settings.Load()
-	if err := p.admit(req, r, settings); err != nil {
+	if err := p.checkAppendAllowed(req, r, settings); err != nil {
 		return AppendResult{}, nil, err
 	}
-	s := scratches.Get().(*scratch)
+	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
-	form, err := former{p.name, p.cfg.Now}.conform(req, settings, s)
+	form, err := batchValidator{p.name, p.cfg.Now}.validateAndConvert(req, settings, s)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
@@ -51,40 +51,40 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.role.Load()
-	p.takeEndLocked(r)
+	p.refreshLogEndLocked(r)
 	if f := req.Forwarded; f != nil && f.Bundled.Spans != nil && !result.Duplicate {
 		p.mu.references.trim(p.HighWatermark())
 		p.mu.references.add(req.Records, f.Bundled)
 	}
 	wakeAll(p.mu.followerWaiters)
 	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
-	due := flushed(settings) || unflushed >= settings.FlushMessages || soleCopyOfTxn(r, req.Records)
+	due := syncsEveryAppend(settings) || unflushed >= settings.FlushMessages || soleCopyOfTxn(r, req.Records)
 	var ack *PendingAck
 	if !req.FlushLater {
-		ack = p.awaitLocked(req.RequiredAcks, result.LastOffset+1, due)
+		ack = p.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
 	}
 	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
-		p.advanceLocked(r)
+		p.advanceWatermarksLocked(r)
 	}
 	if due && unflushed > 0 || rolled {
-		p.dueLocked(!req.FlushLater)
+		p.markFlushDueLocked(!req.FlushLater)
 	} else {
 		p.syncEarlyLocked(len(req.Records))
 	}
-	if err := p.online(); err != nil { // went offline after the write
+	if err := p.checkOnline(); err != nil { // went offline after the write
 		p.failAcksLocked(err)
 	}
 	return ack
 }
 
-// leader returns the role if this replica leads under the epoch that the request
+// requireLeader returns the role if this replica leads under the epoch that the request
 // names.
-func (p *Partition) leader(epoch cluster.LeaderEpoch) (*role, error) {
-	if err := p.online(); err != nil {
+func (p *Partition) requireLeader(epoch cluster.LeaderEpoch) (*role, error) {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	r := p.role.Load()
-	if err := p.fence(r, epoch); err != nil {
+	if err := p.checkLeaderEpoch(r, epoch); err != nil {
 		return nil, err
 	}
 	if !r.leading {
@@ -93,8 +93,8 @@ func (p *Partition) leader(epoch cluster.LeaderEpoch) (*role, error) {
 	return r, nil
 }
 
-// fence compares the leader epoch that a request names with the present one.
-func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
+// checkLeaderEpoch compares the leader epoch that a request names with the present one.
+func (p *Partition) checkLeaderEpoch(r *role, epoch cluster.LeaderEpoch) error {
 	switch {
 	case epoch == cluster.NoLeaderEpoch || epoch == r.LeaderEpoch:
 		return nil
@@ -104,22 +104,22 @@ func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
 	return fmt.Errorf("%s: %w: %d, here %d", p.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
 }
 
-// admit runs the checks of an append that do not depend on its records.
-func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) error {
-	if err := p.Withheld(); err != nil {
+// checkAppendAllowed runs the checks of an append that do not depend on its records.
+func (p *Partition) checkAppendAllowed(req AppendRequest, r *role, settings *config.Topic) error {
+	if err := p.CheckWritable(); err != nil {
 		return err
 	}
 	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	if req.Origin == FromClient && p.cfg.DiskFull != nil && p.cfg.DiskFull() {
-		return p.diskFull()
+		return p.diskFullError()
 	}
 	return nil
 }
 
-// Withheld returns an ErrWithheld while the partition must not change.
-func (p *Partition) Withheld() error {
+// CheckWritable returns an ErrWithheld while the partition must not change.
+func (p *Partition) CheckWritable() error {
 	if p.cfg.Withheld == nil {
 		return nil
 	}
@@ -129,8 +129,8 @@ func (p *Partition) Withheld() error {
 	return nil
 }
 
-// refusal maps a recordbatch error to this package's errors.
-func refusal(name string, err error) error {
+// mapBatchError maps a recordbatch error to this package's errors.
+func mapBatchError(name string, err error) error {
 	var rejected *recordbatch.RejectedError
 	switch {
 	case errors.As(err, &rejected):
@@ -155,7 +155,7 @@ func refusal(name string, err error) error {
 // writeLocked appends; writeMu is held. The flag says that the append sealed a
 // segment, which then waits for a sync.
 func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (AppendResult, bool, error) {
-	r, err := p.leader(req.CurrentLeaderEpoch)
+	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
 		return AppendResult{}, false, err
 	}
@@ -179,7 +179,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	for rest := req.Records; len(rest) > 0; {
 		var b recordbatch.Batch
 		if b, rest, err = recordbatch.First(rest); err != nil {
-			return AppendResult{}, false, refusal(p.name, err)
+			return AppendResult{}, false, mapBatchError(p.name, err)
 		}
 		b.SetBaseOffset(next)
 		b.SetPartitionLeaderEpoch(r.LeaderEpoch)
@@ -193,7 +193,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	info, err := p.log.Append(req.Records)
 	if err != nil {
 		p.cfg.OnChange() // the log may have rolled first
-		return AppendResult{}, false, p.storage(err)
+		return AppendResult{}, false, p.handleLogError(err)
 	}
 	p.endVerifications(&req)
 	return result, info.Rolled, nil
@@ -201,12 +201,12 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 
 // checkProducers checks every batch against its producer's state. Only an append of a
 // single batch can be reported as a duplicate.
-func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (producerstate.Verdict, error) {
-	var verdict producerstate.Verdict
+func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (producerstate.CheckResult, error) {
+	var verdict producerstate.CheckResult
 	for rest := req.Records; len(rest) > 0; {
 		b, more, err := recordbatch.First(rest)
 		if err != nil {
-			return verdict, refusal(p.name, err)
+			return verdict, mapBatchError(p.name, err)
 		}
 		rest = more
 		if !b.HasProducerID() {
@@ -218,7 +218,7 @@ func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (
 			err = p.log.Producers().CheckFromCoordinator(b)
 		}
 		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
-			err = p.checkWay(req, b)
+			err = p.checkForwardedOrder(req, b)
 		}
 		if err == nil && b.IsTransactional() && !verdict.Duplicate {
 			err = p.checkTxn(req, b, settings)

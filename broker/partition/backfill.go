@@ -29,7 +29,7 @@ func (p *Partition) NeedsBackfill() bool {
 // if the log or its settings changed during the copy.
 func (p *Partition) Backfill(ctx context.Context) error {
 	from, local := p.catalogStart(), p.log.LocalStartOffset()
-	var prefix *locallog.Prefix
+	var prefix *locallog.PrefixRewrite
 	defer func() {
 		if prefix != nil {
 			_ = prefix.Abort() // the next locallog.Open removes leftover files
@@ -46,11 +46,11 @@ func (p *Partition) Backfill(ctx context.Context) error {
 		}
 		switch {
 		case !p.NeedsBackfill():
-			return locallog.ErrOvertaken
+			return locallog.ErrSourceChanged
 		case p.cfg.DiskFull != nil && p.cfg.DiskFull():
-			return p.diskFull()
+			return p.diskFullError()
 		}
-		_, err = p.Copying(func(log *locallog.Log) (err error) {
+		_, err = p.RunCopyStep(func(log *locallog.Log) (err error) {
 			if prefix == nil {
 				if prefix, err = log.BeginPrefix(base, local); err != nil {
 					return err
@@ -74,7 +74,7 @@ func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluste
 	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{Offset: from, Bound: bound, MaxBytes: backfillStepBytes, MinOneBatch: true})
 	switch {
 	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
-		return dst, from, locallog.ErrOvertaken
+		return dst, from, locallog.ErrSourceChanged
 	case err != nil:
 		return dst, from, p.remoteError(ctx, err)
 	}
@@ -86,8 +86,8 @@ func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluste
 	return dst, slice.NextOffset, err
 }
 
-// Take copies the batches into memory, and releases the regions.
-func (r ReadResult) Take() ([]byte, error) {
+// CopyAndRelease copies the batches into memory, and releases the regions.
+func (r ReadResult) CopyAndRelease() ([]byte, error) {
 	defer func() {
 		for _, region := range r.Regions {
 			region.Release()

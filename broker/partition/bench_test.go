@@ -47,7 +47,7 @@ func BenchmarkAppend(b *testing.B) {
 					b.Fatal(err)
 				}
 				if (i+1)*size%(256<<20) < size {
-					f.p.showLogStart(f.p.LogEndOffset())
+					f.p.publishLogStart(f.p.LogEndOffset())
 					if _, _, err := f.p.TrimLocal(f.p.LogEndOffset()); err != nil {
 						b.Fatal(err)
 					}

@@ -11,7 +11,7 @@ import (
 func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	entries := p.log.Producers().Entries()
@@ -30,16 +30,16 @@ func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	if p.settings.Load().Tiered { // a tiered topic's log is never compacted (P15)
-		return locallog.ErrOvertaken
+		return locallog.ErrSourceChanged
 	}
-	return p.install(rw, removedBelow)
+	return p.publishRewrite(rw, removedBelow)
 }
 
-// install swaps compacted segments into the log; the structure lock is held.
-func (p *Partition) install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+// publishRewrite swaps compacted segments into the log; the structure lock is held.
+func (p *Partition) publishRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return err
 	}
 	defer p.cfg.OnChange()
@@ -60,7 +60,7 @@ func (p *Partition) rewriteError(err error) error {
 	if err == nil || p.log.Err() == nil {
 		return err
 	}
-	return p.storage(err)
+	return p.handleLogError(err)
 }
 
 // ActiveBase is the base offset of the segment that is being written.

@@ -32,11 +32,11 @@ type LogState struct {
 func (p *Partition) LogState() LogState {
 	r, b := p.role.Load(), p.bounds()
 	return LogState{
-		LeaderEpoch: r.LeaderEpoch, Leading: r.leading && p.online() == nil,
-		LogStartOffset: b.start, HighWatermark: b.mark, LogEndOffset: b.end,
+		LeaderEpoch: r.LeaderEpoch, Leading: r.leading && p.checkOnline() == nil,
+		LogStartOffset: b.start, HighWatermark: b.highWatermark, LogEndOffset: b.end,
 		CompactedTombstonesBelow: p.log.log.Load().CompactedTombstonesBelow(),
 		Cuts:                     p.log.changes.Load(),
-		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes), Offline: p.online(),
+		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes), Offline: p.checkOnline(),
 	}
 }
 
@@ -53,26 +53,26 @@ func (p *Partition) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 // starts with the batch that holds or follows from. It reads at most maxBytes, but at
 // least one batch if there is any. It fails with ErrOffsetOutOfRange outside the log.
 func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error) {
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return dst, err
 	}
 	b := p.bounds()
 	if from < b.start || from > b.end {
 		return dst, p.outOfRange(from, b)
 	}
-	if from >= b.mark {
+	if from >= b.highWatermark {
 		return dst, nil
 	}
 	if local := p.log.LocalStartOffset(); from < local && from >= p.remoteEnd() {
 		from = local // the first segments are lost
 	}
-	slice, err := p.log.Read(from, b.mark, maxBytes, true)
+	slice, err := p.log.Read(from, b.highWatermark, maxBytes, true)
 	if err != nil {
-		return dst, p.storage(err)
+		return dst, p.handleLogError(err)
 	}
 	defer slice.Release()
 	if dst, err = appendRegions(dst, slice.Regions); errors.Is(err, io.ErrUnexpectedEOF) {
 		return dst, p.wrap(ErrStorage, fmt.Errorf("decided records at %d: %w", from, err))
 	}
-	return dst, p.storage(err)
+	return dst, p.handleLogError(err)
 }

@@ -2,9 +2,9 @@ package partition
 
 import "strandline/internal/cluster"
 
-// floor returns the offset below which only the tier is read. Local copies below it
+// tierOnlyBelow returns the offset below which only the tier is read. Local copies below it
 // may hold values whose tombstones the tier has already removed.
-func (p *Partition) floor() cluster.Offset {
+func (p *Partition) tierOnlyBelow() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0
 	}

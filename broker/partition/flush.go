@@ -14,16 +14,16 @@ func (p *Partition) FlushSoon() {
 
 // flushLocked starts the flusher. A running flusher syncs once more, because its
 // current sync may have begun before this append.
-func (p *Partition) flushLocked() { p.dueLocked(true) }
+func (p *Partition) flushLocked() { p.markFlushDueLocked(true) }
 
 // markFlushDueLocked records that a sync is due. With start it starts the flusher. Without,
 // the sync is left to a running flusher or to FlushAppended.
-func (p *Partition) dueLocked(start bool) {
-	if p.mu.closed || p.online() != nil {
+func (p *Partition) markFlushDueLocked(start bool) {
+	if p.mu.closed || p.checkOnline() != nil {
 		return
 	}
 	p.mu.flushAgain = true
-	if start && p.boardLocked() {
+	if start && p.becomeFlusherLocked() {
 		go p.runFlusher()
 	}
 }
@@ -44,7 +44,7 @@ func (p *Partition) syncEarlyLocked(appended int) {
 	slots := p.cfg.EarlySyncSlots()
 	select {
 	case slots <- struct{}{}:
-		p.boardLocked()
+		p.becomeFlusherLocked()
 		go func() {
 			p.runFlusher()
 			<-slots
@@ -54,7 +54,7 @@ func (p *Partition) syncEarlyLocked(appended int) {
 }
 
 // becomeFlusherLocked makes the caller the flusher. It returns false if one is already running.
-func (p *Partition) boardLocked() bool {
+func (p *Partition) becomeFlusherLocked() bool {
 	if p.mu.flushing {
 		return false
 	}
@@ -68,7 +68,7 @@ func (p *Partition) boardLocked() bool {
 // flusher is running.
 func (p *Partition) FlushAppended() {
 	p.mu.Lock()
-	mine := p.mu.flushAgain && !p.mu.closed && p.boardLocked()
+	mine := p.mu.flushAgain && !p.mu.closed && p.becomeFlusherLocked()
 	p.mu.Unlock()
 	if mine {
 		p.runFlusher()
@@ -78,7 +78,7 @@ func (p *Partition) FlushAppended() {
 // Flush syncs p's log on the caller's goroutine. It returns at once if a flusher is running.
 func (p *Partition) Flush() {
 	p.mu.Lock()
-	p.dueLocked(false)
+	p.markFlushDueLocked(false)
 	p.mu.Unlock()
 	p.FlushAppended()
 }
@@ -94,9 +94,9 @@ func (p *Partition) runFlusher() {
 		p.mu.flushAgain, p.mu.unsyncedBytes = false, 0
 		p.mu.Unlock()
 		err := p.flushOnce()
-		p.advance()
+		p.advanceWatermarks()
 		if err == nil {
-			p.handOverSealed()
+			p.offerSealedForUpload()
 		}
 		if err == nil || errors.Is(err, ErrDiskFull) { // a full disk must not stop a deletion
 			err = cmp.Or(p.adoptLogStart(), err)
@@ -105,7 +105,7 @@ func (p *Partition) runFlusher() {
 		if err != nil {
 			p.mu.flush.failAll(err) // the next sweep tries the sync again
 		}
-		more := p.mu.flushAgain || !p.mu.flush.empty() || flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
+		more := p.mu.flushAgain || !p.mu.flush.empty() || syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
 		if err != nil || p.mu.closed || !more {
 			p.mu.flushing = false
 			p.mu.flusherDone.complete(0, err)
@@ -126,5 +126,5 @@ func (p *Partition) flushOnce() error {
 			return p.ctx.Err()
 		}
 	}
-	return p.storage(p.log.Flush(p.ctx))
+	return p.handleLogError(p.log.Flush(p.ctx))
 }

@@ -42,13 +42,13 @@ type Fetched struct {
 // does not wait for the disk.
 func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	r := p.role.Load()
-	if r.leading || r.Leader == cluster.NoBroker || p.online() != nil {
+	if r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
 		return FetchPosition{}, false
 	}
 	b := p.bounds()
 	at := FetchPosition{
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Offset: b.end, LastEpoch: cluster.NoLeaderEpoch,
-		LogStartOffset: b.start, HighWatermark: b.mark, Unsynced: p.unsynced(b), Bucket: p.settings.Load().Bucket,
+		LogStartOffset: b.start, HighWatermark: b.highWatermark, Unsynced: p.positionUnsynced(b), Bucket: p.settings.Load().Bucket,
 	}
 	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
 		at.LastEpoch = epoch
@@ -56,15 +56,15 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	return at, true
 }
 
-func (p *Partition) unsynced(b bounds) bool {
-	return flushed(p.settings.Load()) && p.log.FlushedOffset() < b.end || cluster.Offset(p.leaderStart.Load()) > b.start
+func (p *Partition) positionUnsynced(b readBounds) bool {
+	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end || cluster.Offset(p.leaderStart.Load()) > b.start
 }
 
 // AwaitSynced waits for the sync that FetchPosition.Unsynced asks for. AppendFetched
 // has started it, so the syncs of all partitions in a response run in parallel.
 func (p *Partition) AwaitSynced(ctx context.Context) error {
 	p.mu.Lock()
-	if err := p.online(); err != nil || !p.unsynced(p.bounds()) {
+	if err := p.checkOnline(); err != nil || !p.positionUnsynced(p.bounds()) {
 		p.mu.Unlock()
 		return err
 	}
@@ -80,9 +80,9 @@ func (p *Partition) AwaitSynced(ctx context.Context) error {
 	}
 }
 
-// following returns nil if the replica is online and a follower under the epoch.
-func (p *Partition) following(epoch cluster.LeaderEpoch) error {
-	if err := p.online(); err != nil {
+// requireFollower returns nil if the replica is online and a follower under the epoch.
+func (p *Partition) requireFollower(epoch cluster.LeaderEpoch) error {
+	if err := p.checkOnline(); err != nil {
 		return err
 	}
 	if r := p.role.Load(); r.leading || r.LeaderEpoch != epoch {
@@ -99,12 +99,12 @@ func (p *Partition) AppendFetched(f Fetched) error {
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)
 	}
-	if p.needsAlignment(f) || p.uncompared(f) {
-		return p.restructure(f.LeaderEpoch, func() error { return p.alignAndAppend(f) })
+	if p.needsAlignment(f) || p.hasUnverifiedTail(f) {
+		return p.restructureAsFollower(f.LeaderEpoch, func() error { return p.alignAndAppend(f) })
 	}
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.following(f.LeaderEpoch); err != nil || f.Offset != p.log.EndOffset() {
+	if err := p.requireFollower(f.LeaderEpoch); err != nil || f.Offset != p.log.EndOffset() {
 		return err
 	}
 	return p.writeFetched(f)
@@ -147,10 +147,10 @@ func (p *Partition) needsAlignment(f Fetched) bool {
 		max(f.Offset, f.TombstonesBelow) != max(f.Offset, p.log.CompactedTombstonesBelow())
 }
 
-// uncompared reports whether the log ends with uncommitted records of an earlier epoch, which
+// hasUnverifiedTail reports whether the log ends with uncommitted records of an earlier epoch, which
 // the leader could not compare because it has deleted their offsets. They may differ from
 // the leader's, and so may their producer state: no marker would end such a transaction.
-func (p *Partition) uncompared(f Fetched) bool {
+func (p *Partition) hasUnverifiedTail(f Fetched) bool {
 	if f.LogStartOffset < f.Offset || p.HighWatermark() >= f.Offset {
 		return false
 	}
@@ -164,7 +164,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 	if f.Offset != p.log.EndOffset() {
 		return nil
 	}
-	if p.uncompared(f) {
+	if p.hasUnverifiedTail(f) {
 		p.cfg.Logger.Info("follower starts again at its log end offset: the leader has deleted all that it has", "partition", p.name, "log_end_offset", f.Offset)
 		return p.emptyAt(f.Offset)
 	}
@@ -185,7 +185,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 		return p.truncateTo(base)
 	}
 	if leaders != own {
-		if err := p.storage(p.log.log.Load().SetCompactedTombstonesBelow(leaders)); err != nil {
+		if err := p.handleLogError(p.log.log.Load().SetCompactedTombstonesBelow(leaders)); err != nil {
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 		if err := p.restartAt(base, RemoteState{}); err != nil {
 			return err
 		}
-		defer p.showLogStartLocked(start)
+		defer p.publishLogStartLocked(start)
 	}
 	return p.writeFetched(f)
 }
@@ -206,13 +206,13 @@ func (p *Partition) writeFetched(f Fetched) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.leaderMark = min(f.HighWatermark, end)
-	p.takeEndLocked(p.role.Load())
+	p.refreshLogEndLocked(p.role.Load())
 	unflushed := int64(end - p.log.FlushedOffset())
 	switch start := min(f.LogStartOffset, end); {
 	case start > p.log.StartOffset():
 		p.leaderStart.Store(int64(start))
 		p.flushLocked()
-	case rolled || unflushed > 0 && (flushed(settings) || unflushed >= settings.FlushMessages):
+	case rolled || unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages):
 		p.flushLocked()
 	case err == nil:
 		p.syncEarlyLocked(len(f.Records))
@@ -225,17 +225,17 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 		return false, nil
 	}
 	// Internal topics may use the reserved disk space, as they do on the leader.
-	if p.cfg.DiskFull != nil && p.cfg.DiskFull() && !cluster.InternalTopic(p.cfg.Topic) {
+	if p.cfg.DiskFull != nil && p.cfg.DiskFull() && !cluster.IsInternalTopic(p.cfg.Topic) {
 		// Transaction markers may use the reserved space: they unblock uploads and compaction, which free the disk.
 		if batches = leadingMarkers(batches); len(batches) == 0 {
-			return false, p.diskFull()
+			return false, p.diskFullError()
 		}
 	}
 	rolled, err = p.log.log.Load().AppendReplicated(batches, boundaries...)
 	if errors.Is(err, locallog.ErrBadAppend) { // the fault is in the answer, not in this log
 		return rolled, p.wrap(ErrCorruptBatch, err)
 	}
-	return rolled, p.storage(err)
+	return rolled, p.handleLogError(err)
 }
 
 // adoptLogStart persists and then publishes the log start offset that the leader
@@ -251,6 +251,6 @@ func (p *Partition) adoptLogStart() error {
 	if err := p.checkpointLogStart(p.ctx, cluster.Offset(to)); err != nil {
 		return err
 	}
-	p.showLogStart(cluster.Offset(to))
+	p.publishLogStart(cluster.Offset(to))
 	return nil
 }

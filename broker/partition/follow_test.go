@@ -98,14 +98,14 @@ func TestExpansionOfUnknownOutcomeCountsUntilItIsSettled(t *testing.T) {
 		expansion := c.takeProposal()
 		expansion.Done(context.DeadlineExceeded)
 		ack := c.write(a, 1)
-		c.wait(proposeAgain)
+		c.wait(proposalBackoff)
 		a.CheckISR(time.Now(), testLag)
 		require.False(t, answered(ack))
 		require.NoError(t, c.decide(c.takeProposal()))
 		c.tellAll()
 		require.NoError(t, ack.Err())
 		require.Error(t, c.decide(expansion))
-		require.False(t, a.mu.sync.find(b.id).known, "only a new fetch leads to a new proposal")
+		require.False(t, a.mu.sync.find(b.id).hasFetched, "only a new fetch leads to a new proposal")
 	})
 }
 

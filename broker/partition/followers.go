@@ -21,7 +21,7 @@ type Counters struct {
 // the high watermark that this fetch produced.
 func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error) {
 	tombstones := p.log.CompactedTombstonesBelow()
-	electable, err := p.fetchedBy(r, req, tombstones)
+	electable, err := p.recordFollowerFetch(r, req, tombstones)
 	if err != nil {
 		return ReadResult{}, err
 	}
@@ -57,7 +57,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 
 // recordFollowerFetch records a fetch that does not diverge. It reports whether the controller
 // could elect that follower.
-func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offset) (electable bool, err error) {
+func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstones cluster.Offset) (electable bool, err error) {
 	p.mu.Lock()
 	current := p.role.Load()
 	f := p.mu.sync.find(req.Replica)
@@ -65,40 +65,40 @@ func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offse
 		p.mu.Unlock()
 		return false, p.wrap(ErrNotLeader, nil)
 	}
-	electable = f.counts() || slices.Contains(current.ELR, f.id)
-	if err := p.admitFetch(f, req, electable); err != nil {
+	electable = f.holdsHighWatermark() || slices.Contains(current.ELR, f.id)
+	if err := p.validateFollowerFetch(f, req, electable); err != nil {
 		p.mu.Unlock()
 		p.cfg.OnChange() // the follower's position may be unknown now
 		return false, err
 	}
 	f.silence = 0
-	moved := !f.known || f.end != req.Offset
+	moved := !f.hasFetched || f.end != req.Offset
 	if f.start != req.ReplicaLogStart {
 		wakeAll(p.mu.waiters) // for awaitLogStart
 	}
-	f.known, f.epoch, f.start, f.end = true, req.ReplicaEpoch, req.ReplicaLogStart, req.Offset
+	f.hasFetched, f.epoch, f.start, f.end = true, req.ReplicaEpoch, req.ReplicaLogStart, req.Offset
 	if req.Offset < tombstones && moved {
 		f.copyUntil, f.movedAt = p.mu.end, time.Now()
 	}
 	var proposal *ISRProposal
-	if !f.counts() {
+	if !f.holdsHighWatermark() {
 		proposal = p.proposalLocked(current, nil, time.Now())
 		p.cfg.OnChange()
 	} else if moved {
-		p.advanceLocked(current)
+		p.advanceWatermarksLocked(current)
 	}
 	p.mu.Unlock()
-	p.send(proposal)
+	p.sendISRProposal(proposal)
 	return electable, nil
 }
 
 // validateFollowerFetch checks that the fetch offset can be trusted as the follower's progress.
-func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) error {
-	if (!f.known || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
+func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electable bool) error {
+	if (!f.hasFetched || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
 		if epoch, _ := p.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
 			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d", p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
 		}
-		f.known = false // the follower has another broker epoch now
+		f.hasFetched = false // the follower has another broker epoch now
 	}
 	b := p.bounds()
 	// An empty log has no epoch to compare. If it starts after this one, an unclean
@@ -116,31 +116,31 @@ func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) err
 // except in a bucket topic. It returns when the next check is due, unless Config.OnChange
 // is called before.
 func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
-	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.online() != nil {
+	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.checkOnline() != nil {
 		return due.Never
 	}
 	var proposal *ISRProposal
 	p.mu.Lock()
 	if r := p.role.Load(); r.leading {
 		log := p.leaderLogLocked(r)
-		late := p.mu.sync.lagging(log, lagMax, now)
+		late := p.mu.sync.laggingFollowers(log, lagMax, now)
 		if p.settings.Load().Bucket {
-			late, next = p.mu.sync.silent(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
+			late, next = p.mu.sync.addSilentFollowers(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
 		}
-		if proposal = p.proposalLocked(r, late, now); !p.mu.sync.rest(log) {
+		if proposal = p.proposalLocked(r, late, now); !p.mu.sync.updateIdle(log) {
 			next = now
 		}
 	}
 	p.mu.Unlock()
-	p.send(proposal)
+	p.sendISRProposal(proposal)
 	return next
 }
 
-func (p *Partition) leaderLogLocked(r *role) leaderLog {
-	return leaderLog{start: p.log.StartOffset(), epochStart: r.epochStart, mark: p.HighWatermark(), end: p.mu.end}
+func (p *Partition) leaderLogLocked(r *role) leaderOffsets {
+	return leaderOffsets{start: p.log.StartOffset(), epochStart: r.epochStart, highWatermark: p.HighWatermark(), end: p.mu.end}
 }
 
-func (p *Partition) eligible(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
+func (p *Partition) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
 	if p.cfg.Broker == nil {
 		return true
 	}
@@ -153,7 +153,7 @@ func (p *Partition) proposalLocked(r *role, late []cluster.BrokerID, now time.Ti
 	if p.cfg.ISR == nil {
 		return nil
 	}
-	isr := p.mu.sync.propose(r.ISR, late, p.leaderLogLocked(r), p.eligible, now)
+	isr := p.mu.sync.propose(r.ISR, late, p.leaderLogLocked(r), p.eligibleForISR, now)
 	if isr == nil {
 		return nil
 	}
@@ -175,12 +175,12 @@ func (p *Partition) proposalLocked(r *role, late []cluster.BrokerID, now time.Ti
 		p.cfg.Logger.Debug("ISR change failed", "partition", p.name, "isr", isr, "err", err)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.mu.sync.failed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
+		p.mu.sync.proposalFailed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
 	}
 	return &ISRProposal{Partition: p.cfg.TopicPartition, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, ISR: isr, Epochs: epochs, Done: done}
 }
 
-func (p *Partition) send(proposal *ISRProposal) {
+func (p *Partition) sendISRProposal(proposal *ISRProposal) {
 	if proposal != nil {
 		p.cfg.ISR.Propose(*proposal)
 	}
@@ -206,7 +206,7 @@ func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Of
 	return p.awaitAsLeader(ctx, r, func() error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if id, behind := p.mu.sync.keepsBelow(start, p.role.Load().ELR, p.eligible); behind {
+		if id, behind := p.mu.sync.followerBehindLogStart(start, p.role.Load().ELR, p.eligibleForISR); behind {
 			return fmt.Errorf("broker %d has not confirmed log start offset %d", id, start)
 		}
 		return nil

@@ -13,47 +13,47 @@ import (
 
 // Forwarded describes batches that Prepare has checked on a replica, perhaps on another one.
 type Forwarded struct {
-	Arrival Arrival
+	Arrival ArrivalPosition
 	// Bundled is where followers find the batches. Its Spans are nil if no bundle has them.
 	Bundled bundle.Location
 }
 
-// Arrival is the end of the receiving replica's log when a batch arrived there.
-type Arrival struct {
+// ArrivalPosition is the end of the receiving replica's log when a batch arrived there.
+type ArrivalPosition struct {
 	End       cluster.Offset      // NoOffset: not checked
 	LastEpoch cluster.LeaderEpoch // NoLeaderEpoch in an empty log
 }
 
-// Prepared is a client's append in its stored form.
-type Prepared struct {
+// PreparedAppend is a client's append in its stored form.
+type PreparedAppend struct {
 	Records                []byte // a copy
-	Arrival                Arrival
+	Arrival                ArrivalPosition
 	Upgraded, Recompressed int // as in AppendResult
 }
 
 // Prepare checks and converts a client's records as Append would, in any role. The leader
 // then stores the result unchanged, apart from the header.
-func (p *Partition) Prepare(req AppendRequest) (Prepared, error) {
-	if err := p.online(); err != nil {
-		return Prepared{}, err
+func (p *Partition) Prepare(req AppendRequest) (PreparedAppend, error) {
+	if err := p.checkOnline(); err != nil {
+		return PreparedAppend{}, err
 	}
-	at := Arrival{End: p.log.EndOffset(), LastEpoch: cluster.NoLeaderEpoch}
+	at := ArrivalPosition{End: p.log.EndOffset(), LastEpoch: cluster.NoLeaderEpoch}
 	if epoch, ok := p.log.EpochAt(at.End - 1); ok && p.log.StartOffset() < at.End {
 		at.LastEpoch = epoch
 	}
-	s := scratches.Get().(*scratch)
+	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
-	form, err := former{p.name, p.cfg.Now}.conform(req, p.settings.Load(), s)
-	return Prepared{Records: bytes.Clone(form.records), Arrival: at, Upgraded: form.upgraded, Recompressed: form.recompressed}, err
+	form, err := batchValidator{p.name, p.cfg.Now}.validateAndConvert(req, p.settings.Load(), s)
+	return PreparedAppend{Records: bytes.Clone(form.records), Arrival: at, Upgraded: form.upgraded, Recompressed: form.recompressed}, err
 }
 
 // checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18);
 // writeMu is held.
-func (p *Partition) checkWay(req *AppendRequest, b recordbatch.Batch) error {
+func (p *Partition) checkForwardedOrder(req *AppendRequest, b recordbatch.Batch) error {
 	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() && !planted.On(planted.BatchAfterItsMarker) {
 		// Markers from before this leadership may be known only from a snapshot.
-		afterMarker := max(p.role.Load().epochStart, p.log.Producers().AfterMarker(b.ProducerID()))
-		if p.sharedUntil(f.Arrival) < afterMarker {
+		afterMarker := max(p.role.Load().epochStart, p.log.Producers().OffsetAfterLastMarker(b.ProducerID()))
+		if p.commonPrefixEnd(f.Arrival) < afterMarker {
 			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d", producerstate.ErrSendAgain, b.ProducerID())
 		}
 	}
@@ -64,7 +64,7 @@ func (p *Partition) checkWay(req *AppendRequest, b recordbatch.Batch) error {
 }
 
 // commonPrefixEnd returns the offset up to which the forwarding broker's log matched this log, or NoOffset.
-func (p *Partition) sharedUntil(a Arrival) cluster.Offset {
+func (p *Partition) commonPrefixEnd(a ArrivalPosition) cluster.Offset {
 	if a.LastEpoch < 0 {
 		return a.End
 	}

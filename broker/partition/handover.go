@@ -6,7 +6,7 @@ import "strandline/internal/cluster"
 // Config.OnOffer once for each roll, as soon as the sealed segment is flushed (I6).
 // The archive then asks Archivable and uploads on its own goroutines, so a slow
 // store never delays the flusher.
-func (p *Partition) handOverSealed() {
+func (p *Partition) offerSealedForUpload() {
 	base := p.log.ActiveBase()
 	if p.cfg.OnOffer == nil || p.log.FlushedOffset() < base || !p.settings.Load().Tiered {
 		return
@@ -18,7 +18,7 @@ func (p *Partition) handOverSealed() {
 
 // repeatUploadOfferLocked has the flusher offer the last sealed segment for upload again, if an
 // open transaction held it back and the last stable offset has now passed it.
-func (p *Partition) offerAgainLocked(wasStable, stable cluster.Offset) {
+func (p *Partition) repeatUploadOfferLocked(wasStable, stable cluster.Offset) {
 	if end := cluster.Offset(p.offered.Load()); wasStable < end && end <= stable {
 		p.offered.Store(0)
 		p.flushLocked()

@@ -9,8 +9,8 @@ import (
 
 // firstLocalReadOffset returns the first offset that is read from the local log. That is
 // LocalLogStartOffset or the floor, unless a later segment was lost and the tier has it.
-func (p *Partition) localFrom() cluster.Offset {
-	from := max(p.log.LocalStartOffset(), p.floor())
+func (p *Partition) firstLocalReadOffset() cluster.Offset {
+	from := max(p.log.LocalStartOffset(), p.tierOnlyBelow())
 	holes := p.log.Lost()
 	if len(holes) == 0 {
 		return from
@@ -26,7 +26,7 @@ func (p *Partition) localFrom() cluster.Offset {
 
 // offsetNotFoundError is the error of a read that found its offset in neither tier. Inside the
 // log it is retriable: ErrOffsetOutOfRange would make the consumer reset its position.
-func (p *Partition) notFound(offset cluster.Offset) error {
+func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 	if b := p.bounds(); offset < b.start || offset > b.end {
 		return p.outOfRange(offset, b)
 	}
@@ -45,6 +45,6 @@ func (p *Partition) reportHole() {
 
 // ChangedRange returns the offsets that a closed replica lost through changed files,
 // ignoring those in the tier.
-func (p *Partition) ChangedRange() (locallog.Missing, error) {
+func (p *Partition) ChangedRange() (locallog.MissingRange, error) {
 	return p.log.log.Load().ChangedRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

@@ -16,7 +16,7 @@ func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	r, err := p.leader(cluster.NoLeaderEpoch)
+	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return cluster.NoOffset, cluster.NoLeaderEpoch, err
 	}
@@ -47,15 +47,15 @@ func (p *Partition) mayImport() bool {
 // TrimBelowFloor seals and removes the segments that start below the floor (P16). They
 // may hold values that the tier has erased. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
-	floor, log := p.floor(), p.log.log.Load()
-	if floor <= log.SegmentBase(0) || p.online() != nil {
+	floor, log := p.tierOnlyBelow(), p.log.log.Load()
+	if floor <= log.SegmentBase(0) || p.checkOnline() != nil {
 		return 0, 0, nil
 	}
 	if p.log.ActiveBase() < min(floor, p.log.EndOffset()) {
 		err = p.Roll() // without room for a new segment, the sealed ones must still go
 	}
 	// The producer snapshot at the new local start must be durable first.
-	bound, below := min(p.trimBound(), log.SealedAndSynced()), cluster.NoOffset
+	bound, below := min(p.trimBound(), log.SyncedSealedEnd()), cluster.NoOffset
 	for _, s := range p.log.Segments() {
 		if s.Sealed && s.Base < floor && s.Next <= bound {
 			below = s.Next

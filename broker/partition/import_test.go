@@ -73,10 +73,10 @@ func TestLogThatLostTombstonesIsNeverJoinedToOlderValues(t *testing.T) {
 	removed, _, err := f.p.TrimLocal(20)
 	require.NoError(t, err)
 	require.Zero(t, removed)
-	require.Zero(t, f.p.localFrom(), "it serves its own log, and may have to import it")
+	require.Zero(t, f.p.firstLocalReadOffset(), "it serves its own log, and may have to import it")
 
 	f.publishOthers(t, 1, 1, 1)
-	require.EqualValues(t, 25, f.p.localFrom())
+	require.EqualValues(t, 25, f.p.firstLocalReadOffset())
 	require.EqualValues(t, 20, f.trimBelowFloor())
 }
 
@@ -98,7 +98,7 @@ func TestNoRewriteEndsOnceTheTopicIsTiered(t *testing.T) {
 	end, epoch, err := f.p.SealForImport()
 	require.NoError(t, err)
 	require.Equal(t, []int64{15, 15, 1}, []int64{int64(end), int64(f.p.ActiveBase()), int64(epoch)})
-	require.ErrorIs(t, f.p.InstallRewrite(rw, 0), locallog.ErrOvertaken)
+	require.ErrorIs(t, f.p.InstallRewrite(rw, 0), locallog.ErrSourceChanged)
 	require.NoError(t, rw.Abort())
 }
 

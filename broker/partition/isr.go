@@ -10,11 +10,11 @@ import (
 const (
 	// proposalBackoff is the pause after a failed proposal, and isrExpandBackoff the pause
 	// before the next one may add a replica.
-	proposeAgain = 100 * time.Millisecond
-	expandAgain  = 500 * time.Millisecond
+	proposalBackoff  = 100 * time.Millisecond
+	isrExpandBackoff = 500 * time.Millisecond
 	// belowWatermarkTimeout is how long an ISR member may fetch below the high watermark. One such fetch
 	// may be a late duplicate. If it goes on, the member has lost records.
-	lostAfter = 2 * time.Second
+	belowWatermarkTimeout = 2 * time.Second
 	// FollowerReadEvery is how often a follower's session must repeat a read that has ReadResult.Again.
 	// The session may add one long poll, which is at most a quarter of the lag time.
 	FollowerReadEvery = 2 * time.Second
@@ -27,15 +27,15 @@ type follower struct {
 	// under the current partition epoch added it, so the controller may have too.
 	inSync, proposed bool
 
-	// known says that the follower has fetched, with the broker epoch and offsets below.
-	known      bool
+	// hasFetched says that the follower has fetched, with the broker epoch and offsets below.
+	hasFetched bool
 	epoch      cluster.BrokerEpoch
 	start, end cluster.Offset
 
-	// owes was the leader's end offset at targetSetAt. The periodic check renews both once the
+	// catchUpTarget was the leader's end offset at targetSetAt. The periodic check renews both once the
 	// follower has got that far, so a fetch needs no clock.
-	owes      cluster.Offset
-	owedSince time.Time
+	catchUpTarget cluster.Offset
+	targetSetAt   time.Time
 
 	// copyUntil is where a copy of a compacted log is complete. checkedEnd and
 	// movedAt tell whether that copy still advances.
@@ -46,15 +46,15 @@ type follower struct {
 	silence time.Duration
 }
 
-// counts reports whether the high watermark waits for the follower (P8).
-func (f *follower) counts() bool { return f.inSync || f.proposed }
+// holdsHighWatermark reports whether the high watermark waits for the follower (P8).
+func (f *follower) holdsHighWatermark() bool { return f.inSync || f.proposed }
 
 // isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
 // The ISR itself comes only from the image. Even a refused proposal may have a
 // duplicate on its way to the controller, so only a new partition epoch ends the
 // doubt about it. After a failure the leader proposes the unchanged ISR to get one.
-type syncState struct {
+type isrTracker struct {
 	leaderEpoch    cluster.LeaderEpoch
 	partitionEpoch cluster.PartitionEpoch
 	followers      []follower
@@ -62,17 +62,17 @@ type syncState struct {
 	waiting   bool
 	failedAt  time.Time
 	checkedAt time.Time // when addSilentFollowers last ran
-	// resting says that the last ISR check found nothing that time alone could change.
-	resting bool
+	// idle says that the last ISR check found nothing that time alone could change.
+	idle bool
 }
 
 // leaderOffsets holds the leader's offsets.
-type leaderLog struct{ start, epochStart, mark, end cluster.Offset }
+type leaderOffsets struct{ start, epochStart, highWatermark, end cluster.Offset }
 
-// eligibility reports whether a broker may join an ISR under a broker epoch.
-type eligibility func(cluster.BrokerID, cluster.BrokerEpoch) bool
+// isrEligibleFunc reports whether a broker may join an ISR under a broker epoch.
+type isrEligibleFunc func(cluster.BrokerID, cluster.BrokerEpoch) bool
 
-func (s *syncState) find(id cluster.BrokerID) *follower {
+func (s *isrTracker) find(id cluster.BrokerID) *follower {
 	for i := range s.followers {
 		if s.followers[i].id == id {
 			return &s.followers[i]
@@ -81,22 +81,22 @@ func (s *syncState) find(id cluster.BrokerID) *follower {
 	return nil
 }
 
-// renew carries the state into a later leader epoch of the same leader. It forgets the
+// carryIntoEpoch carries the state into a later leader epoch of the same leader. It forgets the
 // followers that stay outside the ISR, because they may have been removed and added again.
-func (s *syncState) renew(epoch cluster.LeaderEpoch) {
+func (s *isrTracker) carryIntoEpoch(epoch cluster.LeaderEpoch) {
 	s.leaderEpoch = epoch
 	for i := range s.followers {
-		if f := &s.followers[i]; !f.counts() {
-			*f = follower{id: f.id, owedSince: f.owedSince}
+		if f := &s.followers[i]; !f.holdsHighWatermark() {
+			*f = follower{id: f.id, targetSetAt: f.targetSetAt}
 		}
 	}
 }
 
-// adopt takes the replicas and the ISR from the metadata image. It reports how the ISR
+// applyLeadership takes the replicas and the ISR from the metadata image. It reports how the ISR
 // changed within one leader epoch.
-func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
+func (s *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew bool) {
 	if l.LeaderEpoch != s.leaderEpoch {
-		*s = syncState{leaderEpoch: l.LeaderEpoch}
+		*s = isrTracker{leaderEpoch: l.LeaderEpoch}
 	}
 	settled := l.PartitionEpoch != s.partitionEpoch
 	var next []follower
@@ -104,7 +104,7 @@ func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 		if id == l.Leader {
 			continue
 		}
-		f, member := follower{id: id, owedSince: now}, slices.Contains(l.ISR, id)
+		f, member := follower{id: id, targetSetAt: now}, slices.Contains(l.ISR, id)
 		switch old := s.find(id); {
 		case old == nil:
 		case old.inSync && !member:
@@ -120,13 +120,13 @@ func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 	return shrank, grew
 }
 
-// replicated returns the offset, at most own, that every in-sync or proposed follower has
+// replicatedOffset returns the offset, at most own, that every in-sync or proposed follower has
 // reached. It is NoOffset while one of them has not fetched.
-func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
+func (s *isrTracker) replicatedOffset(own cluster.Offset) cluster.Offset {
 	for i := range s.followers {
 		switch f := &s.followers[i]; {
-		case !f.counts():
-		case !f.known:
+		case !f.holdsHighWatermark():
+		case !f.hasFetched:
 			return cluster.NoOffset
 		default:
 			own = min(own, f.end)
@@ -135,50 +135,50 @@ func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
 	return own
 }
 
-// lagging updates each follower's lag and returns those that must leave the ISR.
-func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
+// laggingFollowers updates each follower's lag and returns those that must leave the ISR.
+func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if s.resting { // no follower lagged while the checks were suspended
-			f.owedSince = now
+		if s.idle { // no follower lagged while the checks were suspended
+			f.targetSetAt = now
 		}
 		if f.end != f.checkedEnd {
 			f.checkedEnd, f.movedAt = f.end, now
 		} else if now.Sub(f.movedAt) > lagMax {
 			f.copyUntil = 0
 		}
-		if f.known && f.end >= f.owes {
-			f.owes, f.owedSince = log.end, now
+		if f.hasFetched && f.end >= f.catchUpTarget {
+			f.catchUpTarget, f.targetSetAt = log.end, now
 		}
-		lag := now.Sub(f.owedSince)
-		if f.inSync && (lag > lagMax || lag > lostAfter && f.known && f.end < log.mark) {
+		lag := now.Sub(f.targetSetAt)
+		if f.inSync && (lag > lagMax || lag > belowWatermarkTimeout && f.hasFetched && f.end < log.highWatermark) {
 			late = append(late, f.id)
 		}
 	}
 	return late
 }
 
-// rest reports whether ISR checks can be suspended: no member lacks a record, no other
+// updateIdle reports whether ISR checks can be suspended: no member lacks a record, no other
 // follower could join, and no proposal or copy is under way.
-func (s *syncState) rest(log leaderLog) bool {
-	s.resting = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
+func (s *isrTracker) updateIdle(log leaderOffsets) bool {
+	s.idle = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
 		if f.proposed || f.end < f.copyUntil {
 			return true
 		}
 		if f.inSync {
-			return !f.known || f.end < log.end
+			return !f.hasFetched || f.end < log.end
 		}
 		return f.caughtUp(log)
 	})
-	return s.resting
+	return s.idle
 }
 
-// silent adds the members that have stopped fetching to late. A bucket topic's clients are
+// addSilentFollowers adds the members that have stopped fetching to late. A bucket topic's clients are
 // sent to its members, so one that is cut off must leave even if the log is idle.
 //
 // A long gap between two checks counts only in part. The leader's own process was paused
 // then, and has not read the fetches that wait for it.
-func (s *syncState) silent(late []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
+func (s *isrTracker) addSilentFollowers(late []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
 	step := min(now.Sub(s.checkedAt), max(lagMax/4, FollowerReadEvery/4))
 	s.checkedAt = now
 	for i := range s.followers {
@@ -192,22 +192,22 @@ func (s *syncState) silent(late []cluster.BrokerID, lagMax time.Duration, now ti
 
 // caughtUp reports whether the follower holds all that any leader may have
 // acknowledged, and none of the deleted records.
-func (f *follower) caughtUp(log leaderLog) bool {
-	return f.known && f.end >= max(log.mark, log.epochStart) && f.start >= log.start
+func (f *follower) caughtUp(log leaderOffsets) bool {
+	return f.hasFetched && f.end >= max(log.highWatermark, log.epochStart) && f.start >= log.start
 }
 
 // propose returns the next ISR to send to the controller, or nil. The followers that
 // it adds count from now on.
-func (s *syncState) propose(isr, late []cluster.BrokerID, log leaderLog, eligible eligibility, now time.Time) []cluster.BrokerID {
+func (s *isrTracker) propose(isr, late []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time) []cluster.BrokerID {
 	pause := now.Sub(s.failedAt)
-	if s.waiting || pause < proposeAgain {
+	if s.waiting || pause < proposalBackoff {
 		return nil
 	}
 	doubt := slices.ContainsFunc(s.followers, func(f follower) bool { return f.proposed })
 	var added []cluster.BrokerID
 	for i := range s.followers {
-		if f := &s.followers[i]; !doubt && pause >= expandAgain && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
-			f.proposed, f.owes, f.owedSince = true, log.end, now
+		if f := &s.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
+			f.proposed, f.catchUpTarget, f.targetSetAt = true, log.end, now
 			added = append(added, f.id)
 		}
 	}
@@ -218,8 +218,8 @@ func (s *syncState) propose(isr, late []cluster.BrokerID, log leaderLog, eligibl
 	return slices.DeleteFunc(slices.Concat(isr, added), func(id cluster.BrokerID) bool { return slices.Contains(late, id) })
 }
 
-// failed notes that the proposal under these epochs was refused or got no answer.
-func (s *syncState) failed(leader cluster.LeaderEpoch, partition cluster.PartitionEpoch, now time.Time) {
+// proposalFailed notes that the proposal under these epochs was refused or got no answer.
+func (s *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluster.PartitionEpoch, now time.Time) {
 	if leader == s.leaderEpoch && partition == s.partitionEpoch {
 		s.waiting, s.failedAt = false, now
 	}
@@ -227,10 +227,10 @@ func (s *syncState) failed(leader cluster.LeaderEpoch, partition cluster.Partiti
 
 // followerBehindLogStart returns a follower that has not confirmed the log start offset and
 // either could be elected or is alive and fetching.
-func (s *syncState) keepsBelow(start cluster.Offset, elr []cluster.BrokerID, eligible eligibility) (cluster.BrokerID, bool) {
+func (s *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if f.start < start && (f.counts() || slices.Contains(elr, f.id) || f.known && eligible(f.id, f.epoch)) {
+		if f.start < start && (f.holdsHighWatermark() || slices.Contains(elr, f.id) || f.hasFetched && eligible(f.id, f.epoch)) {
 			return f.id, true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // replica neither leads nor follows until that has succeeded. The function may run
 // beside later role changes, and does nothing if one has overtaken it.
 func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error, err error) {
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	elected := p.enterRole(l)
@@ -24,14 +24,14 @@ func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error,
 		return nil, nil
 	}
 	if !p.needsTier() {
-		return nil, p.lead(elected, RemoteState{})
+		return nil, p.becomeLeader(elected, RemoteState{})
 	}
 	return func(ctx context.Context) error {
 		state, err := p.remoteState(ctx)
 		if err != nil {
 			return err
 		}
-		return p.lead(elected, state)
+		return p.becomeLeader(elected, state)
 	}, nil
 }
 
@@ -50,7 +50,7 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
 	case old.leading && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket),
 		old.leading && l.LeaderEpoch-old.LeaderEpoch <= l.SameLeaderEpochs:
-		p.renew(old, l)
+		p.continueLeadership(old, l)
 	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch:
 		return old
 	default:
@@ -61,16 +61,16 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	return elected
 }
 
-// renew continues a leadership under a later leader epoch; writeMu is held. No other replica
+// continueLeadership continues a leadership under a later leader epoch; writeMu is held. No other replica
 // can have led in between, so pending acks, verifications and the ISR's progress stay valid.
-func (p *Partition) renew(old *role, l Leadership) {
+func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.log.AssignEpoch(l.LeaderEpoch) // record the epoch before serving under it (P3)
 	p.mu.Lock()
-	p.mu.sync.renew(l.LeaderEpoch)
+	p.mu.sync.carryIntoEpoch(l.LeaderEpoch)
 	p.mu.Unlock()
 	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
 	p.offered.Store(0) // the uploads of the old epoch are fenced
-	p.handOverSealed()
+	p.offerSealedForUpload()
 	p.offerImport()
 }
 
@@ -78,23 +78,23 @@ func (p *Partition) renew(old *role, l Leadership) {
 // Resign.
 func (p *Partition) Role() Leadership { return p.role.Load().Leadership }
 
-// lead makes this replica the leader under a new epoch.
-func (p *Partition) lead(elected *role, state RemoteState) error {
+// becomeLeader makes this replica the leader under a new epoch.
+func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil || p.role.Load() != elected {
+	if err := p.checkOnline(); err != nil || p.role.Load() != elected {
 		return err
 	}
 	l := elected.Leadership
 	l.Leader = p.cfg.Self
 	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected while still copying a compacted log
-		if err := p.storage(p.log.log.Load().SetCompactedTombstonesBelow(end)); err != nil {
+		if err := p.handleLogError(p.log.log.Load().SetCompactedTombstonesBelow(end)); err != nil {
 			return err
 		}
 	}
-	if err := p.reachRemoteEnd(state); err != nil {
+	if err := p.alignWithTier(state); err != nil {
 		return err
 	}
 	p.reportHole()
@@ -105,12 +105,12 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 		return err
 	}
 	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset(), firstEpoch: l.LeaderEpoch}, true)
-	if flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
+	if syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
 		p.FlushSoon()
 	}
 	if len(l.Replicas) > 1 {
 		p.offered.Store(0) // the previous leader may have left segments to upload
-		p.handOverSealed()
+		p.offerSealedForUpload()
 	}
 	p.offerImport()
 	return nil
@@ -130,7 +130,7 @@ func (p *Partition) setRole(r *role, reset bool) {
 	}
 	if r.leading {
 		p.hasLed = true
-		shrank, grew := p.mu.sync.adopt(r.Leadership, time.Now())
+		shrank, grew := p.mu.sync.applyLeadership(r.Leadership, time.Now())
 		if shrank {
 			p.cfg.Counters.Shrinks.Add(1)
 		}
@@ -138,9 +138,9 @@ func (p *Partition) setRole(r *role, reset bool) {
 			p.cfg.Counters.Expands.Add(1)
 		}
 	}
-	p.takeEndLocked(r)
+	p.refreshLogEndLocked(r)
 	p.role.Store(r)
-	p.wakeLocked()
+	p.wakeWaitersLocked()
 }
 
 // Resign gives up leadership. Reads and writes then fail with ErrNotLeader.
@@ -158,7 +158,7 @@ func (p *Partition) Resign() {
 
 // restartIfBelowLogStart restarts the log at start if it ends before that. The records in
 // between were durably deleted.
-func (p *Partition) reachLogStart(start cluster.Offset) error {
+func (p *Partition) restartIfBelowLogStart(start cluster.Offset) error {
 	if start > p.log.EndOffset() {
 		p.cfg.Logger.Info("all local records are below the log start offset: the log starts again there",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "log_start_offset", start)

@@ -15,20 +15,20 @@ var noOffset = ListOffsetResult{Offset: cluster.NoOffset, Timestamp: -1, LeaderE
 // ListOffset answers ListOffsets over both tiers. Only a lookup by timestamp in a
 // partition with remote segments may block.
 func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (ListOffsetResult, error) {
-	r, err := p.reader(req.CurrentLeaderEpoch, req.AnyReplica)
+	r, err := p.requireReadableRole(req.CurrentLeaderEpoch, req.AnyReplica)
 	if err != nil {
 		return noOffset, err
 	}
 	p.mu.Lock() // the last stable offset must be the one that goes with the high watermark
 	b := p.bounds()
 	p.mu.Unlock()
-	bound := b.visible(req.Replica, req.ReadCommitted)
+	bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 	switch req.Timestamp {
 	case LatestTimestamp:
-		if req.Replica < 0 && b.mark < r.epochStart {
-			return noOffset, p.notAvailable(b, r)
+		if req.Replica < 0 && b.highWatermark < r.epochStart {
+			return noOffset, p.offsetNotAvailableError(b, r)
 		}
-		if req.ReadCommitted && req.Replica < 0 && p.stableInDoubt(b) {
+		if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
 			return noOffset, fmt.Errorf("%s: %w: the followers have not confirmed log start offset %d", p.name, ErrOffsetNotAvailable, b.start)
 		}
 		latest, ok := p.log.LatestEpoch()
@@ -37,21 +37,21 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 		}
 		return ListOffsetResult{Offset: bound, Timestamp: -1, LeaderEpoch: latest.Epoch}, nil
 	case EarliestTimestamp:
-		return p.at(b.start), nil
+		return p.offsetWithEpoch(b.start), nil
 	case EarliestLocalTimestamp:
-		return p.at(max(p.log.LocalStartOffset(), b.start)), nil
+		return p.offsetWithEpoch(max(p.log.LocalStartOffset(), b.start)), nil
 	case LatestTieredTimestamp:
 		if end := p.remoteEnd(); end > b.start {
-			return p.at(end - 1), nil
+			return p.offsetWithEpoch(end - 1), nil
 		}
 		return noOffset, nil
 	case EarliestPendingUpload:
 		if !p.settings.Load().Tiered {
 			return noOffset, nil
 		}
-		return p.at(max(p.remoteEnd(), b.start)), nil
+		return p.offsetWithEpoch(max(p.remoteEnd(), b.start)), nil
 	case MaxTimestamp:
-		found, ok, err := p.newest(ctx, bound)
+		found, ok, err := p.findMaxTimestamp(ctx, bound)
 		if err != nil || !ok {
 			return noOffset, err
 		}
@@ -60,14 +60,14 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 	if req.Timestamp < 0 {
 		return noOffset, fmt.Errorf("%s: %w: special timestamp %d", p.name, ErrUnsupportedTimestamp, req.Timestamp)
 	}
-	found, ok, err := p.atTime(ctx, req.Timestamp, bound)
+	found, ok, err := p.findByTimestamp(ctx, req.Timestamp, bound)
 	switch {
 	case err != nil:
 		return noOffset, err
 	case ok:
 		return ListOffsetResult(found), nil
-	case req.Replica < 0 && b.mark < r.epochStart:
-		return noOffset, p.notAvailable(b, r)
+	case req.Replica < 0 && b.highWatermark < r.epochStart:
+		return noOffset, p.offsetNotAvailableError(b, r)
 	}
 	return noOffset, nil
 }
@@ -78,15 +78,15 @@ func (p *Partition) lookupError(err error) error {
 	if errors.Is(err, recordbatch.ErrCorrupt) {
 		return p.wrap(ErrCorruptBatch, err)
 	}
-	return p.storage(err)
+	return p.handleLogError(err)
 }
 
-func (p *Partition) notAvailable(b bounds, r *role) error {
-	return fmt.Errorf("%s: %w: high watermark %d, leader since %d", p.name, ErrOffsetNotAvailable, b.mark, r.epochStart)
+func (p *Partition) offsetNotAvailableError(b readBounds, r *role) error {
+	return fmt.Errorf("%s: %w: high watermark %d, leader since %d", p.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
 }
 
-// at pairs an offset with its leader epoch. The log end offset gets the latest epoch.
-func (p *Partition) at(o cluster.Offset) ListOffsetResult {
+// offsetWithEpoch pairs an offset with its leader epoch. The log end offset gets the latest epoch.
+func (p *Partition) offsetWithEpoch(o cluster.Offset) ListOffsetResult {
 	result := ListOffsetResult{Offset: o, Timestamp: -1, LeaderEpoch: cluster.NoLeaderEpoch}
 	if epoch, ok := p.log.EpochAt(o); ok {
 		result.LeaderEpoch = epoch
@@ -96,24 +96,24 @@ func (p *Partition) at(o cluster.Offset) ListOffsetResult {
 	return result
 }
 
-// newest finds the first record below bound with the highest timestamp of all.
+// findMaxTimestamp finds the first record below bound with the highest timestamp of all.
 // Timestamps are not monotonic, so the record may be remote. The search starts at
 // the highest local timestamp, with doubling steps and then bisection.
-func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
+func (p *Partition) findMaxTimestamp(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
 	here, ok, err := p.log.MaxTimestamp(bound)
-	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.localFrom() {
+	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.firstLocalReadOffset() {
 		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.lookupError(err)
 	}
-	found, ok, err := p.atTime(ctx, max(0, here.Timestamp), bound)
-	if err == nil && !ok && here.Offset < p.floor() { // the tier has removed that record
-		found, ok, err = p.atTime(ctx, 0, bound)
+	found, ok, err := p.findByTimestamp(ctx, max(0, here.Timestamp), bound)
+	if err == nil && !ok && here.Offset < p.tierOnlyBelow() { // the tier has removed that record
+		found, ok, err = p.findByTimestamp(ctx, 0, bound)
 	}
 	if err != nil || !ok {
 		return TimestampOffset{}, false, err
 	}
 	none := int64(math.MaxInt64) // no record has this timestamp or a higher one
 	for step := int64(1); found.Timestamp < none-step; step *= 2 {
-		later, ok, err := p.atTime(ctx, found.Timestamp+step, bound)
+		later, ok, err := p.findByTimestamp(ctx, found.Timestamp+step, bound)
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
@@ -125,7 +125,7 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 	}
 	for found.Timestamp+1 < none {
 		middle := found.Timestamp + (none-found.Timestamp)/2
-		later, ok, err := p.atTime(ctx, middle, bound)
+		later, ok, err := p.findByTimestamp(ctx, middle, bound)
 		switch {
 		case err != nil:
 			return TimestampOffset{}, false, err
@@ -141,9 +141,9 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 // findByTimestamp finds the first record below bound with a timestamp of at least ts. It searches
 // the tier and then the local log, which leave no gap (I4). It starts over if local
 // segments were trimmed or the floor moved between the two searches.
-func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
-	for range attempts {
-		start, local := p.log.StartOffset(), p.localFrom()
+func (p *Partition) findByTimestamp(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
+	for range readAttemptsMax {
+		start, local := p.log.StartOffset(), p.firstLocalReadOffset()
 		if p.cfg.Remote != nil && start < local {
 			found, ok, err := p.cfg.Remote.OffsetForTimestamp(ctx, p.cfg.TopicPartition, ts, start)
 			if err != nil {
@@ -153,8 +153,8 @@ func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) 
 				return found, found.Offset < bound, nil
 			}
 		}
-		found, ok, err := p.log.OffsetForTimestamp(ts, p.floor(), bound)
-		if p.cfg.Remote != nil && p.localFrom() != local {
+		found, ok, err := p.log.OffsetForTimestamp(ts, p.tierOnlyBelow(), bound)
+		if p.cfg.Remote != nil && p.firstLocalReadOffset() != local {
 			continue
 		}
 		if err != nil || !ok {

@@ -30,7 +30,7 @@ func (p *Partition) remoteEnd() cluster.Offset {
 // changes nothing; one past the high watermark, or another negative one, fails
 // with ErrOffsetOutOfRange.
 func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (cluster.Offset, error) {
-	r, err := p.leader(cluster.NoLeaderEpoch)
+	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return cluster.NoOffset, err
 	}
@@ -40,8 +40,8 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	if offset == cluster.NoOffset || offset > p.HighWatermark() && offset <= r.epochStart {
 		// A new leader's high watermark may still be below the one that clients saw.
 		err := p.awaitAsLeader(ctx, r, func() error {
-			if b := p.bounds(); b.mark < r.epochStart {
-				return p.notAvailable(b, r)
+			if b := p.bounds(); b.highWatermark < r.epochStart {
+				return p.offsetNotAvailableError(b, r)
 			}
 			return nil
 		})
@@ -76,7 +76,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 // below the present one changes nothing, one past the high watermark fails. It
 // is durable when it returns.
 func (p *Partition) AdvanceLogStart(ctx context.Context, to cluster.Offset) (cluster.Offset, error) {
-	r, err := p.leader(cluster.NoLeaderEpoch)
+	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return cluster.NoOffset, err
 	}
@@ -93,16 +93,16 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	if start := p.log.StartOffset(); to <= start {
 		return start, nil
 	}
-	if err := p.Withheld(); err != nil {
+	if err := p.CheckWritable(); err != nil {
 		return cluster.NoOffset, err
 	}
 	if p.log.FlushedOffset() < to {
 		// A full disk must not stop the deletion that frees it. If a power loss
 		// then leaves the log below its start, it reopens empty at the start.
-		if err := p.storage(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
+		if err := p.handleLogError(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
 			return cluster.NoOffset, err
 		}
-		p.advance()
+		p.advanceWatermarks()
 	}
 	if p.tiered() {
 		base, err := p.BatchBase(to)
@@ -113,7 +113,7 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 		if err != nil {
 			return cluster.NoOffset, fmt.Errorf("%s: keep log start %d: %w", p.name, to, err)
 		}
-		return p.showLogStart(max(to, kept)), nil
+		return p.publishLogStart(max(to, kept)), nil
 	}
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
@@ -123,7 +123,7 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	if err := p.checkpointLogStart(ctx, to); err != nil {
 		return cluster.NoOffset, err
 	}
-	return p.showLogStart(to), nil
+	return p.publishLogStart(to), nil
 }
 
 // mirrorLogStart copies a tiered log's start into the checkpoint, from which a catalog
@@ -163,20 +163,20 @@ func (p *Partition) tiered() bool {
 }
 
 // publishLogStart raises the log's start and wakes waiters.
-func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
+func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	return p.showLogStartLocked(to)
+	return p.publishLogStartLocked(to)
 }
 
-func (p *Partition) showLogStartLocked(to cluster.Offset) cluster.Offset {
+func (p *Partition) publishLogStartLocked(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
 		// Raise the watermarks first, so that no reader sees them below the log start offset.
 		p.nextStart.Store(int64(to))
-		p.raise(to)
+		p.raiseWatermarks(to)
 		p.log.SetStartOffset(to)
 		p.nextStart.Store(0)
-		p.wake()
+		p.wakeWaiters()
 	}
 	return p.log.StartOffset()
 }
@@ -184,15 +184,15 @@ func (p *Partition) showLogStartLocked(to cluster.Offset) cluster.Offset {
 // lastStableUnconfirmed reports whether a deletion has pushed the last stable offset into an
 // open transaction, and a replica that could lead has not stored that deletion yet. That
 // replica would show a lower last stable offset, so clients are not given this one.
-func (p *Partition) stableInDoubt(b bounds) bool {
+func (p *Partition) lastStableUnconfirmed(b readBounds) bool {
 	if b.stable > b.start || b.start == 0 || p.tiered() {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.role.Load()
-	_, behind := p.mu.sync.keepsBelow(b.start, r.ELR, p.eligible)
-	return r.leading && behind && p.mu.txns.StableAt(b.mark) < b.start
+	_, behind := p.mu.sync.followerBehindLogStart(b.start, r.ELR, p.eligibleForISR)
+	return r.leading && behind && p.mu.txns.LastStableOffset(b.highWatermark) < b.start
 }
 
 // refreshLogStart adopts the catalog's log start offset if it is higher, and
@@ -200,7 +200,7 @@ func (p *Partition) stableInDoubt(b bounds) bool {
 func (p *Partition) refreshLogStart() cluster.Offset {
 	if p.cfg.Remote != nil {
 		if start, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known && start > p.log.StartOffset() {
-			return p.showLogStart(start)
+			return p.publishLogStart(start)
 		}
 	}
 	return p.log.StartOffset()
@@ -218,7 +218,7 @@ func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
 	}
 	batch, err := p.log.FindBatch(offset)
 	if err != nil {
-		return cluster.NoOffset, p.storage(err)
+		return cluster.NoOffset, p.handleLogError(err)
 	}
 	return min(batch.Base, offset), nil
 }
@@ -227,7 +227,7 @@ func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
 func (p *Partition) Roll() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return err
 	}
 	rolled, err := p.log.Roll()
@@ -239,7 +239,7 @@ func (p *Partition) Roll() error {
 func (p *Partition) RollIfDue() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return err
 	}
 	if p.remoteEnd() == p.log.EndOffset() {
@@ -251,7 +251,7 @@ func (p *Partition) RollIfDue() error {
 
 func (p *Partition) afterRoll(rolled bool, err error) error {
 	if err != nil {
-		return p.storage(err)
+		return p.handleLogError(err)
 	}
 	if rolled {
 		p.cfg.OnChange()
@@ -267,14 +267,14 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return 0, 0, err
 	}
 	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.trimBound()))
 	if removed > 0 {
 		p.cfg.OnChange()
 	}
-	return removed, bytes, p.storage(err)
+	return removed, bytes, p.handleLogError(err)
 }
 
 // Sweep does the log's periodic duties: it removes files after their delay, and
@@ -283,28 +283,28 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 func (p *Partition) Sweep() (next time.Time, err error) {
 	now, settings := p.cfg.Now(), p.settings.Load()
 	p.writeMu.Lock()
-	if p.online() == nil {
+	if p.checkOnline() == nil {
 		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
 		next = p.log.log.Load().NextDue()
-		if p.verifications.Expire(now.Add(-verificationKept)); p.verifications.Len() > 0 {
-			next = due.First(next, now.Add(time.Minute))
+		if p.verifications.Expire(now.Add(-verificationTTL)); p.verifications.Len() > 0 {
+			next = due.Earliest(next, now.Add(time.Minute))
 		}
 	}
 	p.writeMu.Unlock()
-	if p.online() != nil {
+	if p.checkOnline() != nil {
 		return due.Never, nil
 	}
 	if settings.Tiered && max(p.reachableEnd(), p.log.StartOffset()) < p.remoteEnd() {
 		next = now // the end of the lookup reports no change
 	}
 	removal, err := p.log.RunDeferred(now)
-	return due.First(next, removal), p.storage(err)
+	return due.Earliest(next, removal), p.handleLogError(err)
 }
 
 // FlushDue says that flush.ms or a sealed segment ask for a sync.
 func (p *Partition) FlushDue() bool {
-	return p.online() == nil && (p.log.FlushDue(p.cfg.Now()) || p.log.FlushedOffset() < p.log.ActiveBase())
+	return p.checkOnline() == nil && (p.log.FlushDue(p.cfg.Now()) || p.log.FlushedOffset() < p.log.ActiveBase())
 }
 
 // Flushing says that a sync is under way, or waits for its turn.
@@ -316,20 +316,20 @@ func (p *Partition) Flushing() bool {
 
 // PurgeDeletedFiles removes the files of removed segments without waiting for their
 // delay, for a disk that is full.
-func (p *Partition) RemoveNow() error {
-	if p.online() != nil {
+func (p *Partition) PurgeDeletedFiles() error {
+	if p.checkOnline() != nil {
 		return nil
 	}
 	_, err := p.log.RunDeferred(p.cfg.Now().Add(p.settings.Load().FileDeleteDelay))
-	return p.storage(err)
+	return p.handleLogError(err)
 }
 
 // VerifyMaxTimestamps verifies the segments' greatest timestamps, which retention goes by.
-func (p *Partition) CheckTimes() error {
+func (p *Partition) VerifyMaxTimestamps() error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
-	if p.online() != nil {
+	if p.checkOnline() != nil {
 		return nil
 	}
-	return p.storage(p.log.log.Load().CheckTimes())
+	return p.handleLogError(p.log.log.Load().CheckTimes())
 }

@@ -5,7 +5,7 @@ import "strandline/internal/cluster"
 // LogTail returns the leader epoch of the last record and the log end offset, in any
 // role. The epoch is NoLeaderEpoch if the log has no records.
 func (p *Partition) LogTail() (cluster.LeaderEpoch, cluster.Offset, error) {
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return cluster.NoLeaderEpoch, -1, err
 	}
 	b := p.bounds()

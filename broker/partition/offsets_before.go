@@ -11,7 +11,7 @@ import (
 // first, and at most max. LatestTimestamp and EarliestTimestamp start at the log's end and
 // start. The remote part counts as one segment, older than all others.
 func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
-	r, err := p.leader(cluster.NoLeaderEpoch)
+	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return nil, err
 	}
@@ -20,10 +20,10 @@ func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.Brok
 		modified time.Time
 	}
 	b := p.bounds()
-	if timestamp == LatestTimestamp && replica < 0 && b.mark < r.epochStart {
-		return nil, p.notAvailable(b, r)
+	if timestamp == LatestTimestamp && replica < 0 && b.highWatermark < r.epochStart {
+		return nil, p.offsetNotAvailableError(b, r)
 	}
-	end := b.visible(replica, false)
+	end := b.visibleEnd(replica, false)
 	places := []place{{offset: b.start}}
 	for _, s := range p.log.Segments() {
 		at := place{offset: s.Base, modified: s.Modified}

@@ -54,7 +54,7 @@ type Config struct {
 	// It must not block. Nil: never.
 	Withheld func(cluster.TopicPartition) error
 	// Shortage says what the full log directory lacks. It may be nil.
-	Shortage func() Shortage
+	Shortage func() DiskShortage
 	// OnNoSpace, if set, is called when a write finds the disk full. It must not
 	// block.
 	OnNoSpace func(error)
@@ -78,7 +78,7 @@ type Config struct {
 type Partition struct {
 	cfg  Config
 	name string // topic-partition, for messages
-	log  *movable
+	log  *swappableLog
 
 	traffic Traffic
 
@@ -98,8 +98,8 @@ type Partition struct {
 	leaderStart atomic.Int64
 	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
 	compactedUntil atomic.Int64
-	// ceiling caps the checkpointed offsets while the log is being truncated.
-	ceiling atomic.Pointer[Checkpoints]
+	// checkpointCap caps the checkpointed offsets while the log is being truncated.
+	checkpointCap atomic.Pointer[Checkpoints]
 
 	// startMu keeps truncations out while a log start offset goes into the checkpoint.
 	startMu disk.Mutex
@@ -110,13 +110,13 @@ type Partition struct {
 	// writeMu serialises appends, rolls, truncations and role changes.
 	writeMu disk.Mutex
 	hasLed  bool // this replica has been leader since the log was opened; under writeMu
-	// copied is the last step of a copy of a compacted log; under writeMu.
-	copied copyStep
+	// lastCopyStep is the last step of a copy of a compacted log; under writeMu.
+	lastCopyStep copyStep
 	// verifications holds the transaction verifications of the current leadership; under writeMu.
 	verifications producerstate.Verifications
 	// newcomers keeps a new producer's first batch in order (P18). It applies once the topic has ever
 	// had write.path=bucket, because batches may still be in flight after a switch back; under writeMu.
-	newcomers  producerstate.Newcomers
+	newcomers  producerstate.UnknownProducers
 	everBucket atomic.Bool
 
 	flushers sync.WaitGroup
@@ -127,12 +127,12 @@ type Partition struct {
 		sync.Mutex
 		waiters, followerWaiters map[*Waiter]struct{}
 		roleWaiters              map[*Waiter]struct{} // nil until the first role waiter is added
-		sync                     syncState            // the followers' progress; used only by a leader
+		sync                     isrTracker           // the followers' progress; used only by a leader
 		leaderMark               cluster.Offset       // as follower: the leader's high watermark, within this log
-		references               references           // where recent batches lie in bundles; used only by a leader
+		references               referenceTable       // where recent batches lie in bundles; used only by a leader
 		// end is the log end offset up to which txns is current.
 		end  cluster.Offset
-		txns producerstate.Unstable
+		txns producerstate.UnstableTxns
 		// cutting holds the last stable offset still while a truncation outdates txns.
 		cutting       bool
 		flush         ackQueue // appends that wait for FlushedOffset
@@ -179,7 +179,7 @@ func New(cfg Config) *Partition {
 	if cfg.Counters == nil {
 		cfg.Counters = &Counters{}
 	}
-	p := &Partition{cfg: cfg, log: newMovable(cfg.Log), name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition)}
+	p := &Partition{cfg: cfg, log: newSwappableLog(cfg.Log), name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
@@ -196,7 +196,7 @@ func New(cfg Config) *Partition {
 	p.highWatermark.Store(int64(mark))
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	p.takeEnd()
+	p.refreshLogEnd()
 	return p
 }
 
@@ -237,9 +237,9 @@ func (p *Partition) SetConfig(settings config.Topic) {
 		p.compactedUntil.Store(int64(p.log.EndOffset()))
 	}
 	p.log.SetSettings(LogSettings(settings))
-	p.advance()
+	p.advanceWatermarks()
 	if settings.Bucket && !was.Bucket {
-		p.wake() // the followers' sessions learn of ReadResult.Again
+		p.wakeWaiters() // the followers' sessions learn of ReadResult.Again
 	}
 	p.offerImport()
 }
@@ -265,18 +265,18 @@ func LogSettings(t config.Topic) locallog.Settings {
 	if t.FlushInterval < config.Forever {
 		s.FlushInterval = t.FlushInterval
 	}
-	if flushed(&t) {
+	if syncsEveryAppend(&t) {
 		s.FlushMessages = 1
 	}
 	return s
 }
 
-// flushed says that every append is synced before it is acknowledged or read (P2):
+// syncsEveryAppend says that every append is synced before it is acknowledged or read (P2):
 // flush.messages is 1, or flush.ms is 0.
-func flushed(t *config.Topic) bool { return t.FlushMessages == 1 || t.FlushInterval == 0 }
+func syncsEveryAppend(t *config.Topic) bool { return t.FlushMessages == 1 || t.FlushInterval == 0 }
 
-// online returns why nothing can be served, or nil.
-func (p *Partition) online() error {
+// checkOnline returns why nothing can be served, or nil.
+func (p *Partition) checkOnline() error {
 	if o := p.offline.Load(); o != nil {
 		return o.err
 	}
@@ -287,12 +287,12 @@ func (p *Partition) online() error {
 func (p *Partition) fail(cause error) error {
 	err := p.wrap(ErrStorage, cause)
 	if !p.offline.CompareAndSwap(nil, &offlineError{err}) {
-		return p.online()
+		return p.checkOnline()
 	}
 	p.cfg.Logger.Error("replica offline", "partition", p.name, "err", cause)
 	p.mu.Lock()
 	p.failAcksLocked(err)
-	p.wakeLocked()
+	p.wakeWaitersLocked()
 	p.mu.Unlock()
 	if p.cfg.OnOffline != nil {
 		p.cfg.OnOffline(err)
@@ -300,9 +300,9 @@ func (p *Partition) fail(cause error) error {
 	return err
 }
 
-// storage maps an error of the log to this package's errors. It takes the replica offline
+// handleLogError maps an error of the log to this package's errors. It takes the replica offline
 // unless the log is still usable.
-func (p *Partition) storage(err error) error {
+func (p *Partition) handleLogError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -340,7 +340,7 @@ func (p *Partition) Close(clean bool) error {
 	p.mu.Lock()
 	p.mu.closed = true
 	p.failAcksLocked(p.wrap(ErrClosed, nil))
-	p.wakeLocked()
+	p.wakeWaitersLocked()
 	p.mu.Unlock()
 	p.cancel()
 	p.flushers.Wait()

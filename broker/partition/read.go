@@ -10,39 +10,39 @@ import (
 	"strandline/internal/cluster"
 )
 
-// bounds are the offsets that one read uses. They are loaded from lowest to
+// readBounds are the offsets that one read uses. They are loaded from lowest to
 // highest and only rise, so they satisfy P1 without a lock.
-type bounds struct {
-	start, stable, mark, end cluster.Offset
+type readBounds struct {
+	start, stable, highWatermark, end cluster.Offset
 }
 
-func (p *Partition) bounds() bounds {
-	var b bounds
+func (p *Partition) bounds() readBounds {
+	var b readBounds
 	b.start = p.log.StartOffset()
 	b.stable = p.LastStableOffset()
 	// A deletion can push the last stable offset into an open transaction. With the
 	// former start, a reader would take the records in between as committed.
 	b.start = max(b.start, min(b.stable, max(cluster.Offset(p.nextStart.Load()), p.log.StartOffset())))
-	b.mark = p.HighWatermark()
+	b.highWatermark = p.HighWatermark()
 	b.end = p.log.EndOffset()
 	return b
 }
 
-// visible is the exclusive bound of what the reader may see.
-func (b bounds) visible(replica cluster.BrokerID, committed bool) cluster.Offset {
+// visibleEnd is the exclusive bound of what the reader may see.
+func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster.Offset {
 	switch {
 	case replica >= 0:
 		return b.end
 	case committed:
 		return b.stable
 	}
-	return b.mark
+	return b.highWatermark
 }
 
 // Read reads the local log and never blocks on the remote tier. A read at the
 // bound of what the reader may see, or between it and the log's end, is empty.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
-	r, err := p.reader(req.CurrentLeaderEpoch, p.followerMayServe(req))
+	r, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req))
 	if err != nil {
 		return ReadResult{}, err
 	}
@@ -50,7 +50,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		diverging, err := p.diverges(req)
 		if err != nil || diverging != nil {
 			b := p.bounds()
-			return p.result(req, b, ReadResult{Diverging: diverging}), err
+			return p.withOffsets(req, b, ReadResult{Diverging: diverging}), err
 		}
 	}
 	if req.Replica < 0 {
@@ -58,18 +58,18 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	}
 	result, err := p.readForFollower(r, req)
 	if err != nil {
-		result = p.result(req, p.bounds(), result)
+		result = p.withOffsets(req, p.bounds(), result)
 	}
 	return result, err
 }
 
-// reader returns the role if this replica leads under the epoch or, with anyReplica, follows.
-func (p *Partition) reader(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
+// requireReadableRole returns the role if this replica leads under the epoch or, with anyReplica, follows.
+func (p *Partition) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
 	r := p.role.Load()
-	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.online() != nil {
-		return p.leader(epoch)
+	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
+		return p.requireLeader(epoch)
 	}
-	return r, p.fence(r, epoch)
+	return r, p.checkLeaderEpoch(r, epoch)
 }
 
 // followerMayServe leaves offsets past this log to the leader. ErrOffsetOutOfRange from a
@@ -78,48 +78,48 @@ func (p *Partition) followerMayServe(req ReadRequest) bool {
 	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
 }
 
-// attempts bounds how often a read restarts because its segment was trimmed meanwhile. Two
+// readAttemptsMax bounds how often a read restarts because its segment was trimmed meanwhile. Two
 // attempts suffice unless trims follow each other without a break.
-const attempts = 4
+const readAttemptsMax = 4
 
 func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
-	for range attempts {
+	for range readAttemptsMax {
 		b := p.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return p.result(req, b, ReadResult{}), p.outOfRange(req.Offset, b)
+			return p.withOffsets(req, b, ReadResult{}), p.outOfRange(req.Offset, b)
 		}
-		bound := b.visible(req.Replica, req.ReadCommitted)
+		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		if req.below != nil {
 			bound = min(bound, *req.below)
 		}
 		if req.Offset >= bound {
-			return p.result(req, b, ReadResult{}), nil
+			return p.withOffsets(req, b, ReadResult{}), nil
 		}
-		if local := p.localFrom(); req.Offset < local {
+		if local := p.firstLocalReadOffset(); req.Offset < local {
 			if req.Offset < p.log.StartOffset() {
 				continue // deleted since the bounds were taken
 			}
 			if req.Offset < p.remoteEnd() {
-				return p.result(req, b, ReadResult{Remote: true, Tier: Remote}), nil
+				return p.withOffsets(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
-			if req.Offset < p.floor() || p.importing() {
+			if req.Offset < p.tierOnlyBelow() || p.importing() {
 				break // a repair of the catalog, or another replica's import, will bring the offset
 			}
 			req.Offset = local // neither tier has the offset: go on with the next record
 		}
-		slice, err := p.slice(&req, bound)
+		slice, err := p.readLogSlice(&req, bound)
 		switch {
 		case err == nil:
-			return p.result(req, b, ReadResult{Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, Aborted: slice.Aborted}), nil
+			return p.withOffsets(req, b, ReadResult{Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, Aborted: slice.Aborted}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
 		}
-		return ReadResult{}, p.storage(err)
+		return ReadResult{}, p.handleLogError(err)
 	}
-	return ReadResult{}, p.notFound(req.Offset)
+	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
-func (p *Partition) outOfRange(offset cluster.Offset, b bounds) error {
+func (p *Partition) outOfRange(offset cluster.Offset, b readBounds) error {
 	kind := ErrOffsetOutOfRange
 	if offset >= b.start {
 		kind = ErrPastEnd
@@ -127,8 +127,8 @@ func (p *Partition) outOfRange(offset cluster.Offset, b bounds) error {
 	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", p.name, kind, offset, b.start, b.end)
 }
 
-// slice reads local batches below a bound.
-func (p *Partition) slice(req *ReadRequest, bound cluster.Offset) (locallog.Slice, error) {
+// readLogSlice reads local batches below a bound.
+func (p *Partition) readLogSlice(req *ReadRequest, bound cluster.Offset) (locallog.Slice, error) {
 	if !req.ReadCommitted || req.Replica >= 0 {
 		return p.log.Read(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 	}
@@ -138,10 +138,10 @@ func (p *Partition) slice(req *ReadRequest, bound cluster.Offset) (locallog.Slic
 	return p.log.log.Load().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 }
 
-// result adds the partition's watermarks and log start offset to a read's result.
-func (p *Partition) result(req ReadRequest, b bounds, r ReadResult) ReadResult {
-	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = b.mark, b.stable, b.start
-	if req.ReadCommitted && req.Replica < 0 && p.stableInDoubt(b) {
+// withOffsets adds the partition's watermarks and log start offset to a read's result.
+func (p *Partition) withOffsets(req ReadRequest, b readBounds, r ReadResult) ReadResult {
+	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = b.highWatermark, b.stable, b.start
+	if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
 		r.LastStableOffset = cluster.NoOffset
 	}
 	if r.NextOffset == 0 {
@@ -154,24 +154,24 @@ func (p *Partition) result(req ReadRequest, b bounds, r ReadResult) ReadResult {
 // Remote. It blocks; the caller runs several at once. Where the context ends
 // first it fails with ErrRemoteTimeout while the read goes on into the cache.
 func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, error) {
-	for range attempts {
-		if _, err := p.reader(req.CurrentLeaderEpoch, p.followerMayServe(req)); err != nil {
+	for range readAttemptsMax {
+		if _, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req)); err != nil {
 			return ReadResult{}, err
 		}
 		b := p.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
 			return ReadResult{}, p.outOfRange(req.Offset, b)
 		}
-		if p.cfg.Remote == nil || req.Offset >= min(p.localFrom(), p.remoteEnd()) {
+		if p.cfg.Remote == nil || req.Offset >= min(p.firstLocalReadOffset(), p.remoteEnd()) {
 			result, err := p.readLocal(req)
 			if err != nil || !result.Remote {
 				return result, err
 			}
 		}
-		bound := b.visible(req.Replica, req.ReadCommitted)
+		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
 			Offset: req.Offset, Bound: bound, MaxBytes: req.MaxBytes, MinOneBatch: req.MinOneBatch,
-			Committed: req.ReadCommitted && req.Replica < 0, SkipEmptied: req.Replica < 0, LocalFrom: p.localFrom(),
+			Committed: req.ReadCommitted && req.Replica < 0, SkipEmptied: req.Replica < 0, LocalFrom: p.firstLocalReadOffset(),
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			p.refreshLogStart()
@@ -184,9 +184,9 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 			req.Offset = slice.NextOffset // the remote part ends with a hole
 			continue
 		}
-		return p.result(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
+		return p.withOffsets(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
 	}
-	return ReadResult{}, p.notFound(req.Offset)
+	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
 func (p *Partition) remoteError(ctx context.Context, err error) error {
@@ -225,17 +225,17 @@ func (p *Partition) divergesInGap(offset cluster.Offset, epoch cluster.LeaderEpo
 	}
 	start := p.log.LocalStartOffset()
 	if offset <= start || !inGap(offset-1) {
-		return nil, p.storage(failure)
+		return nil, p.handleLogError(failure)
 	}
 	kept := sort.Search(int(offset-1-start), func(i int) bool { return inGap(start + cluster.Offset(i)) })
-	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.storage(failure)
+	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.handleLogError(failure)
 }
 
 // EpochEnd answers OffsetForLeaderEpoch: the largest epoch at or below the
 // asked one and its exclusive end; NoLeaderEpoch and NoOffset where there is
 // none.
 func (p *Partition) EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
-	if _, err := p.leader(current); err != nil {
+	if _, err := p.requireLeader(current); err != nil {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, err
 	}
 	found, end, ok := p.epochEnd(epoch)

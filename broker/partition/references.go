@@ -19,44 +19,44 @@ type Reference struct {
 	Ref    bundle.Ref
 }
 
-// references lists a leader's batches that are in bundles and that a member of the ISR may
+// referenceTable lists a leader's batches that are in bundles and that a member of the ISR may
 // still lack, by offset. It is in memory only, and a missing entry costs only traffic.
-type references []bundled
+type referenceTable []bundledBatch
 
-type bundled struct {
+type bundledBatch struct {
 	base, next cluster.Offset
 	header     [recordbatch.HeaderBytes]byte
 	at         bundle.Location
 }
 
 // add records where an appended batch lies in a bundle. It ignores appends of several batches (old formats).
-func (t *references) add(records []byte, at bundle.Location) {
+func (t *referenceTable) add(records []byte, at bundle.Location) {
 	b, rest, err := recordbatch.First(records)
 	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= referencesMax {
 		return
 	}
-	*t = append(*t, bundled{base: b.BaseOffset(), next: b.NextOffset(), header: [recordbatch.HeaderBytes]byte(b), at: at})
+	*t = append(*t, bundledBatch{base: b.BaseOffset(), next: b.NextOffset(), header: [recordbatch.HeaderBytes]byte(b), at: at})
 }
 
 // trim drops the batches below the high watermark.
-func (t *references) trim(mark cluster.Offset) {
-	if n := t.from(mark); n == len(*t) {
+func (t *referenceTable) trim(mark cluster.Offset) {
+	if n := t.indexFrom(mark); n == len(*t) {
 		*t = nil
 	} else {
 		*t = slices.Delete(*t, 0, n)
 	}
 }
 
-// from returns the index of the first batch that starts at or after an offset.
-func (t references) from(offset cluster.Offset) int {
+// indexFrom returns the index of the first batch that starts at or after an offset.
+func (t referenceTable) indexFrom(offset cluster.Offset) int {
 	return sort.Search(len(t), func(i int) bool { return t[i].base >= offset })
 }
 
 // find returns the consecutive references that answer a follower's read. Without any, the
 // follower gets bytes, up to the next batch that has a reference or else up to end.
-func (t references) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
+func (t referenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
 	next, room := req.Offset, req.MaxBytes
-	for _, b := range t[t.from(req.Offset):] {
+	for _, b := range t[t.indexFrom(req.Offset):] {
 		ref, ok := b.at.For(req.Replica)
 		switch {
 		case len(refs) > 0 && (!ok || b.base != next || ref.Length > room):
@@ -84,7 +84,7 @@ func (p *Partition) readReferences(req ReadRequest) (ReadResult, error) {
 	refs, next := p.mu.references.find(&req, p.mu.end)
 	p.mu.Unlock()
 	if len(refs) > 0 {
-		return p.result(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
+		return p.withOffsets(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
 	}
 	req.below = &next
 	return p.readLocal(req)

@@ -39,7 +39,7 @@ type AppendRequest struct {
 	// TxnVersion is Marker.TxnVersion, if Records is a marker.
 	TxnVersion int16
 	// Guard comes from BeginVerification, if Records is a transactional batch.
-	Guard producerstate.Guard
+	Guard producerstate.VerificationGuard
 	// Forwarded is set if Records comes from Prepare.
 	Forwarded *Forwarded
 }

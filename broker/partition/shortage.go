@@ -1,18 +1,18 @@
 package partition
 
-// Shortage says what a full log directory lacks. It is the cause inside an
+// DiskShortage says what a full log directory lacks. It is the cause inside an
 // ErrDiskFull, and its value is a label of metrics.
-type Shortage string
+type DiskShortage string
 
 // The reasons why a log directory counts as full.
 const (
-	BelowReserve Shortage = "disk_reserve"
-	NoBytes      Shortage = "disk_full"
-	OverQuota    Shortage = "disk_quota"
-	NoInodes     Shortage = "disk_inodes"
+	BelowReserve DiskShortage = "disk_reserve"
+	NoBytes      DiskShortage = "disk_full"
+	OverQuota    DiskShortage = "disk_quota"
+	NoInodes     DiskShortage = "disk_inodes"
 )
 
-func (s Shortage) Error() string {
+func (s DiskShortage) Error() string {
 	switch s {
 	case BelowReserve:
 		return "free disk space is below disk.reserved.bytes"
@@ -26,7 +26,7 @@ func (s Shortage) Error() string {
 }
 
 // diskFullError is the error of an append to a full log directory.
-func (p *Partition) diskFull() error {
+func (p *Partition) diskFullError() error {
 	if p.cfg.Shortage == nil {
 		return p.wrap(ErrDiskFull, nil)
 	}

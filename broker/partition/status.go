@@ -12,7 +12,7 @@ import (
 // Leading returns the leader epoch, and whether this replica leads under it.
 func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
 	r := p.role.Load()
-	return r.LeaderEpoch, r.leading && p.online() == nil
+	return r.LeaderEpoch, r.leading && p.checkOnline() == nil
 }
 
 // LocalBytes is the size of the local segments together.
@@ -41,8 +41,8 @@ func (p *Partition) Status() Status {
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Leading: r.leading,
 		Tiered: p.settings.Load().Tiered, Remote: p.tiered(),
 		LogStartOffset: b.start, LocalLogStartOffset: p.log.LocalStartOffset(), RemoteEndOffset: p.remoteEnd(),
-		LastStableOffset: b.stable, HighWatermark: b.mark, FlushedOffset: p.log.FlushedOffset(), LogEndOffset: b.end,
-		LocalBytes: p.log.Bytes(), Segments: p.log.Segments(), Offline: p.online(),
+		LastStableOffset: b.stable, HighWatermark: b.highWatermark, FlushedOffset: p.log.FlushedOffset(), LogEndOffset: b.end,
+		LocalBytes: p.log.Bytes(), Segments: p.log.Segments(), Offline: p.checkOnline(),
 	}
 	if p.cfg.Remote != nil {
 		s.RemoteBytes = p.cfg.Remote.LiveBytes(p.cfg.TopicPartition)
@@ -68,7 +68,7 @@ func (p *Partition) Status() Status {
 // stable offset and the flushed offset (P5). Only a leader returns any.
 func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
 	r := p.role.Load()
-	if !r.leading && !planted.On(planted.PublishUnderOldEpoch) || p.online() != nil {
+	if !r.leading && !planted.On(planted.PublishUnderOldEpoch) || p.checkOnline() != nil {
 		return nil, r.LeaderEpoch
 	}
 	bound := min(p.LastStableOffset(), p.log.FlushedOffset())
@@ -83,7 +83,7 @@ func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, clu
 
 // OpenSealed opens the sealed segment with that base offset for the archive.
 func (p *Partition) OpenSealed(base cluster.Offset) (*locallog.SealedView, error) {
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	view, err := p.log.Sealed(base)
@@ -97,7 +97,7 @@ func (p *Partition) OpenSealed(base cluster.Offset) (*locallog.SealedView, error
 // wherever their markers are. Entries from an index that an earlier process wrote are
 // checked against the batches.
 func (p *Partition) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	return p.log.CheckedAbortedTxns(from, to)
@@ -107,7 +107,7 @@ func (p *Partition) AbortedTxns(from, to cluster.Offset) ([]producerstate.Aborte
 func (p *Partition) Producers() ([]producerstate.Entry, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
+	if err := p.checkOnline(); err != nil {
 		return nil, err
 	}
 	return p.log.Producers().Entries(), nil

@@ -26,14 +26,14 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 	if err != nil {
 		return err
 	}
-	return p.restructure(epoch, func() error {
+	return p.restructureAsFollower(epoch, func() error {
 		if end := p.log.EndOffset(); state.End <= end && !p.contradictsTier(state) {
 			return fmt.Errorf("%s: %w: this broker's catalog has no segment at offset %d yet", p.name, ErrRemote, end)
 		}
 		if p.cfg.Remote != nil && p.cfg.Remote.Repairing(p.cfg.TopicPartition, p.log.LocalStartOffset(), p.log.EndOffset()) {
 			return fmt.Errorf("%s: %w: the log stays until a bad object is uploaded again from it", p.name, ErrRemote)
 		}
-		return p.continueTier(state, slog.LevelInfo)
+		return p.alignWithTierAndLog(state, slog.LevelInfo)
 	})
 }
 

@@ -62,12 +62,12 @@ func (p *Partition) catalogStart() cluster.Offset {
 
 // alignWithTier makes the log reach RemoteEndOffset and LogStartOffset (P7);
 // writeMu is held.
-func (p *Partition) reachRemoteEnd(state RemoteState) error {
-	return p.continueTier(state, slog.LevelWarn)
+func (p *Partition) alignWithTier(state RemoteState) error {
+	return p.alignWithTierAndLog(state, slog.LevelWarn)
 }
 
 // alignWithTierAndLog is alignWithTier, and logs at the given level if the log ends before the tier.
-func (p *Partition) continueTier(state RemoteState, level slog.Level) error {
+func (p *Partition) alignWithTierAndLog(state RemoteState, level slog.Level) error {
 	var err error
 	switch at := max(state.End, p.catalogStart()); {
 	case state.End > p.log.EndOffset():
@@ -85,17 +85,17 @@ func (p *Partition) continueTier(state RemoteState, level slog.Level) error {
 	if err != nil {
 		return err
 	}
-	if err := p.reachLogStart(p.catalogStart()); err != nil {
+	if err := p.restartIfBelowLogStart(p.catalogStart()); err != nil {
 		return err
 	}
 	// Uploaded records are committed. But this log may lack a marker that their objects
 	// know, so its own transactions go on bounding the last stable offset.
 	uploaded := max(p.log.StartOffset(), min(p.remoteEnd(), p.log.EndOffset()))
-	p.raise(min(uploaded, p.log.LocalStartOffset()))
+	p.raiseWatermarks(min(uploaded, p.log.LocalStartOffset()))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.highWatermark.Store(max(p.highWatermark.Load(), int64(uploaded)))
-	p.takeEndLocked(p.role.Load())
+	p.refreshLogEndLocked(p.role.Load())
 	return nil
 }
 
@@ -116,7 +116,7 @@ func (p *Partition) restoreMarkers(state RemoteState, epoch cluster.LeaderEpoch)
 		b.SetBaseOffset(p.log.EndOffset())
 		b.SetPartitionLeaderEpoch(epoch)
 		if _, err := p.log.Append(b); err != nil {
-			return p.storage(err)
+			return p.handleLogError(err)
 		}
 		p.cfg.Logger.Warn("a transaction's marker was lost with the local log and is written again; its records after the tier's end are lost too",
 			"partition", p.name, "producer_id", e.ProducerID, "commit", m.Commit)

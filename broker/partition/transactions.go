@@ -12,7 +12,7 @@ import (
 )
 
 // verificationTTL is how long a verification waits for its batch or a retry of it.
-const verificationKept = 15 * time.Minute
+const verificationTTL = 15 * time.Minute
 
 // Marker ends a producer's transaction in one partition.
 type Marker struct {
@@ -51,11 +51,11 @@ func (p *Partition) AppendMarker(m Marker) (*PendingAck, error) {
 // BeginVerification comes before the append of a transactional batch (P12). If the guard
 // is Needed, the caller asks the transaction's coordinator, and then appends with the
 // guard. That append fails with ErrUnverified if a marker or an election came in between.
-func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.Guard, error) {
+func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if _, err := p.leader(cluster.NoLeaderEpoch); err != nil || !w.Adds && !p.settings.Load().VerifyTransactions {
-		return producerstate.Guard{}, err
+	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil || !w.Adds && !p.settings.Load().VerifyTransactions {
+		return producerstate.VerificationGuard{}, err
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
 	p.cfg.OnChange() // so that Sweep expires the verification
@@ -74,7 +74,7 @@ func soleCopyOfTxn(r *role, records []byte) bool {
 func (p *Partition) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
 	switch {
 	case b.IsControl() && req.TxnVersion >= 2:
-		return p.log.Producers().CheckBumped(b)
+		return p.log.Producers().CheckMarkerEpochBump(b)
 	case !b.IsControl() && (settings.VerifyTransactions || req.Guard.Needed()):
 		return p.verifications.Check(p.log.Producers(), b, req.Guard)
 	}
@@ -86,7 +86,7 @@ func (p *Partition) endVerifications(req *AppendRequest) {
 	for rest := req.Records; len(rest) > 0 && p.verifications.Len() > 0; {
 		var b recordbatch.Batch
 		if b, rest, _ = recordbatch.First(rest); b.IsTransactional() {
-			p.verifications.Appended(b, b.IsControl() && req.TxnVersion >= 2)
+			p.verifications.OnAppend(b, b.IsControl() && req.TxnVersion >= 2)
 		}
 	}
 }
@@ -149,8 +149,8 @@ func (p *Partition) resumesCopyInTxn(f Fetched) bool {
 	if f.Offset >= f.TombstonesBelow {
 		return false
 	}
-	last := p.copied
-	p.copied = copyStep{f.LeaderEpoch, time.Now()}
+	last := p.lastCopyStep
+	p.lastCopyStep = copyStep{f.LeaderEpoch, time.Now()}
 	_, open := p.log.Producers().FirstUndecidedOffset()
 	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch || time.Since(last.at) > max(p.settings.Load().DeleteRetention, copyPauseMin))
 }

@@ -129,7 +129,7 @@ func TestDeletionNeverUncoversAnOpenTransaction(t *testing.T) {
 		uncovered <- b.stable != b.start
 	}()
 	for to := range cluster.Offset(records) {
-		f.p.showLogStart(to + 1)
+		f.p.publishLogStart(to + 1)
 	}
 	require.False(t, <-uncovered)
 }

@@ -11,12 +11,12 @@ import (
 // TrimWithinSegment removes the local records below an offset even if their segment is active, or
 // reaches past the offset. It copies the rest of that segment, but at most copyMax bytes, and
 // otherwise leaves it alone. It goes no further than TrimLocal (P4), and returns the freed bytes.
-func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMax int64) (freed int64, err error) {
-	if below <= p.log.log.Load().SegmentBase(0) || p.online() != nil {
+func (p *Partition) TrimWithinSegment(ctx context.Context, below cluster.Offset, copyMax int64) (freed int64, err error) {
+	if below <= p.log.log.Load().SegmentBase(0) || p.checkOnline() != nil {
 		return 0, nil
 	}
 	if !p.trimming.CompareAndSwap(false, true) { // two copies would have the same file names
-		return 0, locallog.ErrOvertaken
+		return 0, locallog.ErrSourceChanged
 	}
 	defer p.trimming.Store(false)
 	first := p.log.Segments()[0]
@@ -26,7 +26,7 @@ func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMa
 	if below < first.Next {
 		batch, err := p.log.FindBatch(below)
 		if err != nil {
-			return 0, p.overtakenOr(err)
+			return 0, p.mapTrimError(err)
 		}
 		if batch.SegmentBase == first.Base {
 			below, freed = min(below, batch.Base), batch.Position
@@ -41,30 +41,30 @@ func (p *Partition) TrimInside(ctx context.Context, below cluster.Offset, copyMa
 		}
 	}
 	// The sync writes the producer snapshot. A full disk must not stop what frees it.
-	if err := p.storage(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := p.handleLogError(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
 		return 0, err
 	}
 	if removed, bytes, err := p.TrimLocal(below); removed > 0 || err != nil {
 		return bytes, err
 	}
-	if err := p.keepFrom(below); err != nil {
+	if err := p.rewriteFirstSegmentFrom(below); err != nil {
 		return 0, err
 	}
 	return freed, nil
 }
 
 // mapTrimError treats an offset that has left the log as a sign of a concurrent trim or truncation.
-func (p *Partition) overtakenOr(err error) error {
-	if err = p.storage(err); errors.Is(err, ErrOffsetOutOfRange) {
-		return locallog.ErrOvertaken
+func (p *Partition) mapTrimError(err error) error {
+	if err = p.handleLogError(err); errors.Is(err, ErrOffsetOutOfRange) {
+		return locallog.ErrSourceChanged
 	}
 	return err
 }
 
 // rewriteFirstSegmentFrom replaces the first segment with its batches from an offset on.
-func (p *Partition) keepFrom(from cluster.Offset) error {
+func (p *Partition) rewriteFirstSegmentFrom(from cluster.Offset) error {
 	var suffix *locallog.Rewrite
-	_, err := p.Copying(func(log *locallog.Log) (err error) {
+	_, err := p.RunCopyStep(func(log *locallog.Log) (err error) {
 		suffix, err = log.CopySuffix(from)
 		return err
 	})
@@ -75,7 +75,7 @@ func (p *Partition) keepFrom(from cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	if p.trimBound() < from {
-		return locallog.ErrOvertaken
+		return locallog.ErrSourceChanged
 	}
-	return p.install(suffix, 0)
+	return p.publishRewrite(suffix, 0)
 }

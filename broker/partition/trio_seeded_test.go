@@ -89,7 +89,7 @@ func (s *storm) step(m *member) {
 	case s.rng.IntN(3) == 0:
 		s.restart(m, disktest.NewCrash(1), Checkpoints{}, false)
 	default:
-		s.restart(m, m.crash.Clone(s.rng), m.saved, flushed(&s.settings))
+		s.restart(m, m.crash.Clone(s.rng), m.saved, syncsEveryAppend(&s.settings))
 	}
 }
 
@@ -119,7 +119,7 @@ func (s *storm) exchange(m *member) {
 	synctest.Wait()
 	m.fs.SetInjector(func(disktest.Op) error { return nil })
 	if crashed != nil {
-		s.restart(m, crashed, saved, flushed(&s.settings))
+		s.restart(m, crashed, saved, syncsEveryAppend(&s.settings))
 	}
 }
 
@@ -180,7 +180,7 @@ func (s *storm) check() {
 	for _, id := range s.state.ISR {
 		m := s.members[id]
 		at := m.bounds()
-		if !slices.IsSorted([]cluster.Offset{cluster.Offset(s.deleted.Load()), at.start, at.stable, at.mark, at.end}) || at.start > s.doomed {
+		if !slices.IsSorted([]cluster.Offset{cluster.Offset(s.deleted.Load()), at.start, at.stable, at.highWatermark, at.end}) || at.start > s.doomed {
 			s.t.Fatalf("broker %d has %+v, deleted below %d to %d", id, at, s.deleted.Load(), s.doomed)
 		}
 		for _, b := range s.acked {

@@ -219,7 +219,7 @@ func (c *trio) settle() {
 	for range 20 {
 		c.tellAll()
 		c.fetch(1, c.members[:]...)
-		time.Sleep(proposeAgain)
+		time.Sleep(proposalBackoff)
 		c.members[c.state.Leader].CheckISR(time.Now(), testLag)
 		for len(c.proposals) > 0 {
 			p := c.takeProposal()

@@ -12,13 +12,13 @@ import (
 // Checkpoints holds the offsets that a log directory keeps for a replica.
 type Checkpoints struct{ LogStart, RecoveryPoint, HighWatermark cluster.Offset }
 
-// unbounded is a checkpoint cap that lowers nothing.
-const unbounded = cluster.Offset(math.MaxInt64)
+// noOffsetCap is a checkpoint cap that lowers nothing.
+const noOffsetCap = cluster.Offset(math.MaxInt64)
 
 // Checkpoints returns the offsets that are safe to persist, during a truncation too.
 // The caller must read and record them under a lock that Config.Lower also takes.
 func (p *Partition) Checkpoints() Checkpoints {
-	ceiling := p.ceiling.Load()
+	ceiling := p.checkpointCap.Load()
 	c := Checkpoints{p.log.StartOffset(), p.log.FlushedOffset(), p.HighWatermark()}
 	if ceiling == nil {
 		return c
@@ -32,7 +32,7 @@ func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) er
 	if d.EndOffset < 0 {
 		return fmt.Errorf("%s: %w: the leader diverges at %d", p.name, ErrOffsetOutOfRange, d.EndOffset)
 	}
-	return p.restructure(epoch, func() error {
+	return p.restructureAsFollower(epoch, func() error {
 		to := d.EndOffset
 		if _, own, ok := p.log.EpochEnd(d.LeaderEpoch); ok {
 			to = min(to, own)
@@ -45,7 +45,7 @@ func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) er
 // empty, at the leader's log start offset. It refuses to discard records at or above
 // that offset. Only a divergence can show that those are wrong.
 func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart cluster.Offset) error {
-	return p.restructure(epoch, func() error {
+	return p.restructureAsFollower(epoch, func() error {
 		b := p.bounds()
 		if leaderStart < 0 || leaderStart == b.end || leaderStart < b.end && b.start < b.end {
 			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d", p.name, ErrOffsetOutOfRange, b.end, leaderStart)
@@ -58,18 +58,18 @@ func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart clu
 // Refetch removes a follower's records from a lost segment on, so that it fetches the
 // segment again. The replica must be in neither the ISR nor the ELR.
 func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) error {
-	return p.restructure(epoch, func() error {
+	return p.restructureAsFollower(epoch, func() error {
 		p.cfg.Logger.Warn("follower has lost a segment and copies the log again from there", "partition", p.name, "from", from)
 		if from < p.log.LocalStartOffset() {
 			return p.emptyAt(from)
 		}
-		return p.shorten(from)
+		return p.shortenLog(from)
 	})
 }
 
-// restructure runs fn with all of the writer's locks, if the replica follows under
+// restructureAsFollower runs fn with all of the writer's locks, if the replica follows under
 // the epoch. It then persists a log start offset that fn has moved.
-func (p *Partition) restructure(epoch cluster.LeaderEpoch, fn func() error) error {
+func (p *Partition) restructureAsFollower(epoch cluster.LeaderEpoch, fn func() error) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
 	defer p.cfg.OnChange()
@@ -86,7 +86,7 @@ func (p *Partition) asFollower(epoch cluster.LeaderEpoch, fn func() error) error
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if err := p.following(epoch); err != nil {
+	if err := p.requireFollower(epoch); err != nil {
 		return err
 	}
 	return fn()
@@ -100,19 +100,19 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	}
 	level, message := slog.LevelInfo, "follower removes uncommitted records that the leader does not have"
 	switch {
-	case to >= b.mark:
+	case to >= b.highWatermark:
 	case p.settings.Load().CleanupPolicy.Compact():
 		// Such a truncation is normal (see divergesInGap). The controller warns of an unclean election.
 		message = "follower removes records that the leader's compacted log does not have"
 	default:
 		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
 	}
-	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.mark)
+	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.highWatermark)
 	p.cfg.Counters.Truncations.Add(1)
-	return p.shorten(to)
+	return p.shortenLog(to)
 }
 
-func (p *Partition) shorten(to cluster.Offset) error {
+func (p *Partition) shortenLog(to cluster.Offset) error {
 	b := p.bounds()
 	if to < b.start {
 		return p.restartAt(b.start, RemoteState{})
@@ -122,11 +122,11 @@ func (p *Partition) shorten(to cluster.Offset) error {
 		return err
 	}
 	// A gap may leave the end below to, but not below the base of its segment.
-	ceiling := Checkpoints{unbounded, p.log.log.Load().SegmentBase(to), to}
+	ceiling := Checkpoints{noOffsetCap, p.log.log.Load().SegmentBase(to), to}
 	if to < ceiling.RecoveryPoint {
 		ceiling.RecoveryPoint = 0 // every local segment goes
 	}
-	if err := p.cut(ceiling, func(log *locallog.Log) error { return log.TruncateTo(to) }); err != nil {
+	if err := p.runTruncation(ceiling, func(log *locallog.Log) error { return log.TruncateTo(to) }); err != nil {
 		return err
 	}
 	if p.log.EndOffset() < b.start {
@@ -143,30 +143,30 @@ func (p *Partition) shorten(to cluster.Offset) error {
 // restartAt empties the log and continues it at end, which may be below the present
 // one; structure and writeMu are held.
 func (p *Partition) restartAt(end cluster.Offset, state RemoteState) error {
-	return p.cut(Checkpoints{unbounded, 0, end}, func(log *locallog.Log) error {
+	return p.runTruncation(Checkpoints{noOffsetCap, 0, end}, func(log *locallog.Log) error {
 		return log.Reset(end, state.Epochs, state.ProducerSnapshot)
 	})
 }
 
 // emptyAt empties the log and moves its start, up or down. It runs inside restructureAsFollower.
 func (p *Partition) emptyAt(start cluster.Offset) error {
-	return p.cut(Checkpoints{start, 0, start}, func(log *locallog.Log) error {
+	return p.runTruncation(Checkpoints{start, 0, start}, func(log *locallog.Log) error {
 		err := log.Reset(start, nil, nil)
 		if err == nil {
-			p.raise(start)
+			p.raiseWatermarks(start)
 			log.SetStartOffset(start)
 		}
 		return err
 	})
 }
 
-// cut runs a change that shortens the log; structure and writeMu are held. It lowers
+// runTruncation runs a change that shortens the log; structure and writeMu are held. It lowers
 // the checkpoints first (P11), and keeps out reads, syncs, compaction and moves.
-func (p *Partition) cut(ceiling Checkpoints, change func(*locallog.Log) error) error {
-	p.ceiling.Store(&ceiling)
+func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log) error) error {
+	p.checkpointCap.Store(&ceiling)
 	defer func() {
 		if p.log.Err() == nil { // the offsets of a log that failed midway stay capped
-			p.ceiling.Store(nil)
+			p.checkpointCap.Store(nil)
 		}
 	}()
 	if p.cfg.Lower != nil {
@@ -175,22 +175,22 @@ func (p *Partition) cut(ceiling Checkpoints, change func(*locallog.Log) error) e
 		}
 	}
 	p.leaderStart.Store(0)
-	p.lowerMarks(ceiling.HighWatermark)
+	p.lowerWatermarks(ceiling.HighWatermark)
 	p.log.moving.Lock()
 	p.log.changes.Add(1)
 	err := change(p.log.log.Load())
 	p.log.moving.Unlock()
 	if err != nil {
-		return p.storage(err)
+		return p.handleLogError(err)
 	}
-	p.lowerMarks(p.log.EndOffset())
-	p.raise(min(p.log.LocalStartOffset(), p.log.EndOffset()))
-	p.takeEnd()
-	p.wake()
+	p.lowerWatermarks(p.log.EndOffset())
+	p.raiseWatermarks(min(p.log.LocalStartOffset(), p.log.EndOffset()))
+	p.refreshLogEnd()
+	p.wakeWaiters()
 	return nil
 }
 
-func (p *Partition) lowerMarks(to cluster.Offset) {
+func (p *Partition) lowerWatermarks(to cluster.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.leaderMark = 0

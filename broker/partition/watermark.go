@@ -2,34 +2,34 @@ package partition
 
 import "strandline/internal/cluster"
 
-// advance raises the high watermark and the last stable offset as far as they
+// advanceWatermarks raises the high watermark and the last stable offset as far as they
 // may go, completes the appends that they were waiting for, and wakes waiters.
 // It is called after a sync, a follower's fetch, or a change of the settings.
-func (p *Partition) advance() {
+func (p *Partition) advanceWatermarks() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.advanceLocked(p.role.Load())
+	p.advanceWatermarksLocked(p.role.Load())
 }
 
 // refreshLogEnd copies the log end offset and the open transactions into the watermarks' state;
 // writeMu is held, so that no append comes between the two.
-func (p *Partition) takeEnd() {
+func (p *Partition) refreshLogEnd() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.takeEndLocked(p.role.Load())
+	p.refreshLogEndLocked(p.role.Load())
 }
 
-func (p *Partition) takeEndLocked(r *role) {
+func (p *Partition) refreshLogEndLocked(r *role) {
 	// A new transaction bounds the last stable offset before the high
 	// watermark may pass its first record.
 	producers := p.log.Producers()
 	producers.AdvanceHighWatermark(p.HighWatermark())
-	producers.CopyUnstable(&p.mu.txns)
+	producers.CopyUnstableTxns(&p.mu.txns)
 	p.mu.end, p.mu.cutting = p.log.EndOffset(), false
-	p.advanceLocked(r)
+	p.advanceWatermarksLocked(r)
 }
 
-func (p *Partition) advanceLocked(r *role) {
+func (p *Partition) advanceWatermarksLocked(r *role) {
 	settings := p.settings.Load()
 	mark, changed := p.HighWatermark(), false
 	wasStable := p.LastStableOffset()
@@ -40,20 +40,20 @@ func (p *Partition) advanceLocked(r *role) {
 	case !r.leading:
 	case starved:
 		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)
-	case flushed(settings):
-		next = p.mu.sync.replicated(min(p.mu.end, flushedOffset)) // only synced records count (P2)
+	case syncsEveryAppend(settings):
+		next = p.mu.sync.replicatedOffset(min(p.mu.end, flushedOffset)) // only synced records count (P2)
 	default:
-		next = p.mu.sync.replicated(p.mu.end)
+		next = p.mu.sync.replicatedOffset(p.mu.end)
 	}
 	if next > mark {
 		mark, changed = next, true
 		p.highWatermark.Store(int64(mark))
 	}
-	if stable := min(mark, max(p.mu.txns.StableAt(mark), p.log.StartOffset())); stable > wasStable && !p.mu.cutting {
+	if stable := min(mark, max(p.mu.txns.LastStableOffset(mark), p.log.StartOffset())); stable > wasStable && !p.mu.cutting {
 		p.lastStable.Store(int64(stable))
 		changed = true
 		if held && r.leading {
-			p.offerAgainLocked(wasStable, stable)
+			p.repeatUploadOfferLocked(wasStable, stable)
 		}
 	}
 	p.mu.flush.complete(flushedOffset, nil)
@@ -67,9 +67,9 @@ func (p *Partition) advanceLocked(r *role) {
 	p.cfg.OnChange()
 }
 
-// raise moves the high watermark and the last stable offset up to an offset that
+// raiseWatermarks moves the high watermark and the last stable offset up to an offset that
 // is known to be decided.
-func (p *Partition) raise(to cluster.Offset) {
+func (p *Partition) raiseWatermarks(to cluster.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.highWatermark.Store(max(p.highWatermark.Load(), int64(to)))
@@ -80,17 +80,17 @@ func (p *Partition) raise(to cluster.Offset) {
 func (p *Partition) AddWaiter(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waitersLike(w)[w] = struct{}{}
+	p.waiterSetFor(w)[w] = struct{}{}
 }
 
 // RemoveWaiter undoes AddWaiter.
 func (p *Partition) RemoveWaiter(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.waitersLike(w), w)
+	delete(p.waiterSetFor(w), w)
 }
 
-func (p *Partition) waitersLike(w *Waiter) map[*Waiter]struct{} {
+func (p *Partition) waiterSetFor(w *Waiter) map[*Waiter]struct{} {
 	if w.follower {
 		return p.mu.followerWaiters
 	}
@@ -103,13 +103,13 @@ func (p *Partition) waitersLike(w *Waiter) map[*Waiter]struct{} {
 	return p.mu.roleWaiters
 }
 
-func (p *Partition) wake() {
+func (p *Partition) wakeWaiters() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.wakeLocked()
+	p.wakeWaitersLocked()
 }
 
-func (p *Partition) wakeLocked() {
+func (p *Partition) wakeWaitersLocked() {
 	wakeAll(p.mu.waiters)
 	wakeAll(p.mu.followerWaiters)
 	wakeAll(p.mu.roleWaiters)

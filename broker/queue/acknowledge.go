@@ -30,7 +30,7 @@ const (
 
 // Ack acknowledges a range of offsets.
 type Ack struct {
-	Span
+	OffsetRange
 	Type AckType
 }
 
@@ -42,7 +42,7 @@ func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]A
 		return nil, ErrMalformed
 	}
 	for i, number := range types {
-		a := Ack{Span{cluster.Offset(first) + cluster.Offset(i), cluster.Offset(last + 1)}, AckType(number)}
+		a := Ack{OffsetRange{cluster.Offset(first) + cluster.Offset(i), cluster.Offset(last + 1)}, AckType(number)}
 		if len(types) > 1 {
 			a.End = a.First + 1
 		}
@@ -65,7 +65,7 @@ func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
 		if a.End > q.end() {
 			return ErrNotHeld
 		}
-		for i := q.find(a.First); i < len(q.runs) && q.runs[i].first < a.End; i++ {
+		for i := q.findRun(a.First); i < len(q.runs) && q.runs[i].first < a.End; i++ {
 			if r := &q.runs[i]; !r.held || r.holder.Member != member {
 				return ErrNotHeld
 			}
@@ -75,15 +75,15 @@ func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
 		}
 	}
 	for _, a := range acks {
-		for r := range q.between(a.First, a.End) {
-			q.apply(r, a.Type, now)
+		for r := range q.runsBetween(a.First, a.End) {
+			q.applyAck(r, a.Type, now)
 		}
 	}
-	q.tidy()
+	q.mergeRuns()
 	return nil
 }
 
-func (q *Queue) apply(r *run, t AckType, now time.Time) {
+func (q *Queue) applyAck(r *offsetRun, t AckType, now time.Time) {
 	switch t {
 	case Renew:
 		r.until = now.Add(q.Settings.LockDuration)
@@ -93,12 +93,12 @@ func (q *Queue) apply(r *run, t AckType, now time.Time) {
 		q.release(r, now)
 	case Reject:
 		q.Counts.Rejected += r.size()
-		q.giveUp(r, group.RunRejected)
+		q.stopRetrying(r, group.RunRejected)
 	case Accept:
 		q.Counts.Accepted += r.size()
-		r.status = done
+		r.runStatus = doneStatus
 	case Gap:
-		r.status = done
+		r.runStatus = doneStatus
 	}
 	q.version++
 }

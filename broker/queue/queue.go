@@ -11,38 +11,40 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Holder identifies a member that locks records, and the broker connection through which its session calls.
-type Holder struct {
-	Member string
-	Via    uint64
+// LockHolder identifies a member that locks records, and the broker connection through which its session calls.
+type LockHolder struct {
+	Member   string
+	CallerID uint64
 }
 
-// run is a range of offsets with one status. end is exclusive.
-type run struct {
+// offsetRun is a range of offsets with one status. end is exclusive.
+type offsetRun struct {
 	first, end cluster.Offset
-	status
+	runStatus
 }
 
-type status struct {
+type runStatus struct {
 	state      group.RunState
 	deliveries int16
 	// held and the fields below are not stored. A locked run has the state RunAvailable.
 	held   bool
-	holder Holder
+	holder LockHolder
 	// until is the end of the lock or of the back-off, or zero.
 	until time.Time
-	// company is the size of the run's last delivery, or 0 if that is not known.
-	company int64
+	// lastDeliverySize is the size of the run's last delivery, or 0 if that is not known.
+	lastDeliverySize int64
 }
 
-var done = status{state: group.RunDone}
+var doneStatus = runStatus{state: group.RunDone}
 
-func (r *run) size() int64 { return int64(r.end - r.first) }
+func (r *offsetRun) size() int64 { return int64(r.end - r.first) }
 
-// waiting reports whether a run is unfinished and has no holder.
-func (s *status) waiting() bool { return s.state == group.RunAvailable && !s.held }
+// isAvailable reports whether a run is unfinished and has no holder.
+func (s *runStatus) isAvailable() bool { return s.state == group.RunAvailable && !s.held }
 
-func (s *status) dying() bool { return s.state == group.RunRejected || s.state == group.RunExhausted }
+func (s *runStatus) awaitsDeadLetter() bool {
+	return s.state == group.RunRejected || s.state == group.RunExhausted
+}
 
 // Counts counts a queue's records by what happened to them.
 type Counts struct {
@@ -78,25 +80,25 @@ type Queue struct {
 	// Counts counts records since the queue was loaded into memory.
 	Counts Counts
 
-	earlier Counts // the counts that the queue was loaded with
-	start   cluster.Offset
-	runs    []run
-	version uint64
+	storedCounts Counts // the counts that the queue was loaded with
+	start        cluster.Offset
+	runs         []offsetRun
+	version      uint64
 }
 
 // New builds a queue from its stored form, which must have a start offset and pass Check.
 func New(stored group.Queue, settings group.ShareSettings) *Queue {
-	q := &Queue{Settings: settings, start: stored.Start, earlier: Counts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}}
+	q := &Queue{Settings: settings, start: stored.Start, storedCounts: Counts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}}
 	for _, r := range stored.Runs {
-		q.extend(r.First)
-		q.runs = append(q.runs, run{r.First, r.Last + 1, status{state: r.State, deliveries: r.Deliveries}})
+		q.extendRunsTo(r.First)
+		q.runs = append(q.runs, offsetRun{r.First, r.Last + 1, runStatus{state: r.State, deliveries: r.Deliveries}})
 	}
-	q.tidy()
+	q.mergeRuns()
 	return q
 }
 
-// Trimmed returns a stored queue as a leader would load it, for display.
-func Trimmed(stored group.Queue, logStart cluster.Offset) *Queue {
+// NewTrimmed returns a stored queue as a leader would load it, for display.
+func NewTrimmed(stored group.Queue, logStart cluster.Offset) *Queue {
 	q := New(stored, group.ShareSettings{})
 	q.Trim(logStart)
 	return q
@@ -104,7 +106,7 @@ func Trimmed(stored group.Queue, logStart cluster.Offset) *Queue {
 
 // Stored returns the stored form, without its epochs and sequence.
 func (q *Queue) Stored() group.Queue {
-	total := q.earlier
+	total := q.storedCounts
 	total.Add(q.Counts)
 	stored := group.Queue{Start: q.start, Retries: total.Retries, DeadLetters: total.DeadLetters, Expired: total.Expired, Dropped: total.Dropped}
 	for i := range q.runs {
@@ -130,22 +132,22 @@ func (q *Queue) Version() uint64 { return q.version }
 // Start is the first unfinished offset.
 func (q *Queue) Start() cluster.Offset { return q.start }
 
-// Next returns the first offset that Acquire would deliver, or NoOffset if the limits allow none.
-func (q *Queue) Next() cluster.Offset {
+// NextDeliverable returns the first offset that Acquire would deliver, or NoOffset if the limits allow none.
+func (q *Queue) NextDeliverable() cluster.Offset {
 	for i := range q.runs {
-		if r := &q.runs[i]; r.waiting() && r.until.IsZero() {
+		if r := &q.runs[i]; r.isAvailable() && r.until.IsZero() {
 			return r.first
 		}
 	}
-	if q.room() > 0 {
+	if q.newRecordsMax() > 0 {
 		return q.end()
 	}
 	return cluster.NoOffset
 }
 
-// room returns how many more records may be delivered for the first time. Finished records
+// newRecordsMax returns how many more records may be delivered for the first time. Finished records
 // do not count against the limit, so a slow record does not block later ones.
-func (q *Queue) room() int64 {
+func (q *Queue) newRecordsMax() int64 {
 	if len(q.runs) >= 2*q.Settings.MaxRecordLocks {
 		return 0
 	}
@@ -180,38 +182,38 @@ func (q *Queue) Tick(now time.Time) {
 			r.until = time.Time{}
 		}
 	}
-	q.tidy()
+	q.mergeRuns()
 }
 
-// Leave releases a holder's records. An empty Member means all members with that CallerID.
-func (q *Queue) Leave(h Holder, now time.Time) {
+// ReleaseHeldBy releases a holder's records. An empty Member means all members with that CallerID.
+func (q *Queue) ReleaseHeldBy(h LockHolder, now time.Time) {
 	for i := range q.runs {
-		if r := &q.runs[i]; r.held && r.holder.Via == h.Via && (h.Member == "" || h.Member == r.holder.Member) {
+		if r := &q.runs[i]; r.held && r.holder.CallerID == h.CallerID && (h.Member == "" || h.Member == r.holder.Member) {
 			q.Counts.TimedOut += r.size()
 			q.release(r, now)
 		}
 	}
-	q.tidy()
+	q.mergeRuns()
 }
 
 // release unlocks a run after a failed delivery attempt.
-func (q *Queue) release(r *run, now time.Time) {
+func (q *Queue) release(r *offsetRun, now time.Time) {
 	q.version++
 	if r.deliveries >= q.Settings.DeliveryLimit {
 		q.Counts.Exhausted += r.size()
-		q.giveUp(r, group.RunExhausted)
+		q.stopRetrying(r, group.RunExhausted)
 		return
 	}
-	r.status = status{deliveries: r.deliveries, company: r.company}
+	r.runStatus = runStatus{deliveries: r.deliveries, lastDeliverySize: r.lastDeliverySize}
 	if s := &q.Settings; s.RetryBackoff > 0 {
 		r.until = now.Add(backoff.Pause(int(r.deliveries)-1, s.RetryBackoff, max(s.RetryBackoff, s.RetryBackoffMax)))
 	}
 }
 
-func (q *Queue) giveUp(r *run, cause group.RunState) {
-	if r.status = (status{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" && (!q.Compacted || cause == group.RunRejected) {
+func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {
+	if r.runStatus = (runStatus{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" && (!q.Compacted || cause == group.RunRejected) {
 		q.Counts.Dropped += r.size()
-		r.status = done
+		r.runStatus = doneStatus
 	}
 }
 
@@ -219,25 +221,25 @@ func (q *Queue) giveUp(r *run, cause group.RunState) {
 // pending dead letters are still written.
 func (q *Queue) Trim(logStart cluster.Offset) {
 	if logStart > q.start {
-		q.Counts.Expired += q.skip(q.start, logStart)
-		q.tidy()
+		q.Counts.Expired += q.skipRange(q.start, logStart)
+		q.mergeRuns()
 	}
 }
 
-// skip marks the available offsets of a range as done, and returns their number.
-func (q *Queue) skip(first, end cluster.Offset) (skipped int64) {
-	for r := range q.between(first, end) {
-		if r.waiting() {
+// skipRange marks the available offsets of a range as done, and returns their number.
+func (q *Queue) skipRange(first, end cluster.Offset) (skipped int64) {
+	for r := range q.runsBetween(first, end) {
+		if r.isAvailable() {
 			skipped += r.size()
-			r.status = done
+			r.runStatus = doneStatus
 			q.version++
 		}
 	}
 	return skipped
 }
 
-// Cut forgets the offsets from end on, because the log may have other records there now.
-func (q *Queue) Cut(end cluster.Offset) {
+// Truncate forgets the offsets from end on, because the log may have other records there now.
+func (q *Queue) Truncate(end cluster.Offset) {
 	if end >= q.end() {
 		return
 	}
@@ -246,53 +248,53 @@ func (q *Queue) Cut(end cluster.Offset) {
 		q.start, q.runs = end, nil
 		return
 	}
-	at := q.split(end)
+	at := q.splitRunAt(end)
 	q.runs = q.runs[:at]
 }
 
-// Dying reports whether records wait for the dead-letter topic.
-func (q *Queue) Dying() bool {
-	return slices.ContainsFunc(q.runs, func(r run) bool { return r.dying() })
+// HasPendingDeadLetters reports whether records wait for the dead-letter topic.
+func (q *Queue) HasPendingDeadLetters() bool {
+	return slices.ContainsFunc(q.runs, func(r offsetRun) bool { return r.awaitsDeadLetter() })
 }
 
-// StillDying returns the parts of saved runs that still wait for the dead-letter topic.
-func (q *Queue) StillDying(saved []group.Run) (dying []group.Run) {
+// PendingDeadLetters returns the parts of saved runs that still wait for the dead-letter topic.
+func (q *Queue) PendingDeadLetters(saved []group.Run) (pending []group.Run) {
 	for _, s := range saved {
-		for i := q.find(s.First); i < len(q.runs) && q.runs[i].first <= s.Last; i++ {
-			if r := &q.runs[i]; r.dying() {
-				dying = append(dying, group.Run{First: max(r.first, s.First), Last: min(r.end-1, s.Last), State: r.state, Deliveries: r.deliveries})
+		for i := q.findRun(s.First); i < len(q.runs) && q.runs[i].first <= s.Last; i++ {
+			if r := &q.runs[i]; r.awaitsDeadLetter() {
+				pending = append(pending, group.Run{First: max(r.first, s.First), Last: min(r.end-1, s.Last), State: r.state, Deliveries: r.deliveries})
 			}
 		}
 	}
-	return dying
+	return pending
 }
 
-// Bury finishes the records in a range that wait for the dead-letter topic. They count as dropped
+// FinishDeadLetters finishes the records in a range that wait for the dead-letter topic. They count as dropped
 // unless written is set.
-func (q *Queue) Bury(first, end cluster.Offset, written bool) {
-	if n := q.FinishDying(first, end); written {
+func (q *Queue) FinishDeadLetters(first, end cluster.Offset, written bool) {
+	if n := q.FinishPending(first, end); written {
 		q.Counts.DeadLetters += n
 	} else {
 		q.Counts.Dropped += n
 	}
 }
 
-// FinishDying finishes the offsets in a range that wait for the dead-letter topic, and
+// FinishPending finishes the offsets in a range that wait for the dead-letter topic, and
 // returns their number. It leaves Counts alone, so it suits offsets without a record.
-func (q *Queue) FinishDying(first, end cluster.Offset) (finished int64) {
-	for r := range q.between(first, min(end, q.end())) {
-		if r.dying() {
+func (q *Queue) FinishPending(first, end cluster.Offset) (finished int64) {
+	for r := range q.runsBetween(first, min(end, q.end())) {
+		if r.awaitsDeadLetter() {
 			finished += r.size()
-			r.status = done
+			r.runStatus = doneStatus
 			q.version++
 		}
 	}
-	q.tidy()
+	q.mergeRuns()
 	return finished
 }
 
-// Holding describes the records that one member has locked.
-type Holding struct {
+// HeldRecords describes the records that one member has locked.
+type HeldRecords struct {
 	Records int64
 	// First is the lowest offset, and Deadline the earliest end of a lock.
 	First    cluster.Offset
@@ -307,7 +309,7 @@ type Summary struct {
 	// wait for another attempt, and that wait for the dead-letter topic.
 	Finished, Retrying, Dying int64
 	// Held is keyed by member id.
-	Held map[string]Holding
+	Held map[string]HeldRecords
 	// Retries, DeadLetters, Expired and Dropped are totals since the queue's creation; see Counts.
 	Retries, DeadLetters, Expired, Dropped int64
 }
@@ -315,7 +317,7 @@ type Summary struct {
 // Summary returns the queue's offsets and record counts, for operators.
 func (q *Queue) Summary() Summary {
 	stored := q.Stored()
-	s := Summary{Start: q.start, End: q.end(), Held: map[string]Holding{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}
+	s := Summary{Start: q.start, End: q.end(), Held: map[string]HeldRecords{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}
 	for _, r := range q.runs {
 		switch {
 		case r.held:
@@ -328,7 +330,7 @@ func (q *Queue) Summary() Summary {
 			}
 			h.Records += r.size()
 			s.Held[r.holder.Member] = h
-		case r.dying():
+		case r.awaitsDeadLetter():
 			s.Dying += r.size()
 		case r.state == group.RunDone:
 			s.Finished += r.size()
@@ -346,21 +348,21 @@ func (q *Queue) end() cluster.Offset {
 	return q.runs[len(q.runs)-1].end
 }
 
-// extend extends the list of runs so that it covers the offsets below to.
-func (q *Queue) extend(to cluster.Offset) {
+// extendRunsTo extends the list of runs so that it covers the offsets below to.
+func (q *Queue) extendRunsTo(to cluster.Offset) {
 	if end := q.end(); to > end {
-		q.runs = append(q.runs, run{first: end, end: to})
+		q.runs = append(q.runs, offsetRun{first: end, end: to})
 	}
 }
 
-// find returns the index of the first run that ends after an offset.
-func (q *Queue) find(o cluster.Offset) int {
+// findRun returns the index of the first run that ends after an offset.
+func (q *Queue) findRun(o cluster.Offset) int {
 	return sort.Search(len(q.runs), func(i int) bool { return q.runs[i].end > o })
 }
 
-// split splits a run so that one begins at the offset, and returns that run's index.
-func (q *Queue) split(o cluster.Offset) int {
-	i := q.find(o)
+// splitRunAt splits a run so that one begins at the offset, and returns that run's index.
+func (q *Queue) splitRunAt(o cluster.Offset) int {
+	i := q.findRun(o)
 	if i == len(q.runs) || q.runs[i].first >= o {
 		return i
 	}
@@ -369,27 +371,27 @@ func (q *Queue) split(o cluster.Offset) int {
 	return i + 1
 }
 
-// between yields runs that cover exactly the range, less offsets below the start offset. It
+// runsBetween yields runs that cover exactly the range, less offsets below the start offset. It
 // splits runs, so call mergeRuns afterwards.
-func (q *Queue) between(first, end cluster.Offset) iter.Seq[*run] {
-	return func(yield func(*run) bool) {
+func (q *Queue) runsBetween(first, end cluster.Offset) iter.Seq[*offsetRun] {
+	return func(yield func(*offsetRun) bool) {
 		if first >= end {
 			return
 		}
-		q.extend(end)
-		for i, stop := q.split(first), q.split(end); i < stop && yield(&q.runs[i]); i++ {
+		q.extendRunsTo(end)
+		for i, stop := q.splitRunAt(first), q.splitRunAt(end); i < stop && yield(&q.runs[i]); i++ {
 		}
 	}
 }
 
-// tidy merges adjacent runs of equal status, and moves the start offset past a finished run.
-func (q *Queue) tidy() {
+// mergeRuns merges adjacent runs of equal status, and moves the start offset past a finished run.
+func (q *Queue) mergeRuns() {
 	kept := q.runs[:0]
 	for _, r := range q.runs {
 		switch last := len(kept) - 1; {
 		case last < 0 && r.state == group.RunDone:
 			q.start = r.end
-		case last >= 0 && kept[last].status == r.status:
+		case last >= 0 && kept[last].runStatus == r.runStatus:
 			kept[last].end = r.end
 		default:
 			kept = append(kept, r)

@@ -15,7 +15,7 @@ import (
 
 var (
 	t0       = time.Unix(1_000_000, 0)
-	ann, bob = Holder{Member: "ann"}, Holder{Member: "bob"}
+	ann, bob = LockHolder{Member: "ann"}, LockHolder{Member: "bob"}
 )
 
 func settings() group.ShareSettings {
@@ -23,42 +23,42 @@ func settings() group.ShareSettings {
 }
 
 // tens offers the batches of ten records from the queue's next offset on.
-func tens(q *Queue, records int64, exact bool) Offer {
-	o := Offer{Span: Span{q.Next(), q.Next()/10*10 + 200}, MaxRecords: records, Exact: exact}
+func tens(q *Queue, records int64, exact bool) Candidates {
+	o := Candidates{OffsetRange: OffsetRange{q.NextDeliverable(), q.NextDeliverable()/10*10 + 200}, MaxRecords: records, Exact: exact}
 	for at := o.First / 10 * 10; at < o.End; at += 10 {
-		o.Batches = append(o.Batches, Span{at, at + 10})
+		o.Batches = append(o.Batches, OffsetRange{at, at + 10})
 	}
 	return o
 }
 
-func ack(first, end cluster.Offset, t AckType) []Ack { return []Ack{{Span{first, end}, t}} }
+func ack(first, end cluster.Offset, t AckType) []Ack { return []Ack{{OffsetRange{first, end}, t}} }
 
 func TestMaxRecordsIsRoundedUpUnlessExact(t *testing.T) {
 	q := New(group.Queue{}, settings())
-	require.Equal(t, []Delivery{{Span{0, 20}, 1}}, q.Acquire(ann, tens(q, 15, false), t0))
-	require.Equal(t, []Delivery{{Span{20, 35}, 1}}, q.Acquire(ann, tens(q, 15, true), t0))
+	require.Equal(t, []Delivery{{OffsetRange{0, 20}, 1}}, q.Acquire(ann, tens(q, 15, false), t0))
+	require.Equal(t, []Delivery{{OffsetRange{20, 35}, 1}}, q.Acquire(ann, tens(q, 15, true), t0))
 	require.Zero(t, q.Version(), "acquiring saves nothing")
 }
 
 func TestHugeBatchIsDeliveredInParts(t *testing.T) {
-	q, huge := New(group.Queue{}, settings()), Span{0, 1_000_000}
-	require.Equal(t, []Delivery{{Span{0, 100 + roundingMax}, 1}}, q.Acquire(ann, Offer{Span: huge, Batches: []Span{huge}, MaxRecords: 1}, t0))
+	q, huge := New(group.Queue{}, settings()), OffsetRange{0, 1_000_000}
+	require.Equal(t, []Delivery{{OffsetRange{0, 100 + lockOvershootMax}, 1}}, q.Acquire(ann, Candidates{OffsetRange: huge, Batches: []OffsetRange{huge}, MaxRecords: 1}, t0))
 }
 
 // GR-21: a new leader that started inside a batch gave an offset to two members.
 func TestStartInsideABatchHoldsNoOffsetTwice(t *testing.T) {
 	q := New(group.Queue{Start: 3, Runs: []group.Run{{First: 5, Last: 5, State: group.RunDone}}}, settings())
 	stale := tens(q, 3, true)
-	require.Equal(t, []Delivery{{Span{3, 5}, 1}, {Span{6, 7}, 1}}, q.Acquire(ann, stale, t0))
-	require.Equal(t, []Delivery{{Span{7, 10}, 1}}, q.Acquire(bob, stale, t0))
+	require.Equal(t, []Delivery{{OffsetRange{3, 5}, 1}, {OffsetRange{6, 7}, 1}}, q.Acquire(ann, stale, t0))
+	require.Equal(t, []Delivery{{OffsetRange{7, 10}, 1}}, q.Acquire(bob, stale, t0))
 }
 
 // GR-22: a released batch that compaction had removed kept the start for ever.
 func TestStartPassesAReleasedBatchThatIsGone(t *testing.T) {
 	q := New(group.Queue{}, settings())
 	q.Acquire(ann, tens(q, 20, false), t0)
-	require.NoError(t, q.Acknowledge("ann", []Ack{{Span{0, 10}, Release}, {Span{10, 20}, Accept}}, t0))
-	require.Empty(t, q.Acquire(ann, Offer{Span: Span{0, 20}, Batches: []Span{{10, 20}}, MaxRecords: 5}, t0))
+	require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{0, 10}, Release}, {OffsetRange{10, 20}, Accept}}, t0))
+	require.Empty(t, q.Acquire(ann, Candidates{OffsetRange: OffsetRange{0, 20}, Batches: []OffsetRange{{10, 20}}, MaxRecords: 5}, t0))
 	require.EqualValues(t, 20, q.Start())
 }
 
@@ -69,10 +69,10 @@ func TestSlowRecordDoesNotStopThoseBehindIt(t *testing.T) {
 		got := q.Acquire(ann, tens(q, 500, true), t0)
 		require.Len(t, got, 1)
 		require.EqualValues(t, 99, got[0].End-got[0].First)
-		require.Equal(t, cluster.NoOffset, q.Next())
+		require.Equal(t, cluster.NoOffset, q.NextDeliverable())
 		require.NoError(t, q.Acknowledge("ann", ack(got[0].First, got[0].End, Accept), t0))
 	}
-	require.Equal(t, Summary{End: 4951, Finished: 4950, Held: map[string]Holding{"bob": {1, 0, t0.Add(30 * time.Second)}}}, q.Summary())
+	require.Equal(t, Summary{End: 4951, Finished: 4950, Held: map[string]HeldRecords{"bob": {1, 0, t0.Add(30 * time.Second)}}}, q.Summary())
 }
 
 func TestPoisonRecordTakesNoNeighbourWithIt(t *testing.T) {
@@ -90,7 +90,7 @@ func TestPoisonRecordTakesNoNeighbourWithIt(t *testing.T) {
 			continue
 		}
 		sizes = append(sizes, q.Counts.Delivered-before)
-		q.Leave(ann, t0)
+		q.ReleaseHeldBy(ann, t0)
 	}
 	require.Equal(t, []int64{40, 40, 40, 20, 1}, sizes)
 	require.EqualValues(t, 39, q.Counts.Accepted)
@@ -101,14 +101,14 @@ func TestRecordsWithoutADeadLetterCountAsDropped(t *testing.T) {
 	q := New(group.Queue{Dropped: 10}, settings())
 	q.Settings.DeliveryLimit = 1
 	q.Acquire(ann, tens(q, 10, true), t0)
-	require.NoError(t, q.Acknowledge("ann", []Ack{{Span{0, 1}, Reject}, {Span{1, 3}, Release}, {Span{3, 4}, Accept}}, t0))
+	require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{0, 1}, Reject}, {OffsetRange{1, 3}, Release}, {OffsetRange{3, 4}, Accept}}, t0))
 	require.EqualValues(t, 13, q.Stored().Dropped)
 
 	q.Settings.DeadLetterTopic = "dlq.t"
 	require.NoError(t, q.Acknowledge("ann", ack(4, 10, Reject), t0))
-	q.Bury(4, 6, true)
+	q.FinishDeadLetters(4, 6, true)
 	require.EqualValues(t, 13, q.Summary().Dropped)
-	q.Bury(6, 10, false)
+	q.FinishDeadLetters(6, 10, false)
 	require.EqualValues(t, 17, q.Summary().Dropped)
 }
 
@@ -118,29 +118,29 @@ func TestBackOffDoublesUpToItsMaximum(t *testing.T) {
 	for _, wait := range []time.Duration{1, 2, 3, 3} {
 		require.Zero(t, q.Acquire(ann, tens(q, 1, true), now)[0].First)
 		require.NoError(t, q.Acknowledge("ann", ack(0, 1, Release), now))
-		require.EqualValues(t, 1, q.Next())
+		require.EqualValues(t, 1, q.NextDeliverable())
 		now = now.Add(wait * time.Second)
 		require.Equal(t, now, q.Deadline())
 		q.Tick(now)
 	}
 }
 
-func TestDyingRecordsCountOnlyTowardsTheRuns(t *testing.T) {
+func TestPendingDeadLettersCountOnlyTowardsTheRuns(t *testing.T) {
 	q := New(group.Queue{}, settings())
 	q.Settings.DeadLetterTopic = "dlq.t"
 	for at := cluster.Offset(0); at < 1000; at += 10 {
 		q.Acquire(ann, tens(q, 10, false), t0)
-		require.NoError(t, q.Acknowledge("ann", []Ack{{Span{at, at + 5}, Reject}, {Span{at + 5, at + 10}, Accept}}, t0))
+		require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{at, at + 5}, Reject}, {OffsetRange{at + 5, at + 10}, Accept}}, t0))
 	}
-	require.Equal(t, cluster.NoOffset, q.Next())
-	q.Bury(0, 10, true)
-	require.EqualValues(t, 1000, q.Next())
+	require.Equal(t, cluster.NoOffset, q.NextDeliverable())
+	q.FinishDeadLetters(0, 10, true)
+	require.EqualValues(t, 1000, q.NextDeliverable())
 }
 
 func TestAppendAcks(t *testing.T) {
 	acks, err := AppendAcks(nil, 3, 6, []int8{1, 1, 0, 4}, true)
 	require.NoError(t, err)
-	require.Equal(t, []Ack{{Span{3, 5}, Accept}, {Span{5, 6}, Gap}, {Span{6, 7}, Renew}}, acks)
+	require.Equal(t, []Ack{{OffsetRange{3, 5}, Accept}, {OffsetRange{5, 6}, Gap}, {OffsetRange{6, 7}, Renew}}, acks)
 	for name, bad := range map[string]struct {
 		first, last int64
 		types       []int8
@@ -170,7 +170,7 @@ type model struct {
 	q       *Queue
 	now     time.Time
 	entries []entry
-	batches []Span
+	batches []OffsetRange
 	record  []bool // the log has a readable record at the offset
 }
 
@@ -185,7 +185,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	for at := 0; at < size; {
 		end := min(at+1+m.rng.IntN(12), size)
 		if m.rng.IntN(5) > 0 {
-			m.batches = append(m.batches, Span{cluster.Offset(at), cluster.Offset(end)})
+			m.batches = append(m.batches, OffsetRange{cluster.Offset(at), cluster.Offset(end)})
 			copy(m.record[at:], slices.Repeat([]bool{true}, end-at))
 		}
 		at = end
@@ -208,14 +208,14 @@ func (m *model) release(e *entry) {
 }
 
 func (m *model) acquire(member string) {
-	from := m.q.Next()
+	from := m.q.NextDeliverable()
 	if from == cluster.NoOffset || int(from) == len(m.entries) {
 		return
 	}
-	o := Offer{Span: Span{from, cluster.Offset(len(m.entries))}, MaxRecords: 1 + m.rng.Int64N(25), Exact: m.rng.IntN(2) == 0}
-	o.Batches = slices.DeleteFunc(slices.Clone(m.batches), func(b Span) bool { return b.End <= from })
+	o := Candidates{OffsetRange: OffsetRange{from, cluster.Offset(len(m.entries))}, MaxRecords: 1 + m.rng.Int64N(25), Exact: m.rng.IntN(2) == 0}
+	o.Batches = slices.DeleteFunc(slices.Clone(m.batches), func(b OffsetRange) bool { return b.End <= from })
 	taken, last, at := int64(0), false, from
-	for _, d := range m.q.Acquire(Holder{Member: member}, o, m.now) {
+	for _, d := range m.q.Acquire(LockHolder{Member: member}, o, m.now) {
 		for ; at < d.End; at++ {
 			e := &m.entries[at]
 			available := m.record[at] && e.free() && e.until.IsZero()
@@ -243,7 +243,7 @@ func (m *model) acknowledge(member string) {
 	start, valid := m.q.Start(), true
 	for i, e := range m.entries {
 		if at := cluster.Offset(i); e.member == member && m.rng.IntN(3) > 0 || m.rng.IntN(1500) == 0 {
-			acks = append(acks, Ack{Span{at, at + 1}, []AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)]})
+			acks = append(acks, Ack{OffsetRange{at, at + 1}, []AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)]})
 			valid = valid && (e.member == member || at < start)
 		}
 	}
@@ -293,14 +293,14 @@ func (m *model) step() {
 			}
 		})
 	case n < 91:
-		m.q.Leave(Holder{Member: member}, m.now)
+		m.q.ReleaseHeldBy(LockHolder{Member: member}, m.now)
 		m.each(func(_ cluster.Offset, e *entry) {
 			if e.member == member {
 				m.release(e)
 			}
 		})
 	case n < 96:
-		m.q.Bury(0, near, true)
+		m.q.FinishDeadLetters(0, near, true)
 		m.each(func(at cluster.Offset, e *entry) {
 			if at < near && e.state > group.RunDone {
 				*e = entry{state: group.RunDone}
@@ -314,7 +314,7 @@ func (m *model) step() {
 			}
 		})
 	case n < 98:
-		m.q.Cut(near)
+		m.q.Truncate(near)
 		clear(m.entries[near:])
 	default: // a new leader
 		stored := m.q.Stored()

@@ -17,25 +17,25 @@ import (
 
 const (
 	streamKind = "queues"
-	// bytesMax bounds a frame, and the frames that wait to be written.
-	bytesMax = 64 << 20
+	// frameBytesMax bounds a frame, and the frames that wait to be written.
+	frameBytesMax = 64 << 20
 	// callsMax bounds the unanswered calls of one stream. Each partitionReader keeps one open.
 	callsMax = 1 << 18
-	// callMax bounds the wait for a reply.
-	callMax = 5 * time.Second
+	// callTimeout bounds the wait for a reply.
+	callTimeout = 5 * time.Second
 )
 
-// kind is the type of a call between brokers. The numbers are sent on the wire.
-type kind byte
+// callKind is the type of a call between brokers. The numbers are sent on the wire.
+type callKind byte
 
 const (
 	// Calls from a session's broker to the partition's leader.
-	kindWatch       kind = iota + 1 // replies whenever the next deliverable offset changes, until an error or kindUnwatch
-	kindUnwatch                     // has no reply
-	kindCheck                       // replies once the state epoch is confirmed
-	kindAcquire                     // replies with deliveries
-	kindAcknowledge                 // replies once the effect is saved
-	kindLeave                       // releases a member's records
+	kindWatch       callKind = iota + 1 // replies whenever the next deliverable offset changes, until an error or kindUnwatch
+	kindUnwatch                         // has no reply
+	kindCheck                           // replies once the state epoch is confirmed
+	kindAcquire                         // replies with deliveries
+	kindAcknowledge                     // replies once the effect is saved
+	kindLeave                           // releases a member's records
 	// Calls from the partition's leader to the group's coordinator.
 	kindLoad
 	kindSave
@@ -47,14 +47,14 @@ const (
 
 // call is a request between brokers about a queue. Each kind uses only some of the fields.
 type call struct {
-	kind kind
+	kind callKind
 	key  group.QueueKey
 	// epoch is the partition's leader epoch in the caller's image.
 	epoch  cluster.LeaderEpoch
 	member string
 	// number is the id of a partitionReader, or the state epoch that a load checks.
 	number int64
-	offer  queue.Offer
+	offer  queue.Candidates
 	acks   []queue.Ack
 	// bytes is a stored queue, or a batch to append.
 	bytes []byte
@@ -66,7 +66,7 @@ type reply struct {
 	// next is the queue's next deliverable offset. Of two replies from one leaderQueue, the
 	// one with the higher sequence is newer. With sequence 0, next is not set.
 	next       cluster.Offset
-	turn       uint64
+	sequence   uint64
 	deliveries []queue.Delivery
 	// bytes is a stored queue.
 	bytes []byte
@@ -74,8 +74,8 @@ type reply struct {
 
 var errFailed = errors.New("the broker could not carry out the call")
 
-// outcomes lists the errors that a reply can carry. The index is sent on the wire, so new ones go at the end.
-var outcomes = []error{
+// replyErrors lists the errors that a reply can carry. The index is sent on the wire, so new ones go at the end.
+var replyErrors = []error{
 	nil, errFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
 	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced, errBatchRefused,
 }
@@ -89,13 +89,13 @@ type remoteError struct {
 func (e remoteError) Error() string { return e.text }
 func (e remoteError) Unwrap() error { return e.error }
 
-func appendSpan(b []byte, s queue.Span) []byte {
+func appendSpan(b []byte, s queue.OffsetRange) []byte {
 	return varint.Int(varint.Int(b, int64(s.First)), int64(s.End-s.First))
 }
 
-func readSpan(in *varint.Reader) queue.Span {
+func readSpan(in *varint.Reader) queue.OffsetRange {
 	first := cluster.Offset(in.Int())
-	return queue.Span{First: first, End: first + cluster.Offset(in.Int())}
+	return queue.OffsetRange{First: first, End: first + cluster.Offset(in.Int())}
 }
 
 func appendBytes(b, content []byte) []byte {
@@ -108,29 +108,29 @@ func (c call) appendTo(b []byte) []byte {
 	b = append(varint.String(append(b, byte(c.kind)), c.key.Group), c.key.Topic[:]...)
 	b = varint.Int(varint.Int(b, int64(c.key.Partition)), int64(c.epoch))
 	b = varint.Int(varint.String(b, c.member), c.number)
-	b = varint.Bool(varint.Int(appendSpan(b, c.offer.Span), c.offer.MaxRecords), c.offer.Exact)
-	b = varint.Bool(b, c.offer.Accompanied)
+	b = varint.Bool(varint.Int(appendSpan(b, c.offer.OffsetRange), c.offer.MaxRecords), c.offer.Exact)
+	b = varint.Bool(b, c.offer.ResponseHasRecords)
 	b = varint.Uint(b, uint64(len(c.offer.Batches)))
 	for _, s := range c.offer.Batches {
 		b = appendSpan(b, s)
 	}
 	b = varint.Uint(b, uint64(len(c.acks)))
 	for _, a := range c.acks {
-		b = append(appendSpan(b, a.Span), byte(a.Type))
+		b = append(appendSpan(b, a.OffsetRange), byte(a.Type))
 	}
 	return appendBytes(b, c.bytes)
 }
 
 func readCall(in *varint.Reader) call {
 	c := call{
-		kind: kind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
-		member: in.String(), number: in.Int(), offer: queue.Offer{Span: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool(), Accompanied: in.Bool()},
+		kind: callKind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
+		member: in.String(), number: in.Int(), offer: queue.Candidates{OffsetRange: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
 	}
 	for range in.Count(2) {
 		c.offer.Batches = append(c.offer.Batches, readSpan(in))
 	}
 	for range in.Count(3) {
-		c.acks = append(c.acks, queue.Ack{Span: readSpan(in), Type: queue.AckType(in.Byte())})
+		c.acks = append(c.acks, queue.Ack{OffsetRange: readSpan(in), Type: queue.AckType(in.Byte())})
 	}
 	c.bytes = readBytes(in)
 	return c
@@ -140,25 +140,25 @@ func (r reply) appendTo(b []byte) []byte {
 	if r.err == nil {
 		b = append(b, 0)
 	} else {
-		code := max(slices.IndexFunc(outcomes, func(o error) bool { return errors.Is(r.err, o) }), 1)
+		code := max(slices.IndexFunc(replyErrors, func(o error) bool { return errors.Is(r.err, o) }), 1)
 		b = varint.String(append(b, byte(code)), r.err.Error())
 	}
-	b = varint.Uint(varint.Uint(varint.Int(b, int64(r.next)), r.turn), uint64(len(r.deliveries)))
+	b = varint.Uint(varint.Uint(varint.Int(b, int64(r.next)), r.sequence), uint64(len(r.deliveries)))
 	for _, d := range r.deliveries {
-		b = varint.Int(appendSpan(b, d.Span), int64(d.Count))
+		b = varint.Int(appendSpan(b, d.OffsetRange), int64(d.Count))
 	}
 	return appendBytes(b, r.bytes)
 }
 
 func readReply(in *varint.Reader) (r reply) {
-	if code := int(in.Byte()); code >= len(outcomes) {
+	if code := int(in.Byte()); code >= len(replyErrors) {
 		r.err = remoteError{errFailed, in.String()}
 	} else if code > 0 {
-		r.err = remoteError{outcomes[code], in.String()}
+		r.err = remoteError{replyErrors[code], in.String()}
 	}
-	r.next, r.turn = cluster.Offset(in.Int()), in.Uint()
+	r.next, r.sequence = cluster.Offset(in.Int()), in.Uint()
 	for range in.Count(3) {
-		r.deliveries = append(r.deliveries, queue.Delivery{Span: readSpan(in), Count: in.Int16()})
+		r.deliveries = append(r.deliveries, queue.Delivery{OffsetRange: readSpan(in), Count: in.Int16()})
 	}
 	if r.bytes = readBytes(in); in.Failed() {
 		return reply{err: errFailed}
@@ -169,9 +169,9 @@ func readReply(in *varint.Reader) (r reply) {
 // errUnreachable makes a client look for the leader again.
 var errUnreachable = fmt.Errorf("%w: the leader cannot be reached", partition.ErrNotLeader)
 
-// send sends a call to a broker, at most once and without blocking. answer may be nil, and must not block.
-func (q *Queues) send(to cluster.BrokerID, c call, answer func(reply)) {
-	var taker ordered.Caller
+// sendCall sends a call to a broker, at most once and without blocking. answer may be nil, and must not block.
+func (q *Queues) sendCall(to cluster.BrokerID, c call, answer func(reply)) {
+	var taker ordered.Callbacks
 	if answer == nil {
 		answer = func(reply) {}
 	} else if to != q.cfg.Self {
@@ -190,39 +190,39 @@ func (q *Queues) send(to cluster.BrokerID, c call, answer func(reply)) {
 	}
 }
 
-// Pending is a call that has been sent.
-type Pending struct {
-	q       *Queues
-	to      cluster.BrokerID
-	led     cluster.TopicPartition
-	sent    time.Time
-	replies chan reply
+// PendingCall is a call that has been sent.
+type PendingCall struct {
+	q         *Queues
+	to        cluster.BrokerID
+	partition cluster.TopicPartition
+	sent      time.Time
+	replies   chan reply
 }
 
-// begin sends a call with one reply to the leader of a partition.
-func (q *Queues) begin(led cluster.TopicPartition, c call) Pending {
-	p := Pending{q: q, led: led, sent: time.Now(), replies: make(chan reply, 1)}
+// callLeader sends a call with one reply to the leader of a partition.
+func (q *Queues) callLeader(led cluster.TopicPartition, c call) PendingCall {
+	p := PendingCall{q: q, partition: led, sent: time.Now(), replies: make(chan reply, 1)}
 	p.to, _ = leaderOf(q.cfg.Watch.Image(), led)
-	q.send(p.to, c, func(r reply) { p.replies <- r })
+	q.sendCall(p.to, c, func(r reply) { p.replies <- r })
 	return p
 }
 
 // Wait returns the outcome. After context.DeadlineExceeded or partition.ErrNotLeader, the
 // call may still have taken effect.
-func (p Pending) Wait(ctx context.Context) error { return p.wait(ctx).err }
+func (p PendingCall) Wait(ctx context.Context) error { return p.wait(ctx).err }
 
 // wait returns the reply. It gives up if the partition's leader changes, because the old leader may be frozen.
-func (p Pending) wait(ctx context.Context) reply {
+func (p PendingCall) wait(ctx context.Context) reply {
 	select {
 	case r := <-p.replies:
 		return r
 	default:
 	}
-	late := time.NewTimer(callMax - time.Since(p.sent))
+	late := time.NewTimer(callTimeout - time.Since(p.sent))
 	defer late.Stop()
 	for {
 		img, changed := p.q.image()
-		if leader, _ := leaderOf(img, p.led); leader != p.to && len(p.replies) == 0 {
+		if leader, _ := leaderOf(img, p.partition); leader != p.to && len(p.replies) == 0 {
 			return reply{err: errUnreachable}
 		}
 		select {
@@ -243,15 +243,15 @@ type caller struct {
 	via uint64
 }
 
-// accept serves another broker's stream. When the stream ends, the records locked by that
+// acceptStream serves another broker's stream. When the stream ends, the records locked by that
 // broker's sessions are released.
-func (q *Queues) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
+func (q *Queues) acceptStream(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
 	from := &caller{ctx: ctx, via: q.callers.Add(1)}
 	context.AfterFunc(ctx, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		for _, o := range q.owners {
-			o.forget(from)
+		for _, o := range q.leaderQueues {
+			o.dropCaller(from)
 		}
 	})
 	return func(in *varint.Reader, send func(ordered.Body)) {
@@ -268,9 +268,9 @@ func (q *Queues) serve(from *caller, c call, answer func(reply)) {
 		q.serveAsLeader(from, c, answer)
 	default:
 		work := func() {
-			ctx, cancel := context.WithTimeout(from.ctx, callMax)
+			ctx, cancel := context.WithTimeout(from.ctx, callTimeout)
 			defer cancel()
-			answer(q.serveSlow(ctx, c))
+			answer(q.serveBlocking(ctx, c))
 		}
 		if !q.spawn(work) {
 			answer(reply{err: errUnreachable})
@@ -278,8 +278,8 @@ func (q *Queues) serve(from *caller, c call, answer func(reply)) {
 	}
 }
 
-// serveSlow serves the calls that wait for a log.
-func (q *Queues) serveSlow(ctx context.Context, c call) reply {
+// serveBlocking serves the calls that wait for a log.
+func (q *Queues) serveBlocking(ctx context.Context, c call) reply {
 	switch c.kind {
 	case kindLoad:
 		stored, err := q.cfg.Groups.LoadQueue(ctx, group.LoadQueueRequest{QueueKey: c.key, LeaderEpoch: c.epoch, CheckStateEpoch: c.number})
@@ -291,7 +291,7 @@ func (q *Queues) serveSlow(ctx context.Context, c call) reply {
 		}
 		return reply{err: err}
 	case kindAppend:
-		return reply{err: q.appendLetters(ctx, partitionOf(c.key), c.bytes)}
+		return reply{err: q.appendDeadLetters(ctx, partitionOf(c.key), c.bytes)}
 	default:
 		return reply{err: errFailed}
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 func TestCallsAndRepliesSurviveTheWire(t *testing.T) {
-	span := queue.Span{First: 3, End: 9}
+	span := queue.OffsetRange{First: 3, End: 9}
 	c := call{
 		kind: kindRefresh, key: group.QueueKey{Group: "g", Topic: cluster.TopicID{1}, Partition: 2}, epoch: 4, member: "m", number: 5,
-		offer: queue.Offer{Span: span, Batches: []queue.Span{span}, MaxRecords: 6, Exact: true}, acks: []queue.Ack{{Span: span, Type: queue.Reject}}, bytes: []byte("b"),
+		offer: queue.Candidates{OffsetRange: span, Batches: []queue.OffsetRange{span}, MaxRecords: 6, Exact: true}, acks: []queue.Ack{{OffsetRange: span, Type: queue.Reject}}, bytes: []byte("b"),
 	}
 	require.Equal(t, c, readCall(varint.NewReader(c.appendTo(nil))))
-	for _, err := range outcomes {
-		sent := reply{err: err, next: 7, turn: 8, deliveries: []queue.Delivery{{Span: span, Count: 2}}, bytes: []byte("b")}
+	for _, err := range replyErrors {
+		sent := reply{err: err, next: 7, sequence: 8, deliveries: []queue.Delivery{{OffsetRange: span, Count: 2}}, bytes: []byte("b")}
 		got := readReply(varint.NewReader(sent.appendTo(nil)))
 		require.ErrorIs(t, got.err, err)
 		got.err = err

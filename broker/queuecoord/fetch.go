@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// checkGrace is the minimum time that a fetch waits for a queue to load. A client may take
+	// loadWaitMin is the minimum time that a fetch waits for a queue to load. A client may take
 	// its first response as the sign that later records will reach it.
-	checkGrace = time.Second
-	// remoteGrace is the minimum time that a fetch waits for a remote read, which may find its bytes cached.
-	remoteGrace = 10 * time.Millisecond
+	loadWaitMin = time.Second
+	// remoteWaitMin is the minimum time that a fetch waits for a remote read, which may find its bytes cached.
+	remoteWaitMin = 10 * time.Millisecond
 )
 
-// Want bounds the records and bytes that a share fetch acquires.
-type Want struct {
+// FetchLimits bounds the records and bytes that a share fetch acquires.
+type FetchLimits struct {
 	// Records is rounded up to the end of a batch, unless Exact is set.
 	Records int64
 	Exact   bool
@@ -28,7 +28,7 @@ type Want struct {
 	Bytes       int
 	MinOneBatch bool
 
-	accompanied bool // the response already has records of another partition
+	responseHasRecords bool // the response already has records of another partition
 }
 
 // Records is what a fetch has acquired in one partition. Its holder releases the regions.
@@ -39,21 +39,21 @@ type Records struct {
 	Deliveries []queue.Delivery
 }
 
-// Part is one partition of a Fetch.
-type Part struct {
+// FetchPartition is one partition of a Fetch.
+type FetchPartition struct {
 	cluster.TopicPartition
 	Records
 	Err error
 	// Traffic counts the replica's bytes in and out. It is set only if records were acquired.
 	Traffic *partition.Traffic
 
-	seat
+	sessionSlot
 }
 
 // Fetch is one request for records. The caller sets its exported fields.
 type Fetch struct {
-	Parts    []*Part
-	Want     Want
+	Parts    []*FetchPartition
+	Want     FetchLimits
 	MinBytes int
 	Deadline time.Time
 	// Draining ends the wait when it is closed.
@@ -69,14 +69,16 @@ type Fetch struct {
 func (s *Session) Fetch(ctx context.Context, f *Fetch) {
 	f.session, f.wake = s, make(chan struct{}, 1)
 	for _, p := range f.Parts {
-		if p.seat, p.Err = s.sit(p.TopicPartition); p.tap != nil {
-			p.tap.update(func() { p.tap.line = append(p.tap.line, f) })
+		if p.sessionSlot, p.Err = s.openSlot(p.TopicPartition); p.reader != nil {
+			p.reader.update(func() { p.reader.waitingFetches = append(p.reader.waitingFetches, f) })
 		}
 	}
 	defer func() {
 		for _, p := range f.Parts {
-			if t := p.tap; t != nil {
-				t.update(func() { t.line = slices.DeleteFunc(t.line, func(other *Fetch) bool { return other == f }) })
+			if t := p.reader; t != nil {
+				t.update(func() {
+					t.waitingFetches = slices.DeleteFunc(t.waitingFetches, func(other *Fetch) bool { return other == f })
+				})
 			}
 		}
 	}()
@@ -85,11 +87,11 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) {
 	defer timer.Stop()
 	for draining, over := false, false; ; {
 		late := draining || !time.Now().Before(f.Deadline)
-		f.Attempt(func() { over = f.attempt(ctx, late) })
+		f.Attempt(func() { over = f.tryAcquire(ctx, late) })
 		if over || draining {
 			return
 		}
-		left := max(time.Until(f.Deadline), f.grace()-time.Since(began))
+		left := max(time.Until(f.Deadline), f.minWait()-time.Since(began))
 		if late && left <= 0 {
 			return
 		}
@@ -105,15 +107,15 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) {
 	}
 }
 
-// grace returns the least time that the fetch waits.
-func (f *Fetch) grace() (least time.Duration) {
+// minWait returns the least time that the fetch waits.
+func (f *Fetch) minWait() (least time.Duration) {
 	for _, p := range f.Parts {
-		if t := p.tap; t != nil {
+		if t := p.reader; t != nil {
 			t.mu.Lock()
 			if !*p.checked {
-				least = checkGrace
+				least = loadWaitMin
 			} else if t.paused || t.ready() {
-				least = max(least, remoteGrace)
+				least = max(least, remoteWaitMin)
 			}
 			t.mu.Unlock()
 		}
@@ -121,11 +123,11 @@ func (f *Fetch) grace() (least time.Duration) {
 	return least
 }
 
-// attempt acquires the available records, and reports whether the fetch should respond now.
-func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
-	open, backlog := make([]*Part, 0, len(f.Parts)), 0
+// tryAcquire acquires the available records, and reports whether the fetch should respond now.
+func (f *Fetch) tryAcquire(ctx context.Context, late bool) (over bool) {
+	open, backlog := make([]*FetchPartition, 0, len(f.Parts)), 0
 	for _, p := range f.Parts {
-		if t := p.tap; t != nil && p.Err == nil {
+		if t := p.reader; t != nil && p.Err == nil {
 			t.mu.Lock()
 			if p.Err = t.err; p.Err == nil && *p.checked && t.ready() {
 				open = append(open, p)
@@ -136,7 +138,7 @@ func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
 	}
 	if f.MinBytes > 1 && !late && !over {
 		for _, p := range open {
-			backlog += p.tap.backlog(f.MinBytes)
+			backlog += p.reader.availableBytes(f.MinBytes)
 		}
 		if backlog < f.MinBytes {
 			return false
@@ -147,18 +149,18 @@ func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
 		if want.Records <= 0 || want.Bytes <= 0 && !want.MinOneBatch {
 			break
 		}
-		if p.Records, p.Err = p.tap.take(ctx, f, want); p.Bytes == 0 && p.Err == nil {
+		if p.Records, p.Err = p.reader.acquire(ctx, f, want); p.Bytes == 0 && p.Err == nil {
 			continue
 		}
-		f.session.served(p.TopicPartition)
+		f.session.markAcquired(p.TopicPartition)
 		for _, d := range p.Deliveries {
-			want.Records, want.accompanied = want.Records-int64(d.End-d.First), true
-			if d.Count > 1 && d.Alone(p.tap.q.Settings(p.tap.key.Group).DeliveryLimit) {
+			want.Records, want.responseHasRecords = want.Records-int64(d.End-d.First), true
+			if d.Count > 1 && d.MustBeAlone(p.reader.q.Settings(p.reader.key.Group).DeliveryLimit) {
 				want.Records = 0
 			}
 		}
 		want.Bytes, want.MinOneBatch = want.Bytes-p.Bytes, want.MinOneBatch && p.Bytes == 0
-		p.Traffic, over = p.tap.replica.Traffic(), true
+		p.Traffic, over = p.reader.replica.Traffic(), true
 	}
 	return over
 }

@@ -111,7 +111,7 @@ func (k *kit) apply(records ...command.Record) {
 
 // create makes a topic with one partition, which takes dead letters.
 func (k *kit) create(name string, configs ...string) *replica {
-	tp, own, fs := cluster.TopicPartition{Topic: cluster.NewTopicID()}, map[string]string{enableKey: "true"}, disktest.NewCrash(1)
+	tp, own, fs := cluster.TopicPartition{Topic: cluster.NewTopicID()}, map[string]string{deadLetterEnableKey: "true"}, disktest.NewCrash(1)
 	for _, c := range configs {
 		key, value, _ := strings.Cut(c, "=")
 		own[key] = value
@@ -195,7 +195,7 @@ func (k *kit) ShareSettings(string) (s group.ShareSettings) {
 
 // settled returns the stored queue once every retry has had its turn.
 func (k *kit) settled() (q group.Queue) {
-	<-time.After(2 * letterPauseMax)
+	<-time.After(2 * deadLetterBackoffMax)
 	k.locked(func() { q = k.stored })
 	return q
 }
@@ -209,7 +209,7 @@ func batchOf(values ...string) recordbatch.Batch {
 }
 
 func (k *kit) write(values ...string) {
-	require.NoError(k, k.q.appendLetters(k.Context(), k.jobs.TopicPartition(), batchOf(values...)))
+	require.NoError(k, k.q.appendDeadLetters(k.Context(), k.jobs.TopicPartition(), batchOf(values...)))
 }
 
 // connect returns the context of a new connection.
@@ -220,7 +220,7 @@ func (k *kit) connect() context.Context {
 }
 
 func (k *kit) session(member string) *Session {
-	s, err := k.q.Open(k.connect(), "g", member)
+	s, err := k.q.OpenSession(k.connect(), "g", member)
 	require.NoError(k, err)
 	_, err = s.Update([]cluster.TopicPartition{k.jobs.TopicPartition()}, nil)
 	require.NoError(k, err)
@@ -229,9 +229,9 @@ func (k *kit) session(member string) *Session {
 
 // fetch returns the error's text, or the acquired ranges as "first-last#count".
 func (k *kit) fetch(s *Session) string {
-	p := &Part{TopicPartition: k.jobs.TopicPartition()}
+	p := &FetchPartition{TopicPartition: k.jobs.TopicPartition()}
 	s.Fetch(k.Context(), &Fetch{
-		Parts: []*Part{p}, Want: Want{Records: 100, Bytes: 1 << 20, MinOneBatch: true}, Deadline: time.Now().Add(time.Second), Attempt: func(try func()) { try() },
+		Parts: []*FetchPartition{p}, Want: FetchLimits{Records: 100, Bytes: 1 << 20, MinOneBatch: true}, Deadline: time.Now().Add(time.Second), Attempt: func(try func()) { try() },
 	})
 	if p.Err != nil {
 		return p.Err.Error()
@@ -245,7 +245,7 @@ func (k *kit) fetch(s *Session) string {
 }
 
 func (k *kit) acknowledge(s *Session, first, last cluster.Offset, as queue.AckType) error {
-	return s.Acknowledge(k.jobs.TopicPartition(), []queue.Ack{{Span: queue.Span{First: first, End: last + 1}, Type: as}}).Wait(k.Context())
+	return s.Acknowledge(k.jobs.TopicPartition(), []queue.Ack{{OffsetRange: queue.OffsetRange{First: first, End: last + 1}, Type: as}}).Wait(k.Context())
 }
 
 func (k *kit) is(want, got any) {

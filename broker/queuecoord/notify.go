@@ -14,8 +14,8 @@ import (
 const (
 	// notifyCallsMax bounds the calls in flight, since each may write to a coordinator.
 	notifyCallsMax = 128
-	// notifyPause is the least time between two scans of the stored queues.
-	notifyPause = time.Second
+	// scanIntervalMin is the least time between two scans of the stored queues.
+	scanIntervalMin = time.Second
 )
 
 // Refresh returns once the leaders of some queues have applied their reset or deletion. A
@@ -23,16 +23,16 @@ const (
 func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
 	ctx, cancel := context.WithTimeout(ctx, 2*overdueAfter)
 	defer cancel()
-	q.notify(ctx, kindRefresh, queues)
+	q.notifyLeaders(ctx, kindRefresh, queues)
 }
 
-// notify calls the leaders of queues, and reports whether all have answered.
-func (q *Queues) notify(ctx context.Context, k kind, queues []group.StoredQueue) bool {
+// notifyLeaders calls the leaders of queues, and reports whether all have answered.
+func (q *Queues) notifyLeaders(ctx context.Context, k callKind, queues []group.StoredQueue) bool {
 	answered := true
 	for some := range slices.Chunk(queues, notifyCallsMax) {
-		var calls []Pending
+		var calls []PendingCall
 		for _, s := range some {
-			calls = append(calls, q.begin(partitionOf(s.QueueKey), call{kind: k, key: s.QueueKey}))
+			calls = append(calls, q.callLeader(partitionOf(s.QueueKey), call{kind: k, key: s.QueueKey}))
 		}
 		for _, c := range calls {
 			err := c.Wait(ctx)
@@ -47,13 +47,13 @@ func (q *Queues) notify(ctx context.Context, k kind, queues []group.StoredQueue)
 func (q *Queues) notifyNewLeaders() {
 	for q.ctx.Err() == nil {
 		img, changed := q.image()
-		if due, complete := q.queuesToLoad(img); q.notify(q.ctx, kindCheck, due) && complete {
+		if due, complete := q.queuesToLoad(img); q.notifyLeaders(q.ctx, kindCheck, due) && complete {
 			select {
 			case <-changed:
 			case <-q.ctx.Done():
 			}
 		}
-		pause(q.ctx, nil, notifyPause)
+		pause(q.ctx, nil, scanIntervalMin)
 	}
 }
 
@@ -81,5 +81,5 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 // needsLoad reports whether the leader of an epoch has work on a queue: to truncate it where the log
 // has lost records, or to write dead letters. A queue without a start offset waits for a member.
 func needsLoad(s group.Queue, epoch cluster.LeaderEpoch) bool {
-	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(dyingRuns(s)) > 0)
+	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(deadLetterRuns(s)) > 0)
 }

@@ -40,7 +40,7 @@ func TestAResetOrDeletionEndsWaitingLetters(t *testing.T) {
 			k.rejectAll()
 			k.settled()
 			k.refresh(to)
-			require.Empty(k, k.letters(k.create("dlq")))
+			require.Empty(k, k.deadLetters(k.create("dlq")))
 			require.Empty(k, k.q.Snapshot(""))
 		})
 	}

@@ -90,25 +90,25 @@ type Queues struct {
 	spawning sync.RWMutex // orders spawn and Close
 	workers  sync.WaitGroup
 
-	mu       sync.Mutex
-	sessions map[sessionKey]*Session
-	limits   sessionLimits
-	taps     map[group.QueueKey]*tap
-	owners   map[group.QueueKey]*owner
-	retired  queue.Counts // summed counts of the leaderQueues that were removed
+	mu            sync.Mutex
+	sessions      map[sessionKey]*Session
+	limits        sessionLimits
+	readers       map[group.QueueKey]*partitionReader
+	leaderQueues  map[group.QueueKey]*leaderQueue
+	removedCounts queue.Counts // summed counts of the leaderQueues that were removed
 }
 
 // New returns Queues that serve calls from other brokers.
 func New(cfg Config) *Queues {
-	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, taps: map[group.QueueKey]*tap{}, owners: map[group.QueueKey]*owner{}}
+	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, readers: map[group.QueueKey]*partitionReader{}, leaderQueues: map[group.QueueKey]*leaderQueue{}}
 	q.limits = newSessionLimits(cfg.SessionsMax, sessionsBytesMax)
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.local = &caller{ctx: q.ctx}
 	q.changed.Store(new(make(chan struct{})))
 	q.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: bytesMax, CallsMax: callsMax, Accept: q.accept, Logger: cfg.Logger,
+		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: frameBytesMax, CallsMax: callsMax, Accept: q.acceptStream, Logger: cfg.Logger,
 	})
-	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.follow))
+	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.applyImage))
 	q.streams.Listen()
 	q.spawn(q.notifyNewLeaders)
 	return q
@@ -141,8 +141,8 @@ func (q *Queues) spawn(work func()) bool {
 	return true
 }
 
-// follow passes changes of leaders and settings to the leaderQueues and partitionReaders.
-func (q *Queues) follow(img *image.Image, d *image.Delta) {
+// applyImage passes changes of leaders and settings to the leaderQueues and partitionReaders.
+func (q *Queues) applyImage(img *image.Image, d *image.Delta) {
 	for _, b := range d.Brokers {
 		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
 			q.streams.Drop(b.Old.ID)
@@ -154,11 +154,11 @@ func (q *Queues) follow(img *image.Image, d *image.Delta) {
 	close(*q.changed.Swap(new(make(chan struct{}))))
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, o := range q.owners {
-		o.follow(img)
+	for _, o := range q.leaderQueues {
+		o.applyImage(img)
 	}
-	for _, t := range q.taps {
-		t.follow(img)
+	for _, t := range q.readers {
+		t.applyImage(img)
 	}
 }
 

@@ -36,23 +36,23 @@ type Session struct {
 	mu sync.Mutex
 	// epoch is the session epoch that the next request must carry.
 	epoch int32
-	// opened counts how often the session was opened. Only the connection that opened it last closes it.
-	opened int
-	detach func() bool
-	closed bool
-	charge charge
+	// openCount counts how often the session was opened. Only the connection that opened it last closes it.
+	openCount int
+	detach    func() bool
+	closed    bool
+	charge    sessionCharge
 	// incompleteAt is the cluster's number of partitions when Update left out an unknown one, or nil.
 	incompleteAt *int
 	// order lists the keys of slots in fetch order. A partition that returned records moves to the end.
 	order []cluster.TopicPartition
-	seats map[cluster.TopicPartition]*seat
+	slots map[cluster.TopicPartition]*sessionSlot
 	// used has the partitions in which the member may hold records, even if they were removed from the session.
 	used map[cluster.TopicPartition]struct{}
 }
 
-// Open opens a session, or replaces it and keeps its locks. The session is closed when
+// OpenSession opens a session, or replaces it and keeps its locks. The session is closed when
 // conn ends. It fails with ErrSessionLimit.
-func (q *Queues) Open(conn context.Context, groupID, member string) (*Session, error) {
+func (q *Queues) OpenSession(conn context.Context, groupID, member string) (*Session, error) {
 	for key := (sessionKey{groupID, member}); ; {
 		q.mu.Lock()
 		s := q.sessions[key]
@@ -76,21 +76,21 @@ func (s *Session) open(conn context.Context) error {
 		return ErrSessionNotFound
 	}
 	s.reset()
-	s.epoch, s.opened = 1, s.opened+1
-	opened := s.opened
+	s.epoch, s.openCount = 1, s.openCount+1
+	opened := s.openCount
 	s.detach = context.AfterFunc(conn, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.opened == opened {
+		if s.openCount == opened {
 			s.closeLocked()
 		}
 	})
-	return s.account(conn.Done())
+	return s.updateCharge(conn.Done())
 }
 
-// account charges a connection for the session, with s.mu held. It closes a session that exceeds a limit.
-func (s *Session) account(conn connection) error {
-	next := charge{conn, usage{1, len(s.key.group) + entryBytes*(1+max(len(s.seats), len(s.used)))}}
+// updateCharge charges a connection for the session, with s.mu held. It closes a session that exceeds a limit.
+func (s *Session) updateCharge(conn connectionID) error {
+	next := sessionCharge{conn, sessionUsage{1, len(s.key.group) + sessionEntryBytes*(1+max(len(s.slots), len(s.used)))}}
 	if next == s.charge {
 		return nil
 	}
@@ -111,15 +111,15 @@ func (s *Session) reset() {
 	if s.detach != nil {
 		s.detach()
 	}
-	for _, seat := range s.seats {
-		seat.leave()
+	for _, slot := range s.slots {
+		slot.releaseReader()
 	}
-	s.seats, s.order, s.incompleteAt = map[cluster.TopicPartition]*seat{}, nil, nil
+	s.slots, s.order, s.incompleteAt = map[cluster.TopicPartition]*sessionSlot{}, nil, nil
 }
 
-// Continue looks up an open share session and advances its epoch. It fails with
+// ContinueSession looks up an open share session and advances its epoch. It fails with
 // ErrSessionNotFound or ErrSessionEpoch.
-func (q *Queues) Continue(groupID, member string, epoch int32) (*Session, error) {
+func (q *Queues) ContinueSession(groupID, member string, epoch int32) (*Session, error) {
 	q.mu.Lock()
 	s := q.sessions[sessionKey{groupID, member}]
 	q.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *Session) closeLocked() {
 
 func (s *Session) release(tp cluster.TopicPartition) {
 	leader, _ := leaderOf(s.q.cfg.Watch.Image(), tp)
-	s.q.send(leader, call{kind: kindLeave, key: keyOf(s.key.group, tp), member: s.key.member}, nil)
+	s.q.sendCall(leader, call{kind: kindLeave, key: keyOf(s.key.group, tp), member: s.key.member}, nil)
 }
 
 // Update adds and forgets partitions, and returns those to fetch, in order. It fails with
@@ -178,18 +178,18 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 		return nil, nil
 	}
 	for _, tp := range add {
-		if s.seats[tp] == nil {
-			s.seats[tp], s.order = &seat{}, append(s.order, tp)
+		if s.slots[tp] == nil {
+			s.slots[tp], s.order = &sessionSlot{}, append(s.order, tp)
 		}
 	}
-	most := len(s.seats)
+	most := len(s.slots)
 	drop := func(tp cluster.TopicPartition) {
-		if seat := s.seats[tp]; seat != nil {
-			seat.leave()
-			delete(s.seats, tp)
+		if slot := s.slots[tp]; slot != nil {
+			slot.releaseReader()
+			delete(s.slots, tp)
 		}
 	}
-	dropped := func(tp cluster.TopicPartition) bool { return s.seats[tp] == nil }
+	dropped := func(tp cluster.TopicPartition) bool { return s.slots[tp] == nil }
 	for _, tp := range forget {
 		drop(tp)
 	}
@@ -197,67 +197,67 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 	named, img, unknown := slices.Clone(s.order), s.q.cfg.Watch.Image(), 0
 	for _, tp := range named {
 		if _, _, ok := img.Partition(tp); !ok {
-			if unknown++; unknown > unknownMax {
+			if unknown++; unknown > unknownPartitionsMax {
 				drop(tp)
 				s.incompleteAt = new(img.PartitionCount())
 			}
 		}
 	}
-	if len(s.seats) < most { // copy both, because a map and a slice keep the memory of deleted entries
-		s.seats, s.order = maps.Collect(maps.All(s.seats)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
+	if len(s.slots) < most { // copy both, because a map and a slice keep the memory of deleted entries
+		s.slots, s.order = maps.Collect(maps.All(s.slots)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
 	}
-	return named, s.account(s.charge.conn)
+	return named, s.updateCharge(s.charge.conn)
 }
 
-// unknownMax bounds a session's partitions that are missing from this broker's metadata,
+// unknownPartitionsMax bounds a session's partitions that are missing from this broker's metadata,
 // which may lag behind the client's. Further ones are dropped, and the client must reopen
 // the session when the cluster's partition count changes.
-const unknownMax = 64
+const unknownPartitionsMax = 64
 
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
 // effect before any later fetch of the session.
-func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) Pending {
-	return s.q.begin(tp, call{kind: kindAcknowledge, key: keyOf(s.key.group, tp), member: s.key.member, acks: acks})
+func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) PendingCall {
+	return s.q.callLeader(tp, call{kind: kindAcknowledge, key: keyOf(s.key.group, tp), member: s.key.member, acks: acks})
 }
 
-// seat is a share session's state for one partition. Session.mu guards it.
-type seat struct {
-	tap *tap
+// sessionSlot is a share session's state for one partition. Session.mu guards it.
+type sessionSlot struct {
+	reader *partitionReader
 	// checked becomes true once the leader has confirmed the state epoch (V4). reader.mu guards the bool.
 	checked *bool
 }
 
-func (s *seat) leave() {
-	if s.tap != nil {
-		s.tap.close()
+func (s *sessionSlot) releaseReader() {
+	if s.reader != nil {
+		s.reader.close()
 	}
-	*s = seat{}
+	*s = sessionSlot{}
 }
 
-// sit returns a partition's slot with a working reader, or the zero slot if the session no
+// openSlot returns a partition's slot with a working reader, or the zero slot if the session no
 // longer has the partition.
-func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
+func (s *Session) openSlot(tp cluster.TopicPartition) (sessionSlot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := s.seats[tp]
+	at := s.slots[tp]
 	if at == nil {
-		return seat{}, nil
+		return sessionSlot{}, nil
 	}
-	if at.tap != nil && at.tap.failed() == nil {
+	if at.reader != nil && at.reader.terminalErr() == nil {
 		return *at, nil
 	}
-	at.leave()
-	t, err := s.q.openTap(keyOf(s.key.group, tp))
+	at.releaseReader()
+	t, err := s.q.openReader(keyOf(s.key.group, tp))
 	if err != nil {
-		return seat{}, err
+		return sessionSlot{}, err
 	}
 	checked := new(bool)
-	*at = seat{t, checked}
-	s.q.send(t.leader, call{kind: kindCheck, key: t.key}, func(r reply) {
-		t.hear(r)
+	*at = sessionSlot{t, checked}
+	s.q.sendCall(t.leader, call{kind: kindCheck, key: t.key}, func(r reply) {
+		t.applyReply(r)
 		t.update(func() {
 			*checked = true
-			for _, f := range t.line {
+			for _, f := range t.waitingFetches {
 				chans.Signal(f.wake)
 			}
 		})
@@ -265,9 +265,9 @@ func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
 	return *at, nil
 }
 
-// served records that the member may hold records of a partition, and moves the partition to the
+// markAcquired records that the member may hold records of a partition, and moves the partition to the
 // end of the fetch order.
-func (s *Session) served(tp cluster.TopicPartition) {
+func (s *Session) markAcquired(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.used[tp] = struct{}{}; s.closed {

@@ -3,39 +3,39 @@ package queuecoord
 const (
 	// sessionsBytesMax bounds the memory of a broker's sessions.
 	sessionsBytesMax = 128 << 20
-	// entryBytes is about the memory of a session, and of each of its partitions with its reader.
-	entryBytes = 512
-	// connectionShare says that one connection gets a quarter of each limit.
-	connectionShare = 4
+	// sessionEntryBytes is about the memory of a session, and of each of its partitions with its reader.
+	sessionEntryBytes = 512
+	// connectionLimitDivisor says that one connection gets a quarter of each limit.
+	connectionLimitDivisor = 4
 )
 
-// connection identifies a client's connection by the Done channel of its context.
-type connection <-chan struct{}
+// connectionID identifies a client's connection by the Done channel of its context.
+type connectionID <-chan struct{}
 
-type usage struct{ sessions, bytes int }
+type sessionUsage struct{ sessions, bytes int }
 
 // sessionLimits counts the sessions and their memory, for the broker and for each connection.
 type sessionLimits struct {
-	most, total  usage
-	byConnection map[connection]usage
+	limit, total sessionUsage
+	byConnection map[connectionID]sessionUsage
 }
 
-// charge is what one session counts against the session limits. The zero value counts nothing.
-type charge struct {
-	conn connection
-	usage
+// sessionCharge is what one session counts against the session limits. The zero value counts nothing.
+type sessionCharge struct {
+	conn connectionID
+	sessionUsage
 }
 
 func newSessionLimits(sessions, bytes int) sessionLimits {
-	return sessionLimits{most: usage{sessions, bytes}, byConnection: map[connection]usage{}}
+	return sessionLimits{limit: sessionUsage{sessions, bytes}, byConnection: map[connectionID]sessionUsage{}}
 }
 
 // replace changes a session's charge, unless that would exceed a limit.
-func (l *sessionLimits) replace(old, next charge) bool {
+func (l *sessionLimits) replace(old, next sessionCharge) bool {
 	l.add(old, -1)
 	own := l.add(next, 1)
-	fits := l.total.sessions <= l.most.sessions && l.total.bytes <= l.most.bytes &&
-		own.sessions <= max(l.most.sessions/connectionShare, 1) && own.bytes <= l.most.bytes/connectionShare
+	fits := l.total.sessions <= l.limit.sessions && l.total.bytes <= l.limit.bytes &&
+		own.sessions <= max(l.limit.sessions/connectionLimitDivisor, 1) && own.bytes <= l.limit.bytes/connectionLimitDivisor
 	if !fits {
 		l.add(next, -1)
 		l.add(old, 1)
@@ -44,8 +44,10 @@ func (l *sessionLimits) replace(old, next charge) bool {
 }
 
 // add adds (sign 1) or removes (sign -1) a charge, and returns its connection's new usage.
-func (l *sessionLimits) add(c charge, sign int) usage {
-	plus := func(u usage) usage { return usage{u.sessions + sign*c.sessions, u.bytes + sign*c.bytes} }
+func (l *sessionLimits) add(c sessionCharge, sign int) sessionUsage {
+	plus := func(u sessionUsage) sessionUsage {
+		return sessionUsage{u.sessions + sign*c.sessions, u.bytes + sign*c.bytes}
+	}
 	own := plus(l.byConnection[c.conn])
 	if l.total, l.byConnection[c.conn] = plus(l.total), own; own.sessions == 0 {
 		delete(l.byConnection, c.conn)

@@ -14,7 +14,7 @@ import (
 func TestOneConnectionCannotTakeAllSessions(t *testing.T) {
 	bubble(t, func(k *kit) {
 		open := func(conn context.Context, member string) error {
-			_, err := k.q.Open(conn, "g", member)
+			_, err := k.q.OpenSession(conn, "g", member)
 			return err
 		}
 		conn, hangUp := context.WithCancel(k.Context())
@@ -44,7 +44,7 @@ func unknownPartitions(count int32) (all []cluster.TopicPartition) {
 
 func TestSessionsHaveABoundInBytes(t *testing.T) {
 	bubble(t, func(k *kit) {
-		k.q.limits = newSessionLimits(100, 100*entryBytes)
+		k.q.limits = newSessionLimits(100, 100*sessionEntryBytes)
 		grow := func(member string, by int32) error {
 			_, err := k.session(member).Update(unknownPartitions(by), nil)
 			return err
@@ -56,7 +56,7 @@ func TestSessionsHaveABoundInBytes(t *testing.T) {
 			require.NoError(k, grow(fmt.Sprint(n), 20))
 		}
 		require.ErrorIs(k, grow("last", 20), ErrSessionLimit)
-		_, err := k.q.Continue("g", "last", 1)
+		_, err := k.q.ContinueSession("g", "last", 1)
 		require.ErrorIs(k, err, ErrSessionNotFound)
 	})
 }
@@ -67,14 +67,14 @@ func TestAClientNamesLeftOutPartitionsAgain(t *testing.T) {
 		named, err := s.Update(unknownPartitions(1000), nil)
 		require.NoError(k, err)
 		require.Len(k, named, 1001, "each gets an answer")
-		require.Len(k, s.seats, unknownMax+1)
-		_, err = k.q.Continue("g", "m", 1)
+		require.Len(k, s.slots, unknownPartitionsMax+1)
+		_, err = k.q.ContinueSession("g", "m", 1)
 		require.NoError(k, err)
 		k.create("late")
-		_, err = k.q.Continue("g", "m", 2)
+		_, err = k.q.ContinueSession("g", "m", 2)
 		require.ErrorIs(k, err, ErrSessionEpoch)
 		k.session("m")
-		_, err = k.q.Continue("g", "m", 1)
+		_, err = k.q.ContinueSession("g", "m", 1)
 		require.NoError(k, err)
 	})
 }

@@ -27,7 +27,7 @@ type Status struct {
 // A queue without sessions, locks and dead letters is only on its coordinator.
 func (q *Queues) Snapshot(groupID string) (all []Status) {
 	q.mu.Lock()
-	owners := slices.Collect(maps.Values(q.owners))
+	owners := slices.Collect(maps.Values(q.leaderQueues))
 	q.mu.Unlock()
 	text := func(err error) string {
 		if err == nil {
@@ -39,8 +39,8 @@ func (q *Queues) Snapshot(groupID string) (all []Status) {
 		o.mu.Lock()
 		if o.state != nil && o.ctx.Err() == nil && (groupID == "" || groupID == o.key.Group) {
 			o.state.Trim(o.replica.LogStartOffset())
-			o.settle()
-			all = append(all, Status{o.key, o.state.Summary(), text(o.stuck), text(o.trouble)})
+			o.afterChange()
+			all = append(all, Status{o.key, o.state.Summary(), text(o.deadLetterErr), text(o.coordinatorErr)})
 		}
 		o.mu.Unlock()
 	}
@@ -58,7 +58,7 @@ func (q *Queues) WrittenAt(ctx context.Context, tp cluster.TopicPartition, from 
 	if err != nil {
 		return time.Time{}, false
 	}
-	p, err := q.readPage(ctx, replica, readRequest(max(from, replica.LogStartOffset()), windowBytes, false))
+	p, err := q.readAnyTier(ctx, replica, readRequest(max(from, replica.LogStartOffset()), headerReadBytes, false))
 	if err != nil {
 		return time.Time{}, false
 	}
@@ -84,8 +84,8 @@ func (q *Queues) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCol
 // Collect implements prometheus.Collector.
 func (q *Queues) Collect(to chan<- prometheus.Metric) {
 	q.mu.Lock()
-	c, sessions, queues := q.retired, len(q.sessions), len(q.owners)
-	for _, o := range q.owners {
+	c, sessions, queues := q.removedCounts, len(q.sessions), len(q.leaderQueues)
+	for _, o := range q.leaderQueues {
 		o.mu.Lock()
 		c.Add(o.counts())
 		o.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 
 const (
 	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
-	pauseMin = 2 * time.Millisecond
-	pauseMax = 200 * time.Millisecond
+	backoffMin = 2 * time.Millisecond
+	backoffMax = 200 * time.Millisecond
 	// overdueAfter is how long the coordinator may take before deliveries stop.
 	overdueAfter = time.Second
 	// checkInterval is how often a leader asks the coordinator whether it missed a queue's reset or deletion.
@@ -26,12 +26,12 @@ const (
 var errOverdue = errors.New("the group's coordinator has not answered yet")
 
 // run keeps the stored queue up to date until the leaderQueue is removed (V3).
-func (o *owner) run() {
+func (o *leaderQueue) run() {
 	check := time.NewTicker(checkInterval)
 	defer check.Stop()
 	for failures := 0; ; {
 		_, changed := o.q.image()
-		switch busy, err := o.step(); {
+		switch busy, err := o.syncWithCoordinator(); {
 		case err == nil && busy:
 			failures = 0
 		case errors.Is(err, group.ErrQueueNotFound):
@@ -40,17 +40,17 @@ func (o *owner) run() {
 			o.stop(partition.ErrNotLeader)
 		case errors.Is(err, partition.ErrStorage):
 			o.stop(partition.ErrStorage)
-		case o.retire():
+		case o.removeIfDone():
 			return
 		case err != nil:
-			o.troubled(err)
-			pause(o.ctx, changed, backoff.Pause(failures, pauseMin, pauseMax))
+			o.suspendDeliveries(err)
+			pause(o.ctx, changed, backoff.Pause(failures, backoffMin, backoffMax))
 			failures++
 		default:
 			select {
 			case <-o.work:
 			case <-check.C:
-				o.q.send(o.q.cfg.Self, call{kind: kindRefresh, key: o.key}, nil)
+				o.q.sendCall(o.q.cfg.Self, call{kind: kindRefresh, key: o.key}, nil)
 			case <-o.ctx.Done():
 			}
 		}
@@ -67,23 +67,23 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	}
 }
 
-// troubled stops the deliveries until the coordinator answers. A fenced queue is loaded again.
-func (o *owner) troubled(err error) {
+// suspendDeliveries stops the deliveries until the coordinator answers. A fenced queue is loaded again.
+func (o *leaderQueue) suspendDeliveries(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.trouble = err
+	o.coordinatorErr = err
 	if errors.Is(err, group.ErrQueueFenced) {
 		o.loaded = false
 	}
-	o.settle()
+	o.afterChange()
 }
 
-// step runs the load, save or check that is due, and reports whether there was one. Each
+// syncWithCoordinator runs the load, save or check that is due, and reports whether there was one. Each
 // kind of call confirms the state epoch for the checks that came before it (V4).
-func (o *owner) step() (busy bool, err error) {
+func (o *leaderQueue) syncWithCoordinator() (busy bool, err error) {
 	o.mu.Lock()
 	checks, stateEpoch, epoch := len(o.checks), o.header.StateEpoch, o.header.LeaderEpoch
-	loaded, changed, troubled := o.loaded, o.loaded && o.state.Version() > o.saved, o.trouble != nil
+	loaded, changed, troubled := o.loaded, o.loaded && o.state.Version() > o.savedVersion, o.coordinatorErr != nil
 	o.mu.Unlock()
 	switch {
 	case o.ctx.Err() != nil:
@@ -93,70 +93,70 @@ func (o *owner) step() (busy bool, err error) {
 	case changed:
 		err = o.save()
 	case checks > 0 || troubled:
-		err = o.ask(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
+		err = o.callCoordinator(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
 	default:
 		return false, nil
 	}
 	if err == nil {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.trouble = nil
-		o.settle()
-		o.resume(checks, nil)
-		o.startBurial()
+		o.coordinatorErr = nil
+		o.afterChange()
+		o.resumeCalls(checks, nil)
+		o.startDeadLetterWriter()
 	}
 	return true, err
 }
 
-// ask calls the group's coordinator.
-func (o *owner) ask(c call) reply {
+// callCoordinator calls the group's coordinator.
+func (o *leaderQueue) callCoordinator(c call) reply {
 	t, ok := o.q.cfg.Watch.Image().Topic(o.q.cfg.GroupsTopic)
 	if !ok || len(t.Partitions) == 0 {
 		return reply{err: group.ErrQueueNotFound}
 	}
 	c.key = o.key
-	p := o.q.begin(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(o.key.Group, int32(len(t.Partitions)))}, c)
+	p := o.q.callLeader(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(o.key.Group, int32(len(t.Partitions)))}, c)
 	soon, cancel := context.WithTimeout(o.ctx, overdueAfter)
 	defer cancel()
 	r := p.wait(soon)
 	if errors.Is(r.err, context.DeadlineExceeded) {
-		o.troubled(errOverdue)
+		o.suspendDeliveries(errOverdue)
 		r = p.wait(o.ctx)
 	}
 	return r
 }
 
-func (o *owner) save() error {
+func (o *leaderQueue) save() error {
 	o.mu.Lock()
 	o.header.Sequence++
 	version, stored := o.state.Version(), o.state.Stored()
 	stored.StateEpoch, stored.LeaderEpoch, stored.Sequence = o.header.StateEpoch, o.header.LeaderEpoch, o.header.Sequence
 	o.mu.Unlock()
-	if err := o.put(stored); err != nil {
+	if err := o.sendSave(stored); err != nil {
 		return err
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.saved, o.dying = version, dyingRuns(stored)
+	o.savedVersion, o.pendingDeadLetters = version, deadLetterRuns(stored)
 	o.answerSaved(nil)
 	return nil
 }
 
-func (o *owner) put(stored group.Queue) error {
-	err := o.ask(call{kind: kindSave, bytes: stored.Append(nil)}).err
+func (o *leaderQueue) sendSave(stored group.Queue) error {
+	err := o.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
 	if o.q.saves.Add(1); err != nil {
 		o.q.failedSaves.Add(1)
 	}
 	return err
 }
 
-func dyingRuns(stored group.Queue) []group.Run {
+func deadLetterRuns(stored group.Queue) []group.Run {
 	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
 }
 
 // load fences earlier leaders and reads the stored queue. If no other leader or reset has
 // changed it since the last load, the queue in memory is newer and keeps its locks.
-func (o *owner) load() error {
+func (o *leaderQueue) load() error {
 	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
 	if leader != o.q.cfg.Self {
 		return group.ErrQueueLeaderFenced
@@ -171,7 +171,7 @@ func (o *owner) load() error {
 	if err != nil {
 		return err
 	}
-	r := o.ask(call{kind: kindLoad, epoch: epoch})
+	r := o.callCoordinator(call{kind: kindLoad, epoch: epoch})
 	if r.err != nil {
 		return r.err
 	}
@@ -184,7 +184,7 @@ func (o *owner) load() error {
 			return err
 		}
 		stored.Sequence++
-		if err := o.put(stored); err != nil {
+		if err := o.sendSave(stored); err != nil {
 			return err
 		}
 	}
@@ -200,35 +200,35 @@ func (o *owner) load() error {
 	if err != nil {
 		return err
 	}
-	o.install(stored, keep, end)
+	o.installLoaded(stored, keep, end)
 	return nil
 }
 
-// install puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
-func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
+// installLoaded puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
+func (o *leaderQueue) installLoaded(stored group.Queue, keep bool, end cluster.Offset) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !keep || stored.LeaderEpoch > o.header.LeaderEpoch+1 { // another broker may have led in between
-		o.since = stored.LeaderEpoch
+		o.matchesLogSince = stored.LeaderEpoch
 	}
 	if !keep {
 		o.answerSaved(queue.ErrNotHeld)
-		o.counted, o.saved, o.stuck = o.counts(), 0, nil
+		o.earlierCounts, o.savedVersion, o.deadLetterErr = o.counts(), 0, nil
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
-		o.state.Compacted = o.compacted()
+		o.state.Compacted = o.topicIsCompacted()
 	}
 	if end != cluster.NoOffset {
-		o.state.Cut(end)
+		o.state.Truncate(end)
 	}
 	o.state.Trim(o.replica.LogStartOffset())
-	o.dying = dyingRuns(stored)
+	o.pendingDeadLetters = deadLetterRuns(stored)
 	o.header, o.header.Runs = stored, nil
 	_, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
 	o.loaded = epoch <= stored.LeaderEpoch
 }
 
 // chooseStart applies share.auto.offset.reset.
-func (o *owner) chooseStart(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
+func (o *leaderQueue) chooseStart(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
 	defer cancel()
 	list := func(timestamp int64) (cluster.Offset, error) {

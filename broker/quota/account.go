@@ -21,17 +21,19 @@ type account struct {
 	level     float64
 }
 
-// workGrace is a quarter of a second of one core, in percent-seconds. Less CPU time never
+// requestTimeGrace is a quarter of a second of one core, in percent-seconds. Less CPU time never
 // counts as debt, so a tiny quota delays cheap requests as Kafka does.
-const workGrace = 25
+const requestTimeGrace = 25
 
 type sample struct {
 	first, last time.Time
 	sum         float64
 }
 
-// span is the length of a full window in seconds.
-func (a *account) span() float64 { return float64(a.window.Samples) * a.window.Sample.Seconds() }
+// windowSeconds is the length of a full window in seconds.
+func (a *account) windowSeconds() float64 {
+	return float64(a.window.Samples) * a.window.Sample.Seconds()
+}
 
 // advance moves the account to a time. The other methods work at that time.
 func (a *account) advance(now time.Time) {
@@ -40,16 +42,16 @@ func (a *account) advance(now time.Time) {
 	}
 	a.level = max(a.level-now.Sub(a.now).Seconds()*a.perSecond, 0)
 	a.now = now
-	a.samples = slices.DeleteFunc(a.samples, func(s sample) bool { return now.Sub(s.last).Seconds() >= a.span() })
+	a.samples = slices.DeleteFunc(a.samples, func(s sample) bool { return now.Sub(s.last).Seconds() >= a.windowSeconds() })
 }
 
 func (a *account) add(amount float64) {
 	a.level += amount
-	a.record(amount)
+	a.addSample(amount)
 }
 
-// record adds usage to the rate samples, but not to the token bucket.
-func (a *account) record(amount float64) {
+// addSample adds usage to the rate samples, but not to the token bucket.
+func (a *account) addSample(amount float64) {
 	if n := len(a.samples); n == 0 || a.now.Sub(a.samples[n-1].first) >= a.window.Sample {
 		a.samples = append(a.samples, sample{first: a.now})
 	}
@@ -57,9 +59,9 @@ func (a *account) record(amount float64) {
 	s.last, s.sum = a.now, s.sum+amount
 }
 
-// room is the usage left before the rate exceeds the quota; negative above it. As in
+// headroom is the usage left before the rate exceeds the quota; negative above it. As in
 // Kafka, missing samples count as empty ones, so a new client may send a burst.
-func (a *account) room() float64 {
+func (a *account) headroom() float64 {
 	var elapsed time.Duration
 	if len(a.samples) > 0 {
 		elapsed = a.now.Sub(a.samples[0].first)
@@ -74,10 +76,10 @@ func (a *account) room() float64 {
 }
 
 // debt is how far the token bucket's level exceeds one window's quota; negative if it is below.
-func (a *account) debt() float64 { return a.level - a.span()*a.perSecond }
+func (a *account) debt() float64 { return a.level - a.windowSeconds()*a.perSecond }
 
-// timeFor is how long the quota takes to pay for an excess, in whole milliseconds.
-func (a *account) timeFor(excess float64) time.Duration {
+// timeToRepay is how long the quota takes to pay for an excess, in whole milliseconds.
+func (a *account) timeToRepay(excess float64) time.Duration {
 	if excess <= 0 {
 		return 0
 	}
@@ -88,23 +90,23 @@ func (a *account) timeFor(excess float64) time.Duration {
 func (a *account) delay(k kind, further float64) time.Duration {
 	switch k {
 	case connections:
-		return min(a.timeFor(further-a.room()), a.window.Sample)
+		return min(a.timeToRepay(further-a.headroom()), a.window.Sample)
 	case requestTime:
 		// Kafka's delay of at most one sample cannot pay for a costly request.
-		return max(min(a.timeFor(further-a.room()), a.window.Sample), a.timeFor(further+min(a.debt(), a.level-workGrace)))
+		return max(min(a.timeToRepay(further-a.headroom()), a.window.Sample), a.timeToRepay(further+min(a.debt(), a.level-requestTimeGrace)))
 	case mutations:
-		return a.timeFor(further + a.debt())
+		return a.timeToRepay(further + a.debt())
 	default:
-		return a.timeFor(further + max(-a.room(), a.debt()))
+		return a.timeToRepay(further + max(-a.headroom(), a.debt()))
 	}
 }
 
-// arrears is how long a new connection waits for the account's existing debt.
-func (a *account) arrears(k kind) time.Duration {
+// initialDelay is how long a new connection waits for the account's existing debt.
+func (a *account) initialDelay(k kind) time.Duration {
 	if k == requestTime {
 		return a.delay(k, 0)
 	}
-	return a.timeFor(a.debt())
+	return a.timeToRepay(a.debt())
 }
 
 // unused reports whether the account equals a new one.

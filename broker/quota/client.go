@@ -11,36 +11,36 @@ import (
 // ErrInDebt means that a new connection would have to wait longer than initialDelayMax for its quota.
 var ErrInDebt = errors.New("the client is too far over its quota")
 
-// holdMax bounds the wait of a new connection's request. It is below the 30 s after
+// initialDelayMax bounds the wait of a new connection's request. It is below the 30 s after
 // which most clients send the request again.
-const holdMax = 25 * time.Second
+const initialDelayMax = 25 * time.Second
 
 // A request is charged the CPU time that its CPUSpans measure. Its wall time estimates the
 // unmeasured work. That time includes waits, such as that of JoinGroup for the other
 // members. So it counts up to estimatedWorkMax, plus estimatedWorkPerByte for each byte.
 const (
-	workMax     = time.Millisecond
-	workPerByte = 20 * time.Nanosecond
+	estimatedWorkMax     = time.Millisecond
+	estimatedWorkPerByte = 20 * time.Nanosecond
 )
 
-// Pause waits for a time or until wake is closed. An error ends the connection.
-type Pause func(d time.Duration, wake <-chan struct{}) error
+// PauseFunc waits for a time or until wake is closed. An error ends the connection.
+type PauseFunc func(d time.Duration, wake <-chan struct{}) error
 
 // Client is the quota state of one connection. Only the connection's reader calls Begin,
 // ChargeMutation, ChargeWork, End and Close. A nil Client has no quotas.
 type Client struct {
 	quotas *Quotas
-	pause  Pause
+	pause  PauseFunc
 	// The request between Begin and ChargeWork. began is zero if there is none.
 	began time.Time
 	bytes int
-	span  Span // measures the connection's reader from Begin to End
+	span  CPUSpan // measures the connection's reader from Begin to End
 	// slow: the last request took longer than its estimated work. A produce request is then
 	// measured even without a quota, so that Usage shows a client that needs one.
 	slow bool
 
-	metered atomic.Bool  // a request_percentage applies
-	owed    atomic.Int64 // measured nanoseconds that are not charged yet
+	metered        atomic.Bool  // a request_percentage applies
+	unchargedNanos atomic.Int64 // measured nanoseconds that are not charged yet
 
 	mu        sync.Mutex
 	principal string
@@ -50,11 +50,11 @@ type Client struct {
 	joined    [connections]bool      // the connection has used the limit's account
 	muted     [connections]time.Time // no further request starts before these times
 	held      [connections]time.Time // by quota kind: the current request does not start before these times
-	history   history
+	history   usageHistory
 }
 
 // Open returns the Client of a new connection. The caller closes it.
-func (q *Quotas) Open(pause Pause) *Client {
+func (q *Quotas) Open(pause PauseFunc) *Client {
 	if q == nil {
 		return nil
 	}
@@ -73,10 +73,10 @@ func (c *Client) Close() {
 	c.End()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if owed := time.Duration(c.owed.Swap(0)); owed > 0 {
+	if owed := time.Duration(c.unchargedNanos.Swap(0)); owed > 0 {
 		c.addWorkLocked(owed, owed, time.Now())
 	}
-	c.departLocked(time.Now())
+	c.saveHistoryLocked(time.Now())
 	c.quotas.mu.Lock()
 	defer c.quotas.mu.Unlock()
 	delete(c.quotas.open, c)
@@ -107,16 +107,16 @@ func (c *Client) Begin(r Request) error {
 		return err
 	}
 	if c.rules == nil || r.Principal != c.principal || string(r.ClientID) != c.id.clientID {
-		c.departLocked(now)
+		c.saveHistoryLocked(now)
 		c.principal, c.id = r.Principal, identity{strings.TrimPrefix(r.Principal, "User:"), string(r.ClientID)}
-		c.resolveLocked(now)
+		c.resolveLimitsLocked(now)
 	}
 	c.history.at(now).Requests++
-	if now, err = c.enterLocked(requestTime, now); err != nil {
+	if now, err = c.joinOrRefuseLocked(requestTime, now); err != nil {
 		return err
 	}
 	if r.Produce {
-		if now, err = c.enterLocked(produced, now); err != nil {
+		if now, err = c.joinOrRefuseLocked(produced, now); err != nil {
 			return err
 		}
 		c.history.at(now).Produced += int64(r.Bytes)
@@ -127,19 +127,19 @@ func (c *Client) Begin(r Request) error {
 	}
 	c.began, c.bytes = now, r.Bytes
 	if c.limits[requestTime].applies && !r.Parks || c.slow && r.Produce {
-		c.span = c.start(spansMax)
+		c.span = c.startSpan(spansMax)
 	}
 	return nil
 }
 
-// Finish charges the work so far, before the response reports the delay. Further calls do nothing.
-func (c *Client) Finish() {
+// ChargeWork charges the work so far, before the response reports the delay. Further calls do nothing.
+func (c *Client) ChargeWork() {
 	if c == nil || c.began.IsZero() {
 		return
 	}
-	c.span.lap()
-	now, measured := time.Now(), time.Duration(c.owed.Swap(0))
-	took, most := now.Sub(c.began), workMax+time.Duration(c.bytes)*workPerByte
+	c.span.recordElapsed()
+	now, measured := time.Now(), time.Duration(c.unchargedNanos.Swap(0))
+	took, most := now.Sub(c.began), estimatedWorkMax+time.Duration(c.bytes)*estimatedWorkPerByte
 	c.began, c.slow = time.Time{}, took > most
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,21 +149,21 @@ func (c *Client) Finish() {
 // End follows each Begin, once the handler has returned. It also charges a request that failed.
 func (c *Client) End() {
 	if c != nil {
-		c.Finish()
+		c.ChargeWork()
 		c.endSpan()
 	}
 }
 
 func (c *Client) endSpan() {
 	c.span.End()
-	c.span = Span{}
+	c.span = CPUSpan{}
 }
 
 // addWorkLocked charges request time and returns the throttle time. Only the measured CPU time can become a debt.
 func (c *Client) addWorkLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
 	c.history.at(now).Work += work
-	c.quotas.with(c.limits[requestTime], now, func(a *account) {
-		a.record(100 * work.Seconds())
+	c.quotas.withAccount(c.limits[requestTime], now, func(a *account) {
+		a.addSample(100 * work.Seconds())
 		a.level += 100 * measured.Seconds()
 		delay = a.delay(requestTime, 0)
 	})
@@ -184,25 +184,25 @@ func (c *Client) ThrottleMillis() int32 {
 	return int32((max(time.Until(until), 0) + time.Millisecond - 1).Milliseconds())
 }
 
-// FetchMax lowers the size of a fetch to what the quota has room for. It leaves at least
+// CapFetchBytes lowers the size of a fetch to what the quota has room for. It leaves at least
 // one sample's worth, so that a consumer at its quota gets few, long delays.
-func (c *Client) FetchMax(wanted int) int {
+func (c *Client) CapFetchBytes(wanted int) int {
 	if c == nil {
 		return wanted
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l := c.limits[fetched]; l.applies {
-		c.quotas.with(l, time.Now(), func(a *account) {
-			wanted = int(min(float64(wanted), max(min(a.room(), -a.debt()), a.perSecond*a.window.Sample.Seconds(), 1)))
+		c.quotas.withAccount(l, time.Now(), func(a *account) {
+			wanted = int(min(float64(wanted), max(min(a.headroom(), -a.debt()), a.perSecond*a.window.Sample.Seconds(), 1)))
 		})
 	}
 	return wanted
 }
 
-// Fetch charges the records of a fetch response. If they exceed the quota, it charges
+// ChargeFetch charges the records of a fetch response. If they exceed the quota, it charges
 // nothing, mutes the connection and returns false: the response must be empty.
-func (c *Client) Fetch(bytes int) bool {
+func (c *Client) ChargeFetch(bytes int) bool {
 	if c == nil || bytes == 0 {
 		return true
 	}
@@ -211,11 +211,11 @@ func (c *Client) Fetch(bytes int) bool {
 	defer c.mu.Unlock()
 	c.refreshLocked(now)
 	var delay time.Duration
-	c.quotas.with(c.limits[fetched], now, func(a *account) {
+	c.quotas.withAccount(c.limits[fetched], now, func(a *account) {
 		if len(a.samples) > 0 {
 			delay = a.delay(fetched, float64(bytes))
 		} else { // even a batch above a window's quota passes in the end (Q4)
-			delay = a.arrears(fetched)
+			delay = a.initialDelay(fetched)
 		}
 		if delay == 0 {
 			a.add(float64(bytes))
@@ -229,10 +229,10 @@ func (c *Client) Fetch(bytes int) bool {
 	return true
 }
 
-// Deliver charges records that are sent whatever the quota says, because a share group has
+// ChargeShareFetch charges records that are sent whatever the quota says, because a share group has
 // locked them. If the account is then in debt, it mutes the connection and returns false.
 // Call it with 0 bytes to check the quota before acquiring records.
-func (c *Client) Deliver(bytes int) bool {
+func (c *Client) ChargeShareFetch(bytes int) bool {
 	if c == nil {
 		return true
 	}
@@ -245,10 +245,10 @@ func (c *Client) Deliver(bytes int) bool {
 	return !c.muted[fetched].After(now)
 }
 
-// Mutate charges the partitions that are created or deleted for one topic (KIP-599). If
+// ChargeMutation charges the partitions that are created or deleted for one topic (KIP-599). If
 // the account is in debt, a strict call charges nothing and returns false. Other calls
 // wait as a produce request does in Begin, and mute the connection for the resulting debt.
-func (c *Client) Mutate(partitions int, strict bool) bool {
+func (c *Client) ChargeMutation(partitions int, strict bool) bool {
 	if c == nil || partitions <= 0 {
 		return true
 	}
@@ -256,7 +256,7 @@ func (c *Client) Mutate(partitions int, strict bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !strict {
-		now, err := c.enterLocked(mutations, now)
+		now, err := c.joinOrRefuseLocked(mutations, now)
 		if err == nil {
 			c.chargeLocked(mutations, float64(partitions), now)
 			_, err = c.awaitLocked(now, &c.held)
@@ -264,7 +264,7 @@ func (c *Client) Mutate(partitions int, strict bool) bool {
 		return err == nil
 	}
 	var delay time.Duration
-	c.quotas.with(c.limits[mutations], now, func(a *account) {
+	c.quotas.withAccount(c.limits[mutations], now, func(a *account) {
 		if delay = a.delay(mutations, 0); delay == 0 {
 			a.add(float64(partitions))
 		}
@@ -273,16 +273,16 @@ func (c *Client) Mutate(partitions int, strict bool) bool {
 	return delay == 0
 }
 
-// Refund takes back the charge of a mutation that failed.
-func (c *Client) Refund(partitions int) {
+// RefundMutation takes back the charge of a mutation that failed.
+func (c *Client) RefundMutation(partitions int) {
 	if c == nil || partitions <= 0 {
 		return
 	}
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.quotas.with(c.limits[mutations], now, func(a *account) { a.level = max(a.level-float64(partitions), 0) })
-	c.shortenLocked(mutations, now)
+	c.quotas.withAccount(c.limits[mutations], now, func(a *account) { a.level = max(a.level-float64(partitions), 0) })
+	c.shortenDelaysLocked(mutations, now)
 }
 
 func (c *Client) chargeLocked(k kind, amount float64, now time.Time) {
@@ -290,7 +290,7 @@ func (c *Client) chargeLocked(k kind, amount float64, now time.Time) {
 		return
 	}
 	var delay time.Duration
-	c.quotas.with(c.limits[k], now, func(a *account) {
+	c.quotas.withAccount(c.limits[k], now, func(a *account) {
 		a.add(amount)
 		delay = a.delay(k, 0)
 	})
@@ -300,30 +300,30 @@ func (c *Client) chargeLocked(k kind, amount float64, now time.Time) {
 func (c *Client) muteLocked(k kind, delay time.Duration, now time.Time) {
 	if delay > 0 {
 		c.muted[k] = now.Add(delay)
-		c.quotas.count(k, delay)
+		c.quotas.countThrottle(k, delay)
 		c.history.at(now).Throttled++
 	}
 }
 
-// joinLocked delays the connection's first use of an account until the account's debt is repaid.
-func (c *Client) joinLocked(k kind, now time.Time) (wait time.Duration) {
+// joinAccountLocked delays the connection's first use of an account until the account's debt is repaid.
+func (c *Client) joinAccountLocked(k kind, now time.Time) (wait time.Duration) {
 	if c.limits[k].applies && !c.joined[k] {
-		c.quotas.with(c.limits[k], now, func(a *account) { wait = a.arrears(k) })
+		c.quotas.withAccount(c.limits[k], now, func(a *account) { wait = a.initialDelay(k) })
 		c.joined[k], c.held[k] = true, now.Add(wait)
 	}
 	return wait
 }
 
-// enterLocked is joinAccountLocked for an account with unbounded debt. If the debt outlasts
+// joinOrRefuseLocked is joinAccountLocked for an account with unbounded debt. If the debt outlasts
 // initialDelayMax, the request fails uncharged, so that its retries do not deepen the debt.
-func (c *Client) enterLocked(k kind, now time.Time) (time.Time, error) {
-	if c.joinLocked(k, now) <= holdMax {
+func (c *Client) joinOrRefuseLocked(k kind, now time.Time) (time.Time, error) {
+	if c.joinAccountLocked(k, now) <= initialDelayMax {
 		return now, nil
 	}
-	c.held[k] = now.Add(holdMax)
+	c.held[k] = now.Add(initialDelayMax)
 	now, err := c.awaitLocked(now, &c.held)
 	c.joined[k] = false
-	if err == nil && c.joinLocked(k, now) > 0 {
+	if err == nil && c.joinAccountLocked(k, now) > 0 {
 		c.joined[k], c.held[k], err = false, time.Time{}, ErrInDebt
 	}
 	return now, err
@@ -360,27 +360,27 @@ func latest(times *[connections]time.Time) (last time.Time) {
 
 func (c *Client) refreshLocked(now time.Time) {
 	if c.rules != nil && c.rules != c.quotas.rules.Load() {
-		c.resolveLocked(now)
+		c.resolveLimitsLocked(now)
 	}
 }
 
-// resolveLocked finds the limits for the present identity and rules.
-func (c *Client) resolveLocked(now time.Time) {
+// resolveLimitsLocked finds the limits for the present identity and rules.
+func (c *Client) resolveLimitsLocked(now time.Time) {
 	c.rules = c.quotas.rules.Load()
 	for k := range connections {
 		old := c.limits[k]
 		if c.limits[k] = limitOf(c.rules.tables, k, c.id); c.limits[k] != old {
 			c.joined[k] = c.joined[k] && c.limits[k].account == old.account
-			c.shortenLocked(k, now)
+			c.shortenDelaysLocked(k, now)
 		}
 	}
 	c.metered.Store(c.limits[requestTime].applies)
 }
 
-// shortenLocked shortens the connection's running delays to what the quota's account now requires.
-func (c *Client) shortenLocked(k kind, now time.Time) {
+// shortenDelaysLocked shortens the connection's running delays to what the quota's account now requires.
+func (c *Client) shortenDelaysLocked(k kind, now time.Time) {
 	var delay, arrears time.Duration
-	c.quotas.with(c.limits[k], now, func(a *account) { delay, arrears = a.delay(k, 0), a.arrears(k) })
+	c.quotas.withAccount(c.limits[k], now, func(a *account) { delay, arrears = a.delay(k, 0), a.initialDelay(k) })
 	if end := now.Add(delay); end.Before(c.muted[k]) {
 		c.muted[k] = end
 	}

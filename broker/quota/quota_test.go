@@ -126,10 +126,10 @@ func TestAConsumerGetsItsQuotaWithAnyBatchSize(t *testing.T) {
 			c, got := q.Open(sleep), 0
 			for began := time.Now(); time.Since(began) < 2000*time.Second; {
 				require.NoError(t, c.Begin(other))
-				most := c.FetchMax(1 << 20)
+				most := c.CapFetchBytes(1 << 20)
 				require.LessOrEqual(t, most, 11_000)
 				bytes := max(most/batch, 1) * batch
-				served := c.Fetch(bytes)
+				served := c.ChargeFetch(bytes)
 				require.Equal(t, served, c.ThrottleMillis() == 0)
 				if served {
 					got += bytes
@@ -146,14 +146,14 @@ func TestRequestTime(t *testing.T) {
 		c := q.Open(sleep)
 		require.NoError(t, c.Begin(other))
 		time.Sleep(time.Minute)
-		c.Finish()
+		c.ChargeWork()
 		require.Zero(t, c.ThrottleMillis(), "a wait is no work")
 		served := 0
 		for began := time.Now(); time.Since(began) < 200*time.Second; served++ {
 			c = q.Open(sleep)
 			require.NoError(t, c.Begin(other))
 			time.Sleep(500 * time.Microsecond)
-			c.Finish()
+			c.ChargeWork()
 			require.LessOrEqual(t, c.ThrottleMillis(), int32(1000))
 		}
 		require.InEpsilon(t, 400, served, 0.2)
@@ -175,7 +175,7 @@ func TestCostlyRequestsAreHeldToTheQuota(t *testing.T) {
 					client := q.Open(sleep)
 					for time.Since(began) < period && client.Begin(other) == nil {
 						time.Sleep(c.cost)
-						client.owed.Add(int64(c.cost)) // a fake clock has no CPU time
+						client.unchargedNanos.Add(int64(c.cost)) // a fake clock has no CPU time
 						used[n] += c.cost
 						if client.End(); c.reconnect {
 							client.Close()
@@ -199,16 +199,16 @@ func TestMutations(t *testing.T) {
 	limited(t, access.ControllerMutationRate, 1, func(t *testing.T, q *Quotas) {
 		c := q.Open(sleep)
 		require.NoError(t, c.Begin(other))
-		require.True(t, c.Mutate(1<<30, false))
-		c.Refund(1 << 30)
-		require.True(t, c.Mutate(15, true))
+		require.True(t, c.ChargeMutation(1<<30, false))
+		c.RefundMutation(1 << 30)
+		require.True(t, c.ChargeMutation(15, true))
 		require.Zero(t, c.ThrottleMillis())
-		require.False(t, c.Mutate(1, true))
+		require.False(t, c.ChargeMutation(1, true))
 		require.EqualValues(t, 4000, c.ThrottleMillis())
 
 		old, began := q.Open(sleep), time.Now()
 		require.NoError(t, old.Begin(other))
-		require.True(t, old.Mutate(2, false))
+		require.True(t, old.ChargeMutation(2, false))
 		require.Equal(t, 4*time.Second, time.Since(began))
 		require.EqualValues(t, 2000, old.ThrottleMillis())
 	})
@@ -219,14 +219,14 @@ func TestConnectionRate(t *testing.T) {
 		q := New(Config{Window: window})
 		store(t, q, access.Entity{IP: access.DefaultName}, access.ConnectionCreationRate, 2)
 		for range 20 {
-			require.Zero(t, q.Accept("192.0.2.1"))
+			require.Zero(t, q.ChargeConnection("192.0.2.1"))
 		}
 		for range 20 {
-			require.Equal(t, 500*time.Millisecond, q.Accept("192.0.2.1"), "a refused connection is not charged")
+			require.Equal(t, 500*time.Millisecond, q.ChargeConnection("192.0.2.1"), "a refused connection is not charged")
 		}
-		require.Zero(t, q.Accept("192.0.2.2"))
+		require.Zero(t, q.ChargeConnection("192.0.2.2"))
 		time.Sleep(11 * time.Second)
-		require.Zero(t, q.Accept("192.0.2.1"))
+		require.Zero(t, q.ChargeConnection("192.0.2.1"))
 	})
 }
 
@@ -248,11 +248,11 @@ func TestInventedClientIDsTakeBoundedMemory(t *testing.T) {
 		q := New(Config{Window: window, LimitHit: func(string) { hits++ }})
 		store(t, q, access.Entity{ClientID: access.DefaultName}, access.ProducerByteRate, 1000)
 		c := q.Open(sleep)
-		for i := range tableMax + 100 {
+		for i := range tableEntriesMax + 100 {
 			require.NoError(t, c.Begin(produce(fmt.Sprint(i), 1)))
 		}
-		require.Len(t, q.accounts, tableMax+1)
-		require.Len(t, q.departed, tableMax+1)
+		require.Len(t, q.accounts, tableEntriesMax+1)
+		require.Len(t, q.disconnected, tableEntriesMax+1)
 		require.Positive(t, hits)
 		time.Sleep(2 * time.Minute)
 		require.NoError(t, c.Begin(produce(strings.Repeat("x", 30_000), 1)))
@@ -271,7 +271,7 @@ func TestUsageSumsOpenAndClosedConnections(t *testing.T) {
 		a.Close()
 		time.Sleep(30 * time.Second)
 		require.NoError(t, b.Begin(produce("app", 20)))
-		require.True(t, b.Fetch(7))
+		require.True(t, b.ChargeFetch(7))
 		require.Equal(t, []Usage{{"alice", "app", 1, 30 * time.Second, Use{Produced: 120, Fetched: 7, Requests: 2}}}, q.Usage())
 		time.Sleep(45 * time.Second)
 		require.EqualValues(t, 20, q.Usage()[0].Produced)
@@ -288,8 +288,8 @@ func TestARequestWithoutAQuotaTakesNoSharedLockAndAllocatesNothing(t *testing.T)
 	defer q.mu.Unlock()
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_ = c.Begin(r)
-		c.Fetch(c.FetchMax(100))
-		c.Finish()
+		c.ChargeFetch(c.CapFetchBytes(100))
+		c.ChargeWork()
 		c.ThrottleMillis()
 	}))
 }

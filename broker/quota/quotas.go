@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// tableMax bounds the accounts, and the entries kept for disconnected clients.
-const tableMax = 20_000
+// tableEntriesMax bounds the accounts, and the entries kept for disconnected clients.
+const tableEntriesMax = 20_000
 
 // LimitAccounts is passed to LimitHit when a client gets no account of its own.
 const LimitAccounts = "quota_accounts"
@@ -30,14 +30,14 @@ type Config struct {
 type Quotas struct {
 	cfg                Config
 	rules              atomic.Pointer[rules]
-	throttled, seconds [len(keys)]prometheus.Counter
+	throttled, seconds [len(configKeys)]prometheus.Counter
 	spans              atomic.Int32 // running CPUSpans, each of which locks an OS thread
 
-	mu       sync.Mutex
-	accounts map[accountKey]*account
-	open     map[*Client]struct{}
-	departed map[identity]*history
-	swept    time.Time
+	mu           sync.Mutex
+	accounts     map[accountKey]*account
+	open         map[*Client]struct{}
+	disconnected map[identity]*usageHistory
+	swept        time.Time
 }
 
 // rules is one version of the stored quotas.
@@ -48,7 +48,7 @@ type rules struct {
 
 // New returns Quotas that limit nothing until Update is called.
 func New(cfg Config) *Quotas {
-	q := &Quotas{cfg: cfg, accounts: map[accountKey]*account{}, open: map[*Client]struct{}{}, departed: map[identity]*history{}}
+	q := &Quotas{cfg: cfg, accounts: map[accountKey]*account{}, open: map[*Client]struct{}{}, disconnected: map[identity]*usageHistory{}}
 	q.rules.Store(&rules{replaced: make(chan struct{})})
 	throttled := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_quota_throttled_total", Help: "Requests and connections that exceeded a client quota. `strandline quota top` names the clients.",
@@ -56,7 +56,7 @@ func New(cfg Config) *Quotas {
 	seconds := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_quota_throttle_seconds_total", Help: "Sum of the delays that client quotas imposed.",
 	}, []string{"quota"})
-	for k, key := range keys {
+	for k, key := range configKeys {
 		q.throttled[k], q.seconds[k] = throttled.WithLabelValues(key), seconds.WithLabelValues(key)
 	}
 	if cfg.Registry != nil {
@@ -77,30 +77,30 @@ func (q *Quotas) Update(latest func() access.Tables) {
 	}
 }
 
-// Accept counts a new connection from an IP address. A result above zero refuses it:
+// ChargeConnection counts a new connection from an IP address. A result above zero refuses it:
 // the caller waits that long and then closes the connection (KIP-612).
-func (q *Quotas) Accept(ip string) (delay time.Duration) {
+func (q *Quotas) ChargeConnection(ip string) (delay time.Duration) {
 	if q == nil {
 		return 0
 	}
-	q.with(limitOfAddress(q.rules.Load().tables, ip), time.Now(), func(a *account) {
+	q.withAccount(limitOfAddress(q.rules.Load().tables, ip), time.Now(), func(a *account) {
 		if delay = a.delay(connections, 1); delay == 0 {
 			a.add(1)
 		}
 	})
-	q.count(connections, delay)
+	q.countThrottle(connections, delay)
 	return delay
 }
 
-func (q *Quotas) count(k kind, delay time.Duration) {
+func (q *Quotas) countThrottle(k kind, delay time.Duration) {
 	if delay > 0 {
 		q.throttled[k].Inc()
 		q.seconds[k].Add(delay.Seconds())
 	}
 }
 
-// with runs the callback on a limit's account, if the limit applies.
-func (q *Quotas) with(l limit, now time.Time, use func(*account)) {
+// withAccount runs the callback on a limit's account, if the limit applies.
+func (q *Quotas) withAccount(l limit, now time.Time, use func(*account)) {
 	if !l.applies {
 		return
 	}
@@ -119,7 +119,7 @@ func (q *Quotas) accountLocked(key accountKey, now time.Time) *account {
 		return a
 	}
 	q.sweepLocked(now)
-	if len(q.accounts) >= tableMax {
+	if len(q.accounts) >= tableEntriesMax {
 		if q.cfg.LimitHit != nil {
 			q.cfg.LimitHit(LimitAccounts)
 		}
@@ -146,5 +146,5 @@ func (q *Quotas) sweepLocked(now time.Time) {
 		a.advance(now)
 		return a.unused(key.kind)
 	})
-	maps.DeleteFunc(q.departed, func(_ identity, h *history) bool { return h.total(now) == Use{} })
+	maps.DeleteFunc(q.disconnected, func(_ identity, h *usageHistory) bool { return h.total(now) == Use{} })
 }

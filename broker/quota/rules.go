@@ -17,8 +17,8 @@ const (
 	connections
 )
 
-// keys are Kafka's configuration keys of the quota kinds.
-var keys = [...]string{
+// configKeys are Kafka's configuration keys of the quota kinds.
+var configKeys = [...]string{
 	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
 }
 
@@ -28,8 +28,8 @@ type identity struct{ user, clientID string }
 // nameMax is how many bytes of a name are kept. A client id may have 32 KiB.
 const nameMax = 256
 
-// short returns an identity that is small enough to keep after its connection closed.
-func (id identity) short() identity {
+// truncated returns an identity that is small enough to keep after its connection closed.
+func (id identity) truncated() identity {
 	cut := func(s string) string {
 		if len(s) > nameMax {
 			return strings.Clone(s[:nameMax])
@@ -60,7 +60,7 @@ func limitOf(tables access.Tables, k kind, id identity) limit {
 	for _, user := range []access.Name{access.NameOf(id.user), access.DefaultName, {}} {
 		for _, client := range []access.Name{access.NameOf(id.clientID), access.DefaultName, {}} {
 			entity := access.Entity{User: user, ClientID: client}
-			value, ok := tables.Quota(entity, keys[k])
+			value, ok := tables.Quota(entity, configKeys[k])
 			if !ok {
 				continue
 			}
@@ -71,7 +71,7 @@ func limitOf(tables access.Tables, k kind, id identity) limit {
 			if client == access.DefaultName {
 				owner.clientID = id.clientID
 			}
-			return limit{true, value, accountKey{k, entity, owner.short()}}
+			return limit{true, value, accountKey{k, entity, owner.truncated()}}
 		}
 	}
 	return limit{}
@@ -81,7 +81,7 @@ func limitOf(tables access.Tables, k kind, id identity) limit {
 func limitOfAddress(tables access.Tables, ip string) limit {
 	for _, name := range []access.Name{access.NameOf(ip), access.DefaultName} {
 		entity := access.Entity{IP: name}
-		if value, ok := tables.Quota(entity, keys[connections]); ok {
+		if value, ok := tables.Quota(entity, configKeys[connections]); ok {
 			return limit{true, value, accountKey{connections, entity, identity{clientID: ip}}}
 		}
 	}

@@ -28,8 +28,8 @@ func (u *Use) add(v Use) {
 	u.Work += v.Work
 }
 
-// history is a client's usage over about the last minute.
-type history struct {
+// usageHistory is a client's usage over about the last minute.
+type usageHistory struct {
 	since time.Time // time of the first use
 	slots [slotCount]struct {
 		number int64
@@ -40,7 +40,7 @@ type history struct {
 func slotOf(t time.Time) int64 { return max(t.Unix(), 0) / int64(slotLength/time.Second) }
 
 // at returns the slot that counts the use at a time.
-func (h *history) at(now time.Time) *Use {
+func (h *usageHistory) at(now time.Time) *Use {
 	if h.since.IsZero() {
 		h.since = now
 	}
@@ -52,7 +52,7 @@ func (h *history) at(now time.Time) *Use {
 	return &s.use
 }
 
-func (h *history) merge(other *history) {
+func (h *usageHistory) merge(other *usageHistory) {
 	if h.since.IsZero() || other.since.Before(h.since) {
 		h.since = other.since
 	}
@@ -65,7 +65,7 @@ func (h *history) merge(other *history) {
 	}
 }
 
-func (h *history) total(now time.Time) (sum Use) {
+func (h *usageHistory) total(now time.Time) (sum Use) {
 	for _, s := range h.slots {
 		if s.number > slotOf(now)-slotCount {
 			sum.add(s.use)
@@ -75,33 +75,33 @@ func (h *history) total(now time.Time) (sum Use) {
 }
 
 // period returns the time that the history covers, and at least a second.
-func (h *history) period(now time.Time) time.Duration {
+func (h *usageHistory) period(now time.Time) time.Duration {
 	oldest := time.Unix((slotOf(now)-slotCount+1)*int64(slotLength/time.Second), 0)
 	return max(min(now.Sub(h.since), now.Sub(oldest)), time.Second)
 }
 
-// others collects the usage of disconnected clients once their table is full.
-var others = identity{"(others)", "(others)"}
+// overflowIdentity collects the usage of disconnected clients once their table is full.
+var overflowIdentity = identity{"(others)", "(others)"}
 
-// departLocked moves the connection's history to the table of disconnected clients.
-func (c *Client) departLocked(now time.Time) {
+// saveHistoryLocked moves the connection's history to the table of disconnected clients.
+func (c *Client) saveHistoryLocked(now time.Time) {
 	if c.history.since.IsZero() {
 		return
 	}
-	q, id := c.quotas, c.id.short()
+	q, id := c.quotas, c.id.truncated()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.sweepLocked(now)
-	if q.departed[id] == nil && len(q.departed) >= tableMax {
-		id = others
+	if q.disconnected[id] == nil && len(q.disconnected) >= tableEntriesMax {
+		id = overflowIdentity
 	}
-	mergeInto(q.departed, id, &c.history)
-	c.history = history{}
+	mergeInto(q.disconnected, id, &c.history)
+	c.history = usageHistory{}
 }
 
-func mergeInto(table map[identity]*history, id identity, h *history) {
+func mergeInto(table map[identity]*usageHistory, id identity, h *usageHistory) {
 	if table[id] == nil {
-		table[id] = new(history)
+		table[id] = new(usageHistory)
 	}
 	table[id].merge(h)
 }
@@ -116,16 +116,16 @@ type Usage struct {
 
 // Usage lists the clients that sent a request in about the last minute, in no order.
 func (q *Quotas) Usage() []Usage {
-	all, open := map[identity]*history{}, map[identity]int{}
+	all, open := map[identity]*usageHistory{}, map[identity]int{}
 	q.mu.Lock()
 	clients := slices.Collect(maps.Keys(q.open))
-	for id, h := range q.departed {
+	for id, h := range q.disconnected {
 		mergeInto(all, id, h)
 	}
 	q.mu.Unlock()
 	for _, c := range clients {
 		c.mu.Lock()
-		if id := c.id.short(); !c.history.since.IsZero() {
+		if id := c.id.truncated(); !c.history.since.IsZero() {
 			mergeInto(all, id, &c.history)
 			open[id]++
 		}

@@ -18,55 +18,55 @@ const (
 	socketBytesMin = 72 << 10
 )
 
-// Span measures the CPU time of one goroutine, which must also call End. The client's next
+// CPUSpan measures the CPU time of one goroutine, which must also call End. The client's next
 // ChargeWork charges that time. The zero value measures nothing.
-type Span struct {
+type CPUSpan struct {
 	client *Client
 	began  time.Time
 	used   time.Duration // the thread's CPU time at began
 }
 
-// Work starts a CPUSpan if the client has a request_percentage. Any goroutine may call it.
-func (c *Client) Work() Span {
+// MeasureWork starts a CPUSpan if the client has a request_percentage. Any goroutine may call it.
+func (c *Client) MeasureWork() CPUSpan {
 	if c == nil || !c.metered.Load() {
-		return Span{}
+		return CPUSpan{}
 	}
-	return c.start(spansMax)
+	return c.startSpan(spansMax)
 }
 
-// Transfer is MeasureWork for a read or write of the client's socket.
-func (c *Client) Transfer(bytes int) Span {
+// MeasureTransfer is MeasureWork for a read or write of the client's socket.
+func (c *Client) MeasureTransfer(bytes int) CPUSpan {
 	if c == nil || bytes < socketBytesMin || !c.metered.Load() {
-		return Span{}
+		return CPUSpan{}
 	}
-	return c.start(socketSpansMax)
+	return c.startSpan(socketSpansMax)
 }
 
-func (c *Client) start(most int32) Span {
+func (c *Client) startSpan(most int32) CPUSpan {
 	if c.quotas.spans.Add(1) > most {
 		c.quotas.spans.Add(-1)
-		return Span{}
+		return CPUSpan{}
 	}
 	runtime.LockOSThread()
-	return Span{c, time.Now(), threadTime()}
+	return CPUSpan{c, time.Now(), threadTime()}
 }
 
 // End stops the measurement.
-func (s Span) End() {
+func (s CPUSpan) End() {
 	if s.client != nil {
-		s.lap()
+		s.recordElapsed()
 		runtime.UnlockOSThread()
 		s.client.quotas.spans.Add(-1)
 	}
 }
 
-// lap records the CPU time so far, and goes on measuring.
-func (s *Span) lap() {
+// recordElapsed records the CPU time so far, and goes on measuring.
+func (s *CPUSpan) recordElapsed() {
 	if s.client == nil {
 		return
 	}
 	used, now := threadTime(), time.Now()
-	s.client.owed.Add(int64(min(used-s.used, now.Sub(s.began))))
+	s.client.unchargedNanos.Add(int64(min(used-s.used, now.Sub(s.began))))
 	s.began, s.used = now, used
 }
 
@@ -78,14 +78,14 @@ func threadTime() time.Duration {
 
 type clientKey struct{}
 
-// With returns a context for the requests of a client.
-func With(ctx context.Context, c *Client) context.Context {
+// NewContext returns a context for the requests of a client.
+func NewContext(ctx context.Context, c *Client) context.Context {
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
-// Of returns the client of a request's context, or nil. Code that serves the request on
+// FromContext returns the client of a request's context, or nil. Code that serves the request on
 // another goroutine charges it with FromContext(ctx).MeasureWork().
-func Of(ctx context.Context) *Client {
+func FromContext(ctx context.Context) *Client {
 	c, _ := ctx.Value(clientKey{}).(*Client)
 	return c
 }

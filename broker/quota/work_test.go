@@ -26,18 +26,18 @@ func workOf(q *Quotas) (sum time.Duration) {
 func TestWorkIsChargedWhereverItRuns(t *testing.T) {
 	const cost = 10 * time.Millisecond
 	for name, serve := range map[string]func(*Client){
-		"in the handler":      func(c *Client) { burn(cost); c.Finish() },
-		"after the delay":     func(c *Client) { c.Finish(); burn(cost) },
+		"in the handler":      func(c *Client) { burn(cost); c.ChargeWork() },
+		"after the delay":     func(c *Client) { c.ChargeWork(); burn(cost) },
 		"in a failed request": func(*Client) { burn(cost) },
 		"at the socket": func(c *Client) {
 			c.End()
-			defer c.Transfer(1 << 20).End()
+			defer c.MeasureTransfer(1 << 20).End()
 			burn(cost)
 		},
 		"on another goroutine": func(c *Client) {
 			var wg sync.WaitGroup
 			wg.Go(func() {
-				defer Of(With(t.Context(), c)).Work().End()
+				defer FromContext(NewContext(t.Context(), c)).MeasureWork().End()
 				burn(cost)
 			})
 			wg.Wait()
@@ -58,7 +58,7 @@ func TestWaitingRequestsHoldFewThreads(t *testing.T) {
 	q := New(Config{Window: window})
 	c := q.Open(sleep)
 	require.NoError(t, c.Begin(other))
-	require.Zero(t, c.Work())
+	require.Zero(t, c.MeasureWork())
 	require.Zero(t, q.spans.Load(), "without a quota")
 
 	store(t, q, everyUser, access.RequestPercentage, 5)
@@ -67,11 +67,11 @@ func TestWaitingRequestsHoldFewThreads(t *testing.T) {
 	require.NoError(t, c.Begin(join))
 	require.Zero(t, q.spans.Load())
 	for range spansMax {
-		defer c.Transfer(1 << 20).End()
+		defer c.MeasureTransfer(1 << 20).End()
 	}
 	require.EqualValues(t, socketSpansMax, q.spans.Load())
 	for range spansMax {
-		defer c.Work().End()
+		defer c.MeasureWork().End()
 	}
 	require.EqualValues(t, spansMax, q.spans.Load())
 }

@@ -8,11 +8,11 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// Copy throttles the copy of one replica. One goroutine at a time may use
+// ReplicaThrottle throttles the copy of one replica. One goroutine at a time may use
 // it. The zero value has no limit.
-type Copy struct {
+type ReplicaThrottle struct {
 	set  *Set
-	side *side
+	side *direction
 	tp   cluster.TopicPartition
 	to   cluster.BrokerID
 
@@ -25,14 +25,14 @@ type Copy struct {
 
 // Wait is what a copy that was not admitted waits for. Equal values end together.
 type Wait struct {
-	side           *side
+	side           *direction
 	begun, changed <-chan struct{}
 }
 
 // Admit returns how many bytes may be copied now, up to most. At least one batch may
 // then be copied, whatever its size. With 0, the copy keeps its place in the queue and
 // asks again after the wait.
-func (c *Copy) Admit(most int) (int, Wait) {
+func (c *ReplicaThrottle) Admit(most int) (int, Wait) {
 	most = max(most, 1)
 	if c.set == nil {
 		return most, Wait{}
@@ -55,7 +55,7 @@ func (c *Copy) Admit(most int) (int, Wait) {
 }
 
 // Await repeats Admit until it admits the copy. If ctx ends first, it releases the copy.
-func (c *Copy) Await(ctx context.Context, most int) (int, error) {
+func (c *ReplicaThrottle) Await(ctx context.Context, most int) (int, error) {
 	for {
 		bytes, wait := c.Admit(most)
 		if bytes > 0 {
@@ -81,11 +81,11 @@ func (w Wait) Sleep(ctx context.Context) error {
 }
 
 // Throttled reports whether the copy has been admitted under a limit, or waits for one.
-func (c *Copy) Throttled() bool { return c.turn != nil }
+func (c *ReplicaThrottle) Throttled() bool { return c.turn != nil }
 
 // Charge ends an admission in which so many bytes and offsets were copied. mark is the
 // leader's high watermark.
-func (c *Copy) Charge(bytes int, offsets, mark cluster.Offset) {
+func (c *ReplicaThrottle) Charge(bytes int, offsets, mark cluster.Offset) {
 	if c.turn == nil {
 		return
 	}
@@ -99,14 +99,14 @@ func (c *Copy) Charge(bytes int, offsets, mark cluster.Offset) {
 		charged *= float64(offsets-free) / float64(offsets)
 	}
 	c.side.bytes.Add(float64(bytes))
-	c.turn.Settle(int64(charged))
+	c.turn.ChargeActual(int64(charged))
 	c.turn = nil
 }
 
 // Release gives up the admission, or the place in the queue.
-func (c *Copy) Release() {
+func (c *ReplicaThrottle) Release() {
 	if c.turn != nil {
-		c.turn.Settle(0)
+		c.turn.ChargeActual(0)
 	}
 	c.turn, c.mark, c.credit = nil, 0, 0
 }

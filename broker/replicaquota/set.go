@@ -15,7 +15,7 @@ import (
 )
 
 // moveLimitersMax bounds the limiters of reassignments that each direction keeps.
-const ratesMax = 256
+const moveLimitersMax = 256
 
 // Config configures a Set. Every field must be set.
 type Config struct {
@@ -29,14 +29,14 @@ type Config struct {
 // Set holds the throttles of one broker. A nil Set limits nothing.
 type Set struct {
 	cfg                       Config
-	leader, follower, logDirs *side
+	leader, follower, logDirs *direction
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when a copy may have another limit
 }
 
-// side holds the limiters for one kind of copying: as leader, as follower, or between log directories.
-type side struct {
+// direction holds the limiters for one kind of copying: as leader, as follower, or between log directories.
+type direction struct {
 	name           string
 	list           string // the topic key that lists the throttled replicas; "": all are
 	bytes, seconds prometheus.Counter
@@ -56,8 +56,8 @@ func New(cfg Config) *Set {
 	}
 	bytes := counters("strandline_replication_throttled_bytes_total", "Bytes of replicas copied under a throttle, by side (leader, follower or log_dirs).")
 	seconds := counters("strandline_replication_throttle_seconds_total", "Time that copies of replicas have waited for a throttle, summed over replicas.")
-	newSide := func(name, list string) *side {
-		return &side{
+	newSide := func(name, list string) *direction {
+		return &direction{
 			name: name, list: list, bytes: bytes.WithLabelValues(name), seconds: seconds.WithLabelValues(name),
 			rate: config.Unlimited, moves: map[int64]*ratelimit.Limiter{},
 		}
@@ -81,7 +81,7 @@ func (s *Set) apply(img *image.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rates := config.EffectiveThrottles(config.Layers{Broker: img.BrokerConfig(s.cfg.Self), Cluster: img.BrokerConfig(cluster.NoBroker), Static: s.cfg.Static})
-	for d, rate := range map[*side]int64{s.leader: rates.Leader, s.follower: rates.Follower, s.logDirs: rates.LogDirs} {
+	for d, rate := range map[*direction]int64{s.leader: rates.Leader, s.follower: rates.Follower, s.logDirs: rates.LogDirs} {
 		switch {
 		case rate == d.rate:
 		case rate == config.Unlimited:
@@ -97,32 +97,32 @@ func (s *Set) apply(img *image.Image) {
 }
 
 // Sending returns the throttle for copying a partition that this broker leads to a follower.
-func (s *Set) Sending(tp cluster.TopicPartition, follower cluster.BrokerID) Copy {
+func (s *Set) Sending(tp cluster.TopicPartition, follower cluster.BrokerID) ReplicaThrottle {
 	if s == nil {
-		return Copy{}
+		return ReplicaThrottle{}
 	}
-	return Copy{set: s, side: s.leader, tp: tp, to: follower}
+	return ReplicaThrottle{set: s, side: s.leader, tp: tp, to: follower}
 }
 
 // Receiving returns the throttle for copying a partition to this broker.
-func (s *Set) Receiving(tp cluster.TopicPartition) Copy {
+func (s *Set) Receiving(tp cluster.TopicPartition) ReplicaThrottle {
 	if s == nil {
-		return Copy{}
+		return ReplicaThrottle{}
 	}
-	return Copy{set: s, side: s.follower, tp: tp, to: s.cfg.Self}
+	return ReplicaThrottle{set: s, side: s.follower, tp: tp, to: s.cfg.Self}
 }
 
 // BetweenDirs returns the throttle for copying a replica to another log directory.
-func (s *Set) BetweenDirs() Copy {
+func (s *Set) BetweenDirs() ReplicaThrottle {
 	if s == nil {
-		return Copy{}
+		return ReplicaThrottle{}
 	}
-	return Copy{set: s, side: s.logDirs}
+	return ReplicaThrottle{set: s, side: s.logDirs}
 }
 
 // limiterOf returns the limiter that applies to a copy, or nil. The answer holds until
 // changed is closed, or the partition changes.
-func (s *Set) limiterOf(c *Copy) (limiter *ratelimit.Limiter, changed <-chan struct{}) {
+func (s *Set) limiterOf(c *ReplicaThrottle) (limiter *ratelimit.Limiter, changed <-chan struct{}) {
 	d := c.side
 	s.mu.Lock()
 	changed, limited := s.changed, d.rate != config.Unlimited
@@ -144,14 +144,14 @@ func (s *Set) limiterOf(c *Copy) (limiter *ratelimit.Limiter, changed <-chan str
 	return nil, changed
 }
 
-func (s *Set) moveLimiter(d *side, rate int64) *ratelimit.Limiter {
+func (s *Set) moveLimiter(d *direction, rate int64) *ratelimit.Limiter {
 	if rate == 0 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d.moves[rate] == nil {
-		if len(d.moves) >= ratesMax {
+		if len(d.moves) >= moveLimitersMax {
 			clear(d.moves)
 		}
 		d.moves[rate] = new(ratelimit.Limiter)

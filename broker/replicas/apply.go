@@ -31,7 +31,7 @@ const retryEvery = time.Second
 
 // folderConflictWarnAfter is how long a deleted topic's folder may block a new topic of the same name
 // before a warning is logged.
-const occupiedMax = 10 * time.Second
+const folderConflictWarnAfter = 10 * time.Second
 
 func (m *Manager) runApplier() {
 	timer := time.NewTimer(retryEvery)
@@ -44,7 +44,7 @@ func (m *Manager) runApplier() {
 		case <-timer.C:
 			timer.Reset(retryEvery)
 			m.applying.Lock()
-			todo := len(m.retry) > 0 || len(m.starved) > 0
+			todo := len(m.retry) > 0 || len(m.reopenAfter) > 0
 			m.applying.Unlock()
 			if !todo {
 				continue
@@ -55,24 +55,24 @@ func (m *Manager) runApplier() {
 }
 
 // apply brings the hosted replicas in line with the image.
-func (m *Manager) apply(w work) {
+func (m *Manager) apply(w changeBatch) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	for _, f := range w.offline {
 		m.replicaFailed(f)
 	}
-	img := m.latest(w.img)
+	img := m.newestImage(w.img)
 	leads := m.mayLead(img)
 	w.all = w.all || leads != m.leading
 	m.leading, m.last = leads, img
-	w.all = m.resolveUnknown(img) || w.all
-	if m.settled {
+	w.all = m.resolveUnknownFolders(img) || w.all
+	if m.unknownResolved {
 		m.Moves.resume()
 	}
-	for _, tp := range m.revive() {
+	for _, tp := range m.reopenFailedReplicas() {
 		m.retry[tp] = struct{}{}
 	}
-	todo := m.todo(img, w)
+	todo := m.planChanges(img, w)
 	m.removeReplicas(img, todo.remove)
 	m.hostReplicas(img, todo.host)
 	if len(todo.remove)+len(todo.host) > 0 {
@@ -91,12 +91,12 @@ func (m *Manager) apply(w work) {
 		applied = max(applied, img.Index())
 	}
 	m.applied.Store(applied)
-	m.announceRoles()
+	m.wakeLeadershipWaiters()
 }
 
-// latest returns the newest available image. An older one could lack the topic of
+// newestImage returns the newest available image. An older one could lack the topic of
 // a replica that is already hosted.
-func (m *Manager) latest(img *image.Image) *image.Image {
+func (m *Manager) newestImage(img *image.Image) *image.Image {
 	for _, other := range []*image.Image{m.cfg.Watch.Image(), m.last} {
 		if img == nil || other != nil && other.Index() > img.Index() {
 			img = other
@@ -111,14 +111,14 @@ func (m *Manager) mayLead(img *image.Image) bool {
 	return ok && m.epoch.Load() >= 0 && int64(b.Epoch) == m.epoch.Load() && !b.Fenced
 }
 
-// todo lists the replica changes that an image requires.
-type todo struct {
+// replicaChanges lists the replica changes that an image requires.
+type replicaChanges struct {
 	remove []*replica
-	host   []wanted
+	host   []assignedReplica
 }
 
-// wanted is a replica that the metadata image assigns to this broker.
-type wanted struct {
+// assignedReplica is a replica that the metadata image assigns to this broker.
+type assignedReplica struct {
 	tp       cluster.TopicPartition
 	topic    *image.Topic
 	settings *config.Topic
@@ -126,15 +126,15 @@ type wanted struct {
 	dir      *dir // where to create the replica, if it is not hosted yet
 }
 
-func (m *Manager) todo(img *image.Image, w work) todo {
-	var t todo
+func (m *Manager) planChanges(img *image.Image, w changeBatch) replicaChanges {
+	var t replicaChanges
 	settings := map[*image.Topic]*config.Topic{}
 	want := func(topic *image.Topic, n int32) {
 		if p := topic.Partitions[n]; slices.Contains(p.Replicas, m.self) {
 			if settings[topic] == nil {
 				settings[topic] = new(m.settings.topic(img, topic))
 			}
-			t.host = append(t.host, wanted{tp: cluster.TopicPartition{Topic: topic.ID, Partition: n}, topic: topic, settings: settings[topic], p: p})
+			t.host = append(t.host, assignedReplica{tp: cluster.TopicPartition{Topic: topic.ID, Partition: n}, topic: topic, settings: settings[topic], p: p})
 		}
 	}
 	if w.all {
@@ -152,11 +152,11 @@ func (m *Manager) todo(img *image.Image, w work) todo {
 			}
 		}
 		// A topic's new replicas go to the log directories in turn.
-		slices.SortFunc(t.host, func(a, b wanted) int {
+		slices.SortFunc(t.host, func(a, b assignedReplica) int {
 			return cmp.Or(cmp.Compare(a.topic.Name, b.topic.Name), cmp.Compare(a.tp.Partition, b.tp.Partition))
 		})
 	}
-	for _, r := range w.concerned(&m.hosted) {
+	for _, r := range w.affectedReplicas(&m.hosted) {
 		if _, p, ok := img.Partition(r.TopicPartition()); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.Meta.Index {
 			t.remove = append(t.remove, r)
 		}
@@ -165,13 +165,13 @@ func (m *Manager) todo(img *image.Image, w work) todo {
 }
 
 // hostReplicas opens, makes and promotes replicas, several at once.
-func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
+func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 	clear(m.retry)
-	undecided := m.undecided()
-	all = slices.DeleteFunc(all, func(w wanted) bool { return undecided[w.tp] })
+	undecided := m.awaitingRegistration()
+	all = slices.DeleteFunc(all, func(w assignedReplica) bool { return undecided[w.tp] })
 	for i := range all {
 		if m.hosted.lookup(all[i].tp) == nil {
-			if f, found := m.damagedAs(logdir.Key{Topic: all[i].topic.Name, Partition: all[i].tp.Partition}); found {
+			if f, found := m.findDamagedFolder(logdir.Key{Topic: all[i].topic.Name, Partition: all[i].tp.Partition}); found {
 				f.Meta = logdir.PartitionMeta{Topic: all[i].tp.Topic}
 				f.dir.replicas.Add(1)
 				m.hostOffline(f)
@@ -182,7 +182,7 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 	}
 	var failed sync.Map
 	parallel(len(all), openersMax, func(i int) {
-		if err := m.host(img, all[i]); err != nil && m.ctx.Err() == nil {
+		if err := m.hostReplica(img, all[i]); err != nil && m.ctx.Err() == nil {
 			failed.Store(i, err)
 		}
 	})
@@ -194,19 +194,19 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 		if noSpace(err.(error)) { // the full directory is reported once
 			level = slog.LevelDebug
 		}
-		if errors.Is(err.(error), logdir.ErrOccupied) { // a deleted topic's folder has the name, and will soon be removed
+		if errors.Is(err.(error), logdir.ErrFolderOccupied) { // a deleted topic's folder has the name, and will soon be removed
 			occupied[w.tp] = m.cfg.Now()
-			if since, found := m.occupied[w.tp]; found {
+			if since, found := m.folderConflictSince[w.tp]; found {
 				occupied[w.tp] = since
 			}
-			if m.cfg.Now().Sub(occupied[w.tp]) < occupiedMax {
+			if m.cfg.Now().Sub(occupied[w.tp]) < folderConflictWarnAfter {
 				level = slog.LevelDebug
 			}
 		}
 		m.cfg.Logger.Log(m.ctx, level, "replica cannot take its role yet", "topic", w.topic.Name, "partition", w.tp.Partition, "err", err)
 		return true
 	})
-	m.occupied = occupied
+	m.folderConflictSince = occupied
 }
 
 // parallel calls fn for 0 to n-1 from at most atOnce goroutines and waits.
@@ -230,8 +230,8 @@ func parallel(n, atOnce int, fn func(int)) {
 	wg.Wait()
 }
 
-// host brings one replica in line with the image. Its errors are retriable.
-func (m *Manager) host(img *image.Image, w wanted) error {
+// hostReplica brings one replica in line with the image. Its errors are retriable.
+func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 	r := m.hosted.lookup(w.tp)
 	if r == nil {
 		if w.dir == nil {
@@ -240,7 +240,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		if w.dir.Unlisted != nil {
 			m.hosted.put(&replica{
 				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
-				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{},
+				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{},
 			})
 			return nil
 		}
@@ -255,12 +255,12 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		}
 		if err != nil {
 			w.dir.replicas.Add(-1)
-			if !errors.Is(err, logdir.ErrOccupied) {
-				m.dirTrouble(w.dir, err)
+			if !errors.Is(err, logdir.ErrFolderOccupied) {
+				m.handleDirError(w.dir, err)
 			}
 			return fmt.Errorf("make the folder: %w", err)
 		}
-		r = m.openReplica(*w.settings, f, openMade)
+		r = m.openReplica(*w.settings, f, openNewFolder)
 	}
 	if r.p == nil {
 		return nil // offline until the next start
@@ -272,13 +272,13 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 	return m.takeRole(r)
 }
 
-// opening says where a replica's log comes from.
-type opening struct {
+// openOptions says where a replica's log comes from.
+type openOptions struct {
 	made bool // the folder is new and has no checkpoint entries
 	// again marks a replica that failed in this process. Its last known offsets
 	// are as reliable as checkpoints. NoOffset means unknown.
-	again                bool
-	flushed, start, mark cluster.Offset
+	again                         bool
+	flushed, start, highWatermark cluster.Offset
 	// changed marks a replica that failed because its files were changed from outside. Its log
 	// reached end, and is known to lack the records from hole on.
 	changed   bool
@@ -286,16 +286,16 @@ type opening struct {
 }
 
 var (
-	openMade  = opening{made: true}
-	openFound = opening{}
-	openAgain = opening{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, mark: cluster.NoOffset, hole: cluster.NoOffset, end: cluster.NoOffset}
+	openNewFolder      = openOptions{made: true}
+	openExistingFolder = openOptions{}
+	openAfterFailure   = openOptions{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, highWatermark: cluster.NoOffset, hole: cluster.NoOffset, end: cluster.NoOffset}
 )
 
 // openReplica opens a folder's log and hosts it; a log that does not open is
 // hosted as offline.
-func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *replica {
+func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *replica {
 	cfg, mark := m.logConfig(settings, f, o)
-	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
+	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
 	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
@@ -304,24 +304,24 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		m.openFailed(r, o, cfg.Replicated, err)
 	} else {
 		m.reportMissing(settings, f, log)
-		if o == openFound || o.changed {
+		if o == openExistingFolder || o.changed {
 			m.reportLostHead(settings, f, cfg, log)
 		}
-		r.role = &roleState{hole: earlier(firstHole(settings, cfg, log), knownHole(o, cfg, log)), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role = &roleState{hole: minKnownOffset(firstHole(settings, cfg, log), knownHole(o, cfg, log)), notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		r.role.incomplete.Store(o.changed && r.role.hole != cluster.NoOffset)
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.Key.Topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
-			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.registration(tp), Counters: &m.counters,
-			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.Key, to) },
+			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.brokerStateFunc(tp), Counters: &m.counters,
+			Lower:          func(to partition.Checkpoints) error { return m.lowerCheckpoints(home.Load(), f.Key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.Space.diskFull(home.Load()) },
 			Withheld:       m.cfg.Withheld,
-			OnNoSpace:      func(err error) { home.Load().hadNoSpace(err) },
-			Shortage:       func() partition.Shortage { return home.Load().shortage() },
-			OnChange:       m.hosted.changes.Toucher(tp),
-			OnOffline:      func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
+			OnNoSpace:      func(err error) { home.Load().recordNoSpace(err) },
+			Shortage:       func() partition.DiskShortage { return home.Load().shortage() },
+			OnChange:       m.hosted.changes.TouchFunc(tp),
+			OnOffline:      func(err error) { m.inbox.addFailure(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
 		})
 	}
 	if !o.made && !o.again { // new and reopened replicas are already counted in their directory
@@ -329,7 +329,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	}
 	m.hosted.put(r)
 	if _, p, ok := m.cfg.Watch.Image().Partition(tp); !ok || p.Dir(m.self) != r.reportedDir(p) {
-		m.misplaced.Store(true)
+		m.dirReportDue.Store(true)
 	}
 	if r.p != nil && m.cfg.Hosting != nil {
 		m.cfg.Hosting.Hosted(r.p)
@@ -338,27 +338,27 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 }
 
 // openFailed reports why a replica's log did not open, and plans another try if one can help.
-func (m *Manager) openFailed(r *replica, o opening, replicated bool, err error) {
-	r.err, r.from = err, openAgain
+func (m *Manager) openFailed(r *replica, o openOptions, replicated bool, err error) {
+	r.err, r.from = err, openAfterFailure
 	if o.again {
 		r.from = o
 	}
 	_, damaged := damagedSegment(err)
-	again, remedy := noSpace(err) || disk.NoDescriptor(err), openRemedy(r.folder, err)
+	again, remedy := noSpace(err) || disk.IsOutOfDescriptors(err), openRemedy(r.folder, err)
 	switch {
 	case replicated && damaged && (o.changed || errors.Is(err, segment.ErrTornTail)):
 		r.from.changed, remedy = true, "the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
-	case o.changed && segment.Changed(err):
+	case o.changed && segment.IsFileChanged(err):
 		remedy = "leave the folder alone; the replica is opened again by itself"
 	default:
 		r.from.changed = o.changed && again
 	}
 	m.cfg.Logger.Error("replica cannot be opened", "partition", r.Key.String(), "dir", r.dir.Path, "err", err, "remedy", remedy)
 	if again || !r.from.changed {
-		m.dirTrouble(r.dir, err)
+		m.handleDirError(r.dir, err)
 	}
 	if again || r.from.changed {
-		m.inbox.failed(r.TopicPartition(), err)
+		m.inbox.addFailure(r.TopicPartition(), err)
 	}
 }
 
@@ -382,7 +382,7 @@ func openRemedy(f folder, err error) string {
 	switch {
 	case noSpace(err):
 		return "free some room; the replica is opened again by itself"
-	case disk.NoDescriptor(err):
+	case disk.IsOutOfDescriptors(err):
 		return "the replica is opened again by itself; if this repeats, raise the limit of open files (ulimit -n) and restart"
 	case isDamaged(err):
 		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
@@ -397,7 +397,7 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 	if !showsLosses(settings, log) {
 		return
 	}
-	for _, gone := range log.Lost() {
+	for _, gone := range log.LostRanges() {
 		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.Key.String(), "dir", f.dir.Path, "from", gone.From, "to", gone.To-1)
 	}
 }
@@ -408,7 +408,7 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 // holds the log start, the partition reports the gap instead.
 func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
 	first := log.LocalStartOffset()
-	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.startsByCatalog(f.TopicPartition()) {
+	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.logStartInCatalog(f.TopicPartition()) {
 		return
 	}
 	// A follower that begins again lowers its recovery point first, and stores its start last.
@@ -425,13 +425,13 @@ func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.C
 
 // logConfig returns the configuration and the high watermark for opening a
 // replica's log.
-func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallog.Config, cluster.Offset) {
+func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS: m.cfg.Descriptors.Guard(m.fs), Dir: f.Path(), Partition: f.Key.String(), Identity: identity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
+		FS: m.cfg.Descriptors.Guard(m.fs), Dir: f.Path(), Partition: f.Key.String(), Identity: logIdentity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
 		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.Sync(m.fs) },
 		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,
-		Writers: f.dir.writers, OnSync: func() { m.hosted.noteSync(f.TopicPartition()) },
+		Writers: f.dir.writers, OnSync: func() { m.hosted.onLogSynced(f.TopicPartition()) },
 	}
 	mark := cluster.NoOffset
 	if !o.made {
@@ -445,7 +445,7 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 		}
 	}
 	if o.again {
-		cfg.RecoveryPoint, cfg.LogStart, mark = max(cfg.RecoveryPoint, o.flushed), max(cfg.LogStart, o.start), max(mark, o.mark)
+		cfg.RecoveryPoint, cfg.LogStart, mark = max(cfg.RecoveryPoint, o.flushed), max(cfg.LogStart, o.start), max(mark, o.highWatermark)
 	}
 	if m.cfg.Remote != nil {
 		if start, known := m.cfg.Remote.LogStartOffset(f.TopicPartition()); known {
@@ -461,35 +461,35 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 // replicaFailed takes the replica's directory offline, unless only the replica is corrupt,
 // or it lacked disk space or a file descriptor. After such a shortage it is reopened. A
 // replica whose files were changed is reopened too, if the directory itself is still there.
-func (m *Manager) replicaFailed(f failure) {
+func (m *Manager) replicaFailed(f replicaFailure) {
 	r := m.hosted.lookup(f.tp)
 	switch {
 	case r == nil:
 	case noSpace(f.err):
-		m.starved[f.tp] = time.Time{}
-		r.dir.hadNoSpace(f.err)
-	case disk.NoDescriptor(f.err):
-		m.starved[f.tp] = m.cfg.Now().Add(retryEvery)
-	case r.changed():
-		m.starved[f.tp] = m.cfg.Now().Add(retryEvery) // whatever changes the files may not be done
+		m.reopenAfter[f.tp] = time.Time{}
+		r.dir.recordNoSpace(f.err)
+	case disk.IsOutOfDescriptors(f.err):
+		m.reopenAfter[f.tp] = m.cfg.Now().Add(retryEvery)
+	case r.filesChanged():
+		m.reopenAfter[f.tp] = m.cfg.Now().Add(retryEvery) // whatever changes the files may not be done
 	default:
-		m.dirTrouble(r.dir, f.err)
+		m.handleDirError(r.dir, f.err)
 	}
 	m.reportDirsNow()
 }
 
 // handleDirError takes a directory offline with all its replicas, unless the error
 // is about one replica's content.
-func (m *Manager) dirTrouble(d *dir, err error) {
+func (m *Manager) handleDirError(d *dir, err error) {
 	var corrupt *segment.CorruptError
 	if errors.As(err, &corrupt) || errors.Is(err, locallog.ErrBadAppend) {
 		return
 	}
 	if noSpace(err) {
-		d.hadNoSpace(err)
+		d.recordNoSpace(err)
 		return
 	}
-	if disk.NoDescriptor(err) {
+	if disk.IsOutOfDescriptors(err) {
 		m.cfg.Logger.Error("no file descriptor is left: fewer connections, or a higher limit (ulimit -n), are needed", "dir", d.Path, "err", err)
 		return
 	}
@@ -498,7 +498,7 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 	}
 	m.cfg.Logger.Error("log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
 		"dir", d.Path, "replicas", d.replicas.Load(), "err", err, "remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
-	for _, r := range m.hosted.openIn(d) {
+	for _, r := range m.hosted.openReplicasIn(d) {
 		r.p.TakeOffline(err)
 	}
 	m.cfg.OnDirOffline()
@@ -507,16 +507,16 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 	}
 }
 
-// revive reopens the replicas that went offline for lack of disk space (once there is
+// reopenFailedReplicas reopens the replicas that went offline for lack of disk space (once there is
 // some), for lack of a file descriptor or because their files were changed (after a
 // pause). It returns those that have a log again.
-func (m *Manager) revive() []cluster.TopicPartition {
+func (m *Manager) reopenFailedReplicas() []cluster.TopicPartition {
 	var back []cluster.TopicPartition
 	now := m.cfg.Now()
-	for tp, at := range m.starved {
+	for tp, at := range m.reopenAfter {
 		r := m.hosted.lookup(tp)
 		if r == nil || r.dir.offlineErr() != nil {
-			delete(m.starved, tp)
+			delete(m.reopenAfter, tp)
 			continue
 		}
 		topic, p, ok := m.cfg.Watch.Image().Partition(tp)
@@ -525,12 +525,12 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		}
 		opened, err := m.reopen(r, m.settings.topic(m.cfg.Watch.Image(), topic), p)
 		if err != nil {
-			m.dirTrouble(r.dir, err)
+			m.handleDirError(r.dir, err)
 		}
 		if opened == nil {
 			continue
 		}
-		delete(m.starved, tp) // a new failure adds the entry again
+		delete(m.reopenAfter, tp) // a new failure adds the entry again
 		if opened.p != nil {
 			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
 			back = append(back, tp)
@@ -544,7 +544,7 @@ func (m *Manager) reopen(r *replica, settings config.Topic, p *image.Partition) 
 	if _, err := m.fs.Stat(path.Join(r.dir.Path, logdir.MetaName)); err != nil {
 		return nil, err // no folder is made on a disk that is not mounted (M4)
 	}
-	if (len(p.Replicas) > 1 || r.changed()) && p.Dir(m.self) != cluster.LostDirectory || r.changed() && p.Leader == m.self {
+	if (len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory || r.filesChanged() && p.Leader == m.self {
 		return nil, nil // the log may come back shorter, so it leaves the ISR and its epoch first
 	}
 	r, err := m.closeFailed(r)

@@ -36,7 +36,7 @@ func (m *Manager) runBackfill() {
 				return now
 			}
 			err := m.backfill(r)
-			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrOvertaken) && m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
+			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrSourceChanged) && m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
 				next = failures + 1
 				m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
 					"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
@@ -59,7 +59,7 @@ func (m *Manager) backfill(r *replica) error {
 			need -= segment.Bytes
 		}
 	}
-	room, err := m.Space.spare(r.dir)
+	room, err := m.Space.spareBytes(r.dir)
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,10 @@ func (r *replica) failure() error {
 	return r.p.LogState().Offline
 }
 
-// changed reports a replica that is offline until its changed files are opened again.
-func (r *replica) changed() bool { return r.from.changed || r.p != nil && segment.Changed(r.failure()) }
+// filesChanged reports a replica that is offline until its changed files are opened again.
+func (r *replica) filesChanged() bool {
+	return r.from.changed || r.p != nil && segment.IsFileChanged(r.failure())
+}
 
 // closeFailed closes a failed replica's log and hosts the replica as offline, with all that
 // its next opening must know.
@@ -33,20 +35,20 @@ func (m *Manager) closeFailed(r *replica) (*replica, error) {
 	}
 	cause := r.failure()
 	_ = r.p.Close(false)
-	last, from := r.p.Checkpoints(), openAgain
-	from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
+	last, from := r.p.Checkpoints(), openAfterFailure
+	from.flushed, from.start, from.highWatermark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 	r.role.Lock()
 	from.hole = r.role.hole
 	r.role.Unlock()
-	if from.changed = segment.Changed(cause) || from.hole != cluster.NoOffset; from.changed {
+	if from.changed = segment.IsFileChanged(cause) || from.hole != cluster.NoOffset; from.changed {
 		m.Moves.stop(r.TopicPartition())
 		lost, err := m.recordLoss(r)
 		if err != nil {
 			return nil, err
 		}
-		from.hole, from.end = earlier(from.hole, lost), r.p.LogEndOffset()
+		from.hole, from.end = minKnownOffset(from.hole, lost), r.p.LogEndOffset()
 	}
-	closed := &replica{folder: r.folder, err: cause, from: from, home: r.home, keep: r.keep}
+	closed := &replica{folder: r.folder, err: cause, from: from, home: r.home, logStartMu: r.logStartMu}
 	m.hosted.put(closed)
 	return closed, nil
 }
@@ -59,12 +61,12 @@ func (m *Manager) recordLoss(r *replica) (cluster.Offset, error) {
 		return cluster.NoOffset, err
 	}
 	r.dir.Recovery.Raise(r.Key, func() (cluster.Offset, bool) { return lost.To, lost.To > 0 })
-	m.raise(recoveryPoints, r)
+	m.raiseCheckpoint(recoveryPoints, r)
 	return lost.From, r.dir.Recovery.WriteChanges()
 }
 
-// earlier returns the lower of two offsets, ignoring NoOffset.
-func earlier(a, b cluster.Offset) cluster.Offset {
+// minKnownOffset returns the lower of two offsets, ignoring NoOffset.
+func minKnownOffset(a, b cluster.Offset) cluster.Offset {
 	if a == cluster.NoOffset || b == cluster.NoOffset {
 		return max(a, b)
 	}
@@ -73,13 +75,13 @@ func earlier(a, b cluster.Offset) cluster.Offset {
 
 // knownHole returns from where a log that was opened again differs from what this process
 // wrote, or NoOffset. The files alone do not show a replaced segment, or a lost one that was compacted.
-func knownHole(o opening, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+func knownHole(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !o.changed || !cfg.Replicated {
 		return cluster.NoOffset
 	}
 	hole := o.hole
 	if log.EndOffset() > o.end {
-		hole = earlier(hole, o.end)
+		hole = minKnownOffset(hole, o.end)
 	}
 	if hole != cluster.NoOffset && hole < log.LocalStartOffset() {
 		return max(cfg.LogStart, 0)
@@ -103,9 +105,9 @@ func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Part
 	}
 	f, empty, err := m.identifyFolder(r.dir, r.Key)
 	if empty || errors.Is(err, os.ErrNotExist) {
-		m.cfg.Logger.Error(folderGone, "partition", r.Key.String(), "dir", r.dir.Path, "records_below", from.end)
+		m.cfg.Logger.Error(folderGoneMessage, "partition", r.Key.String(), "dir", r.dir.Path, "records_below", from.end)
 		if alone { // else the checkpoints show the loss until a leader is chosen
-			from = openMade
+			from = openNewFolder
 			for _, file := range r.dir.Checkpoints() {
 				file.Drop(r.Key)
 			}
@@ -120,7 +122,7 @@ func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Part
 	case isDamaged(err):
 		m.hostOffline(damagedFolder{r.folder, err})
 		return m.hosted.lookup(r.TopicPartition()), nil
-	case segment.Changed(err): // the folder is still being changed
+	case segment.IsFileChanged(err): // the folder is still being changed
 		return nil, nil
 	case err != nil:
 		return nil, err

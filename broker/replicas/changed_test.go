@@ -74,13 +74,13 @@ func (n idle) use(base cluster.Offset) {
 	case 0:
 		_, err = p.OpenSealed(base)
 	case 10:
-		_, err = p.Copying(func(log *locallog.Log) error { _, err := log.Read(base, 30, 1<<20, true); return err })
+		_, err = p.RunCopyStep(func(log *locallog.Log) error { _, err := log.Read(base, 30, 1<<20, true); return err })
 	default:
 		_, err = produce(p, records(1))
 	}
 	require.Error(n.t, err)
 	synctest.Wait()
-	wrong, _ := n.m.wrongDirs()
+	wrong, _ := n.m.unreportedDirs()
 	require.Equal(n.t, cluster.LostDirectory, wrong[n.tp])
 }
 
@@ -116,7 +116,7 @@ func TestChangedSegmentIsCopiedOnceAnotherReplicaLeads(t *testing.T) {
 		n.change(how, base)
 		n.use(base)
 		n.recordLost(cluster.NoBroker)
-		wrong, _ := n.m.wrongDirs()
+		wrong, _ := n.m.unreportedDirs()
 		require.Equal(t, how == "longer", wrong[n.tp] == n.m.dirs[0].ID, "only a whole replica may lead again")
 		if base < 20 && how != "no folder" {
 			require.True(t, exists(n.fs, oneDir+"/t-0/"+segment.Name(20, segment.LogSuffix)), "it may be the only copy")
@@ -128,7 +128,7 @@ func TestChangedSegmentIsCopiedOnceAnotherReplicaLeads(t *testing.T) {
 		}
 		at, _ := n.get(n.tp.Topic, 0).FetchPosition()
 		require.Equal(t, []any{peer, base, cluster.Offset(0)}, []any{at.Leader, at.Offset, at.LogStartOffset})
-		wrong, _ = n.m.wrongDirs()
+		wrong, _ = n.m.unreportedDirs()
 		require.Equal(t, n.m.dirs[0].ID, wrong[n.tp])
 	})
 }
@@ -152,7 +152,7 @@ func TestOnlyReplicaWithAChangedSegmentEndsAsAfterAStart(t *testing.T) {
 		running.use(base)
 		running.recordLost(cluster.NoBroker)
 		require.Equal(t, outcome(stopped), outcome(running))
-		wrong, _ := running.m.wrongDirs()
+		wrong, _ := running.m.unreportedDirs()
 		require.Equal(t, running.m.dirs[0].ID, wrong[running.tp])
 	})
 }
@@ -182,10 +182,10 @@ func TestIncompleteReplicaStaysLostUntilTheControllerKnows(t *testing.T) {
 		_, _, err := n.get(n.tp.Topic, 0).TrimLocal(10)
 		require.ErrorIs(t, err, partition.ErrStorage)
 		n.recordLost(cluster.NoBroker, command.Copy{Broker: self, Dir: n.m.dirs[0].ID})
-		_, incomplete := n.m.wrongDirs()
+		_, incomplete := n.m.unreportedDirs()
 		require.Equal(t, []cluster.TopicPartition{n.tp}, incomplete)
 		n.recordLost(cluster.NoBroker, command.Copy{Broker: self, Dir: cluster.LostDirectory})
-		wrong, _ := n.m.wrongDirs()
+		wrong, _ := n.m.unreportedDirs()
 		require.Equal(t, n.m.dirs[0].ID, wrong[n.tp])
 	})
 }

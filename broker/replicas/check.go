@@ -10,7 +10,7 @@ import (
 )
 
 // checkLeaderTimeout bounds one call of Config.CheckLeader.
-const checkLeaderMax = 3 * time.Second
+const checkLeaderTimeout = 3 * time.Second
 
 // MissingFrom returns the first offset that a replica has lost and waits to copy, or NoOffset.
 func (m *Manager) MissingFrom(tp cluster.TopicPartition) cluster.Offset {
@@ -32,7 +32,7 @@ func (m *Manager) CheckFiles(tp cluster.TopicPartition) error {
 	if from := m.MissingFrom(tp); from != cluster.NoOffset {
 		return fmt.Errorf("it lacks records from offset %d on", from)
 	}
-	_, err = r.p.Copying((*locallog.Log).CheckFiles)
+	_, err = r.p.RunCopyStep((*locallog.Log).CheckFiles)
 	return err
 }
 
@@ -42,7 +42,7 @@ func (m *Manager) checkLeader(ctx context.Context, leader cluster.BrokerID, tp c
 	if m.cfg.CheckLeader == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkLeaderMax)
+	ctx, cancel := context.WithTimeout(ctx, checkLeaderTimeout)
 	defer cancel()
 	if err := m.cfg.CheckLeader(ctx, leader, tp); err != nil {
 		return fmt.Errorf("the damaged log stays until broker %d confirms that its own is whole: %w", leader, err)

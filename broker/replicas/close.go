@@ -14,7 +14,7 @@ import (
 
 // closeTimePerReplica is the time that a stop keeps for each replica, to close its log without a
 // sync and to write its checkpoints.
-const closeLeastEach = 40 * time.Microsecond
+const closeTimePerReplica = 40 * time.Microsecond
 
 // Close ends the replicas in order: no image is applied any more, every log is
 // synced and closed, the checkpoints are written, and last a directory whose
@@ -43,7 +43,7 @@ func (m *Manager) close(ctx context.Context) error {
 			err = errors.Join(err, fmt.Errorf("log directory %s: stopped unclean", d.Path))
 			continue
 		}
-		err = errors.Join(err, m.attest(d))
+		err = errors.Join(err, m.markCleanShutdown(d))
 	}
 	return errors.Join(err, m.handles.Close(), m.cfg.Dirs.Close())
 }
@@ -64,7 +64,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	abandoned := errors.Is(ctx.Err(), context.Canceled)
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Duration(len(all))*closeLeastEach, time.Until(deadline)/2)))
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Duration(len(all))*closeTimePerReplica, time.Until(deadline)/2)))
 		defer cancel()
 	}
 	parallel(len(all), closersMax, func(i int) {
@@ -81,7 +81,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
 			ok = err == nil && (orderly || !abandoned && online && r.p.Synced())
-			if !abandoned && r.dir.offlineErr() == nil && (r.changed() || segment.Changed(err)) {
+			if !abandoned && r.dir.offlineErr() == nil && (r.filesChanged() || segment.IsFileChanged(err)) {
 				_, unrecorded := m.recordLoss(r) // the next start finds the damage in this log alone
 				ok = unrecorded == nil && r.p.Synced()
 			}
@@ -98,18 +98,18 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	return clean
 }
 
-// attest writes a directory's checkpoints and then its clean-shutdown file.
-func (m *Manager) attest(d *dir) error {
+// markCleanShutdown writes a directory's checkpoints and then its clean-shutdown file.
+func (m *Manager) markCleanShutdown(d *dir) error {
 	for _, r := range m.hosted.all() {
 		if r.dir == d {
-			m.raise(recoveryPoints, r)
-			m.raise(logStarts, r)
-			m.raise(highWatermarks, r)
+			m.raiseCheckpoint(recoveryPoints, r)
+			m.raiseCheckpoint(logStarts, r)
+			m.raiseCheckpoint(highWatermarks, r)
 		}
 	}
 	if !m.copiesRenewed {
-		d.Starts.Touch()
-		d.Recovery.Touch()
+		d.Starts.MarkDirty()
+		d.Recovery.MarkDirty()
 	}
 	for _, file := range d.Checkpoints() {
 		if err := file.WriteChanges(); err != nil {

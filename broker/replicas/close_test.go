@@ -41,7 +41,7 @@ func TestAStopWithoutTimeIsCleanIfAllRecordsAreSynced(t *testing.T) {
 			readAll(t, n.get(topic, 0))
 			require.Zero(t, n.produce(topic, 1, 1).BaseOffset)
 			require.Error(t, n.m.Close(late), "these records are not synced")
-			require.False(t, exists(fs, path.Join(dir, logdir.CleanName)))
+			require.False(t, exists(fs, path.Join(dir, logdir.CleanShutdownName)))
 		})
 	}
 }

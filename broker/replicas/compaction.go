@@ -26,9 +26,9 @@ import (
 const (
 	// indexCleanupEvery is the least time between two scans of the key index for partitions that are
 	// no longer hosted.
-	forgetEvery = time.Minute
+	indexCleanupEvery = time.Minute
 	// compactRetryDelay is when a pass that was cut short, or had no room, is tried again.
-	compactAgain = time.Second
+	compactRetryDelay = time.Second
 	// compactPauseMin and compactPauseMax bound how long the cleaner sleeps at a time
 	// where nothing is due: log.cleaner.backoff.ms may change meanwhile.
 	compactPauseMin = time.Millisecond
@@ -66,16 +66,16 @@ type Compaction struct {
 		busy map[cluster.TopicPartition]struct{}
 		// stuck holds the partitions whose compaction failed, with their configuration at the
 		// time. A change of it allows another try.
-		stuck map[cluster.TopicPartition]stuck
+		stuck map[cluster.TopicPartition]compactionFailure
 		later map[cluster.TopicPartition]time.Time // the earliest time of each partition's next pass
 		// seen holds each partition's last measured dirtiness.
-		seen map[cluster.TopicPartition]cleaner.Dirt
+		seen map[cluster.TopicPartition]cleaner.Backlog
 	}
 	passes, failures, records, read, written, reclaimed atomic.Int64
 
 	// Only run uses queue and candidates, the measurements of logs that need compaction.
-	queue *due.Queue
-	ripe  map[cluster.TopicPartition]cleaner.Dirt
+	queue      *due.Queue
+	candidates map[cluster.TopicPartition]cleaner.Backlog
 	// stale says that the key index may hold a partition that does not need it.
 	stale atomic.Bool
 }
@@ -85,25 +85,25 @@ func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying 
 		hosted: hosted, settings: settings, copying: copying,
 		index: cfg.Index, catchUp: cfg.CatchUp, onBusy: cfg.OnCompaction, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
 	}
-	c.ripe = map[cluster.TopicPartition]cleaner.Dirt{}
+	c.candidates = map[cluster.TopicPartition]cleaner.Backlog{}
 	c.stale.Store(true)
 	c.mu.busy = map[cluster.TopicPartition]struct{}{}
-	c.mu.stuck = map[cluster.TopicPartition]stuck{}
-	c.mu.seen = map[cluster.TopicPartition]cleaner.Dirt{}
+	c.mu.stuck = map[cluster.TopicPartition]compactionFailure{}
+	c.mu.seen = map[cluster.TopicPartition]cleaner.Backlog{}
 	c.mu.later = map[cluster.TopicPartition]time.Time{}
 	return c
 }
 
 func (c *Compaction) enabled() bool { return c.index != nil && c.settings.broker.Cleaner.Enabled }
 
-// stuck is why a partition is not compacted any more.
-type stuck struct {
+// compactionFailure is why a partition is not compacted any more.
+type compactionFailure struct {
 	settings config.Topic
 	err      error
 }
 
 // CompactionStatus is the compaction status of a replica.
-type CompactionOutlook struct {
+type CompactionStatus struct {
 	// Threads is how many partitions may be compacted at once; 0: compaction is off.
 	Threads int32
 	Running bool
@@ -111,13 +111,13 @@ type CompactionOutlook struct {
 	Failed error
 	// Dirt is the last measurement, taken within log.cleaner.backoff.ms of a change.
 	// Seen is false before the first.
-	Dirt cleaner.Dirt
+	Dirt cleaner.Backlog
 	Seen bool
 }
 
-// outlook returns the compaction status of a replica of a compacted topic.
-func (c *Compaction) outlook(tp cluster.TopicPartition) *CompactionOutlook {
-	o := &CompactionOutlook{}
+// status returns the compaction status of a replica of a compacted topic.
+func (c *Compaction) status(tp cluster.TopicPartition) *CompactionStatus {
+	o := &CompactionStatus{}
 	if c.enabled() {
 		o.Threads = c.Config().Threads
 	}
@@ -190,18 +190,18 @@ func (c *Compaction) run(ctx context.Context) {
 			}
 		}
 		looked = c.now()
-		c.queue.Visit(looked, func(tp cluster.TopicPartition) time.Time { return c.measure(ctx, tp) })
-		if looked.Sub(forgotten) >= forgetEvery && c.stale.Swap(false) {
+		c.queue.Visit(looked, func(tp cluster.TopicPartition) time.Time { return c.measureDirtiness(ctx, tp) })
+		if looked.Sub(forgotten) >= indexCleanupEvery && c.stale.Swap(false) {
 			forgotten = looked
 			c.forgetIndexes()
 		}
 		cleaner := c.Config()
 		threads := max(int64(cleaner.Threads), 1)
-		each := budget{
+		each := compactionBudget{
 			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
 		}
-		for cleaner.Threads > 0 && workers.Free(int(cleaner.Threads), true) && ctx.Err() == nil {
-			r, dirt := c.dirtiest(!workers.Free(int(cleaner.Threads), false))
+		for cleaner.Threads > 0 && workers.CanStart(int(cleaner.Threads), true) && ctx.Err() == nil {
+			r, dirt := c.dirtiest(!workers.CanStart(int(cleaner.Threads), false))
 			if r == nil {
 				break
 			}
@@ -222,9 +222,9 @@ func (c *Compaction) run(ctx context.Context) {
 	}
 }
 
-// measure notes how dirty a replica's log is, and returns when to measure it again.
-func (c *Compaction) measure(ctx context.Context, tp cluster.TopicPartition) time.Time {
-	delete(c.ripe, tp)
+// measureDirtiness notes how dirty a replica's log is, and returns when to measure it again.
+func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicPartition) time.Time {
+	delete(c.candidates, tp)
 	r := c.hosted.lookup(tp)
 	if r == nil || r.p == nil || r.dir.offlineErr() != nil || !compacts(r.p.Settings()) {
 		c.mu.Lock()
@@ -239,13 +239,13 @@ func (c *Compaction) measure(ctx context.Context, tp cluster.TopicPartition) tim
 	if ctx.Err() != nil || !c.compactable(tp, r) {
 		return c.now()
 	}
-	d, err := c.compactor(budget{}, r).Examine(source{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
+	d, err := c.compactor(compactionBudget{}, r).MeasureBacklog(compactionSource{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
 	if err != nil {
-		c.failed(ctx, r, err)
+		c.handleFailure(ctx, r, err)
 		return c.now()
 	}
 	if d.Due != "" {
-		c.ripe[tp] = d
+		c.candidates[tp] = d
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,19 +255,19 @@ func (c *Compaction) measure(ctx context.Context, tp cluster.TopicPartition) tim
 
 // dirtiest picks the replica that needs compaction most, and marks it busy; nil
 // where none does. The one that is longest overdue goes first.
-func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Dirt) {
+func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Backlog) {
 	for now := c.now(); ; {
 		var chosen cluster.TopicPartition
-		var most cleaner.Dirt
-		for tp, d := range c.ripe {
-			if (!onlyOverdue || d.Overdue(now)) && (most.Due == "" || d.Before(most, now)) {
+		var most cleaner.Backlog
+		for tp, d := range c.candidates {
+			if (!onlyOverdue || d.Overdue(now)) && (most.Due == "" || d.MoreUrgentThan(most, now)) {
 				chosen, most = tp, d
 			}
 		}
 		if most.Due == "" {
 			return nil, most
 		}
-		delete(c.ripe, chosen)
+		delete(c.candidates, chosen)
 		c.queue.Add(chosen) // it stays due for as long as it is not compactable
 		if r := c.hosted.lookup(chosen); r != nil && r.p != nil && c.compactable(chosen, r) {
 			c.mu.Lock()
@@ -314,16 +314,16 @@ var errNotCompacted = errors.New("topic is not compacted any more")
 var errOverdue = errors.New("max.compaction.lag.ms is exceeded")
 
 // errUntieredUnconfirmed ends a pass that cannot reach the controller.
-var errUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
+var errUntieredUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
 
 // confirmUntiered precedes the removal of tombstones and markers. An import that the
 // controller starts later then ends above them, whichever replica uploads it.
 func (c *Compaction) confirmUntiered(ctx context.Context, tp cluster.TopicPartition) error {
 	if c.catchUp != nil {
-		ctx, cancel := context.WithTimeout(ctx, stepMax)
+		ctx, cancel := context.WithTimeout(ctx, retentionStepTimeout)
 		defer cancel()
 		if err := c.catchUp(ctx); err != nil {
-			return fmt.Errorf("%w: %w", errUnconfirmed, err)
+			return fmt.Errorf("%w: %w", errUntieredUnconfirmed, err)
 		}
 	}
 	img := c.settings.image()
@@ -344,13 +344,13 @@ func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
 
 // reclaimedBytesToLog is the least saving for which the compaction of an internal topic is logged.
 // Committed offsets are compacted too often to log every pass.
-const quietBytes = 1 << 20
+const reclaimedBytesToLog = 1 << 20
 
 // stepBytesMin is the smallest read size of a compaction pass.
 const stepBytesMin = 16 << 10
 
-// budget holds the resource limits of one pass.
-type budget struct {
+// compactionBudget holds the resource limits of one pass.
+type compactionBudget struct {
 	memoryBytes int64
 	stepBytes   int
 	backoff     time.Duration
@@ -358,7 +358,7 @@ type budget struct {
 	until time.Time
 }
 
-func (c *Compaction) compactor(b budget, r *replica) *cleaner.Compactor {
+func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compactor {
 	return &cleaner.Compactor{
 		Index: c.index, MemoryBytes: b.memoryBytes, StepBytes: b.stepBytes,
 		Pace: func(ctx context.Context, bytes int) error {
@@ -377,7 +377,7 @@ func (c *Compaction) compactor(b budget, r *replica) *cleaner.Compactor {
 			free := r.dir.freeBytes.Load()
 			return free == 0 || free-bytes >= c.settings.broker.DiskReservedBytes/2
 		},
-		IndexRoom: c.IndexRoom,
+		IndexRoom: c.HasIndexSpace,
 		Now:       c.now, Logger: c.logger,
 	}
 }
@@ -394,16 +394,16 @@ func (c *Compaction) Pace(ctx context.Context, bytes int64) error {
 
 // HasIndexSpace reports whether metadata.log.dir has room for the key index to grow. If the
 // index filled that disk, the next metadata write would end the process.
-func (c *Compaction) IndexRoom() bool {
+func (c *Compaction) HasIndexSpace() bool {
 	usage, err := c.fs.Usage(c.settings.broker.MetadataLogDir)
 	return err != nil || usage.FreeBytes >= c.settings.broker.DiskReservedBytes/2
 }
 
 // compactOne runs a pass over a replica that is marked busy.
-func (c *Compaction) compactOne(ctx context.Context, r *replica, b budget) {
+func (c *Compaction) compactOne(ctx context.Context, r *replica, b compactionBudget) {
 	began := c.now()
 	limits := CompactionLimits(r.p.Settings())
-	result, err := c.compactor(b, r).Compact(ctx, source{ctx, c, r.p}, limits)
+	result, err := c.compactor(b, r).Compact(ctx, compactionSource{ctx, c, r.p}, limits)
 	c.passes.Add(1)
 	c.records.Add(result.RecordsRemoved)
 	c.read.Add(result.BytesRead)
@@ -411,10 +411,10 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b budget) {
 	c.reclaimed.Add(result.BytesBefore - result.BytesAfter)
 	switch {
 	case err != nil:
-		c.failed(ctx, r, err)
+		c.handleFailure(ctx, r, err)
 	case result.SegmentsBefore > 0:
 		level := slog.LevelInfo
-		if result.BytesBefore-result.BytesAfter < quietBytes && cluster.InternalTopic(r.p.Topic()) {
+		if result.BytesBefore-result.BytesAfter < reclaimedBytesToLog && cluster.IsInternalTopic(r.p.Topic()) {
 			level = slog.LevelDebug
 		}
 		c.logger.Log(context.Background(), level, "log compacted", "partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
@@ -429,19 +429,19 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b budget) {
 	delete(c.mu.busy, r.TopicPartition())
 	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && !errors.Is(err, errOverdue) &&
 		(result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
-		c.mu.later[r.TopicPartition()] = c.now().Add(max(compactAgain, b.backoff))
+		c.mu.later[r.TopicPartition()] = c.now().Add(max(compactRetryDelay, b.backoff))
 	}
 }
 
-// failed handles a failed pass. It ignores a removed replica, retries
+// handleFailure handles a failed pass. It ignores a removed replica, retries
 // after a log change or a full disk, and rebuilds a corrupt index. Any other
 // error stops compaction of this partition only.
-func (c *Compaction) failed(ctx context.Context, r *replica, err error) {
+func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
 		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), c.hosted.lookup(r.TopicPartition()) != r:
 		return
-	case errors.Is(err, errUnconfirmed):
+	case errors.Is(err, errUntieredUnconfirmed):
 		c.logger.Info("compaction is tried again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, cleaner.ErrInterrupted), errors.Is(err, errOverdue):
@@ -450,12 +450,12 @@ func (c *Compaction) failed(ctx context.Context, r *replica, err error) {
 	case errors.Is(err, locallog.ErrNoSpace), errors.Is(err, locallog.ErrNoDescriptor):
 		c.logger.Warn("compaction had no room and is tried again", "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		return
-	case c.index.Failed(err):
+	case c.index.ResetIfCorrupt(err):
 		return
 	}
 	c.failures.Add(1)
 	c.mu.Lock()
-	c.mu.stuck[r.TopicPartition()] = stuck{r.p.Settings(), err}
+	c.mu.stuck[r.TopicPartition()] = compactionFailure{r.p.Settings(), err}
 	c.mu.Unlock()
 	c.logger.Error("partition is not compacted any more until its configuration changes or the broker starts again; the others are",
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
@@ -467,7 +467,7 @@ func (c *Compaction) forgetIndexes() {
 	all, err := c.index.Partitions()
 	if err != nil {
 		c.logger.Warn("key index cannot be listed", "err", err)
-		c.index.Failed(err)
+		c.index.ResetIfCorrupt(err)
 		c.stale.Store(true)
 		return
 	}
@@ -496,24 +496,28 @@ func (c *Compaction) usesIndex(r *replica) bool {
 		return settings.CleanupPolicy.Compact()
 	}
 	index, err := c.index.Open(r.TopicPartition())
-	return err != nil || index.OfObjects()
+	return err != nil || index.IndexesRemoteTier()
 }
 
-// source adapts a replica to the interface that the compactor reads.
-type source struct {
+// compactionSource adapts a replica to the interface that the compactor reads.
+type compactionSource struct {
 	ctx context.Context // ends with the compaction pass
 	c   *Compaction
 	p   *partition.Partition
 }
 
-func (s source) TopicPartition() cluster.TopicPartition { return s.p.TopicPartition() }
+func (s compactionSource) TopicPartition() cluster.TopicPartition { return s.p.TopicPartition() }
 
-func (s source) Decided() cluster.Offset { return min(s.p.LastStableOffset(), s.p.FlushedOffset()) }
+func (s compactionSource) Decided() cluster.Offset {
+	return min(s.p.LastStableOffset(), s.p.FlushedOffset())
+}
 
-func (s source) Step(fn func(log *locallog.Log) error) (int64, error) { return s.p.Copying(fn) }
+func (s compactionSource) Step(fn func(log *locallog.Log) error) (int64, error) {
+	return s.p.RunCopyStep(fn)
+}
 
-func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
-	if removedBelow > 0 && !cluster.InternalTopic(s.p.Topic()) {
+func (s compactionSource) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+	if removedBelow > 0 && !cluster.IsInternalTopic(s.p.Topic()) {
 		if err := s.c.confirmUntiered(s.ctx, s.p.TopicPartition()); err != nil {
 			return err
 		}
@@ -521,6 +525,6 @@ func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error
 	return s.p.InstallRewrite(rw, removedBelow)
 }
 
-func (s source) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {
+func (s compactionSource) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {
 	return s.p.LastOfProducers()
 }

@@ -139,11 +139,11 @@ func TestLogsAreCompacted(t *testing.T) {
 		require.Equal(t, before.Passes, after.Passes, "idle")
 		require.Equal(t, before.BytesRead, after.BytesRead)
 		require.Less(t, after.MaxDirtyRatio, 0.01)
-		o := n.outlook(one)
+		o := n.compactionStatus(one)
 		require.True(t, o.Seen && o.Threads == 2 && !o.Running && o.Failed == nil, "%+v", o)
 		require.Positive(t, o.Dirt.CleanBytes)
 		require.Empty(t, o.Dirt.Due)
-		require.Nil(t, n.outlook(other), "it is not compacted")
+		require.Nil(t, n.compactionStatus(other), "it is not compacted")
 		n.stop()
 		index, err := n.m.cfg.Index.Partitions()
 		require.NoError(t, err)
@@ -193,8 +193,8 @@ func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 		require.Equal(t, int64(1), s.Failures)
 		require.Contains(t, n.log.String(), "partition is not compacted any more")
 		require.Contains(t, n.log.String(), "damaged-0")
-		require.ErrorContains(t, n.outlook(damaged).Failed, "corrupt")
-		require.NoError(t, n.outlook(whole).Failed)
+		require.ErrorContains(t, n.compactionStatus(damaged).Failed, "corrupt")
+		require.NoError(t, n.compactionStatus(whole).Failed)
 		n.kill()
 	})
 }
@@ -246,7 +246,7 @@ func TestIndexOfAPartitionThatLeft(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, known, 2)
 		ctl.apply(command.TopicDeleted{Topic: one})
-		time.Sleep(2 * forgetEvery)
+		time.Sleep(2 * indexCleanupEvery)
 		synctest.Wait()
 		known, err = n.m.cfg.Index.Partitions()
 		require.NoError(t, err)
@@ -328,10 +328,10 @@ func TestCompactionAndMoves(t *testing.T) {
 	})
 }
 
-// outlook returns the compaction status of a topic's only partition.
-func (n *node) outlook(topic cluster.TopicID) *CompactionOutlook {
+// compactionStatus returns the compaction status of a topic's only partition.
+func (n *node) compactionStatus(topic cluster.TopicID) *CompactionStatus {
 	n.t.Helper()
-	o, err := n.m.Outlook(cluster.TopicPartition{Topic: topic})
+	o, err := n.m.DescribeReplica(cluster.TopicPartition{Topic: topic})
 	require.NoError(n.t, err)
 	return o.Compaction
 }
@@ -352,7 +352,7 @@ func slow(t *testing.T, fs disk.FS) (n *node, topic cluster.TopicID, fast func()
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
 	require.Equal(t, 1, n.m.Compaction.Stats().Running)
-	require.True(t, n.outlook(topic).Running)
+	require.True(t, n.compactionStatus(topic).Running)
 	return n, topic, func() {
 		ctl.apply(command.ConfigsChanged{
 			Kind: request.BrokerResource, Broker: cluster.NoBroker,
@@ -387,7 +387,7 @@ func TestPolicyChangesDuringAPass(t *testing.T) {
 			for _, name := range names {
 				require.False(t, strings.HasSuffix(name, ".cleaned"), name)
 			}
-			time.Sleep(forgetEvery)
+			time.Sleep(indexCleanupEvery)
 			synctest.Wait()
 			known, err := n.m.cfg.Index.Partitions()
 			require.NoError(t, err)
@@ -417,7 +417,7 @@ func TestTopicIsDeletedDuringAPass(t *testing.T) {
 			for range 40 {
 				n.keys(again, "a", "b")
 			}
-			time.Sleep(2 * forgetEvery)
+			time.Sleep(2 * indexCleanupEvery)
 			synctest.Wait()
 			require.Less(t, len(n.offsets(again)), 25)
 			s := n.m.Compaction.Stats()
@@ -492,7 +492,7 @@ func TestKeyIndexThatIsCorrupt(t *testing.T) {
 			rounds(time.Second)
 			require.Less(t, len(n.offsets(one)), 25)
 			require.Less(t, len(n.offsets(two)), 25)
-			n.m.Compaction.failed(t.Context(), n.m.hosted.lookup(cluster.TopicPartition{Topic: one}), fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
+			n.m.Compaction.handleFailure(t.Context(), n.m.hosted.lookup(cluster.TopicPartition{Topic: one}), fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
 			known, err := n.m.cfg.Index.Partitions()
 			require.NoError(t, err)
 			require.Empty(t, known)
@@ -560,7 +560,7 @@ func TestOverdueLogWaitsForNoOtherPass(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		require.Equal(t, []bool{true, true, false}, []bool{n.outlook(busy).Running, n.outlook(lagging).Running, n.outlook(other).Running})
+		require.Equal(t, []bool{true, true, false}, []bool{n.compactionStatus(busy).Running, n.compactionStatus(lagging).Running, n.compactionStatus(other).Running})
 		n.stop()
 	})
 }
@@ -651,7 +651,7 @@ func TestCompactAndDelete(t *testing.T) {
 		require.Less(t, len(got), 110)
 		index, err := n.m.cfg.Index.Open(cluster.TopicPartition{Topic: topics["compact,delete"]})
 		require.NoError(t, err)
-		require.NoError(t, index.Retain(func(s keyindex.Segment) bool {
+		require.NoError(t, index.RetainSegments(func(s keyindex.Segment) bool {
 			require.Greater(t, s.Next, both.LogStartOffset(), "what left the log is forgotten")
 			return true
 		}))

@@ -7,7 +7,7 @@ import (
 // Cordoned returns the directories in cordoned.log.dirs.
 func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 	for _, d := range m.dirs {
-		if m.settings.cordons(d) {
+		if m.settings.isCordoned(d) {
 			ids = append(ids, d.ID)
 		}
 	}
@@ -15,8 +15,8 @@ func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 }
 
 // isBetterDir compares two directories for a new replica.
-func (m *Manager) suitsBetter(d, than *dir) bool {
-	if cordoned := m.settings.cordons(d); cordoned != m.settings.cordons(than) {
+func (m *Manager) isBetterDir(d, than *dir) bool {
+	if cordoned := m.settings.isCordoned(d); cordoned != m.settings.isCordoned(than) {
 		return !cordoned
 	}
 	return d.replicas.Load() < than.replicas.Load()

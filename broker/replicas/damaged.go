@@ -22,7 +22,7 @@ type damagedFolder struct {
 }
 
 // findDamagedFolder returns the damaged folder of that name, if there is one.
-func (m *Manager) damagedAs(k logdir.Key) (damagedFolder, bool) {
+func (m *Manager) findDamagedFolder(k logdir.Key) (damagedFolder, bool) {
 	i := slices.IndexFunc(m.damaged, func(f damagedFolder) bool { return f.Key == k })
 	if i < 0 {
 		return damagedFolder{}, false
@@ -34,7 +34,7 @@ func (m *Manager) damagedAs(k logdir.Key) (damagedFolder, bool) {
 // a partition that has an intact folder in another directory.
 func (m *Manager) hostDamaged(img *image.Image) {
 	for _, f := range m.damaged {
-		topic, ok := m.placedHere(img, f.Key)
+		topic, ok := m.assignedTopic(img, f.Key)
 		if !ok {
 			continue
 		}
@@ -48,20 +48,20 @@ func (m *Manager) hostDamaged(img *image.Image) {
 
 // assignedTopic returns the topic for a folder's name, if the image assigns that partition to
 // this broker.
-func (m *Manager) placedHere(img *image.Image, k logdir.Key) (*image.Topic, bool) {
+func (m *Manager) assignedTopic(img *image.Image, k logdir.Key) (*image.Topic, bool) {
 	topic, ok := img.Topic(k.Topic)
 	ok = ok && int(k.Partition) < len(topic.Partitions) && slices.Contains(topic.Partitions[k.Partition].Replicas, m.self)
 	return topic, ok
 }
 
-// misnamed returns an error for a folder that has records and the name of a partition
+// unknownTopicIDError returns an error for a folder that has records and the name of a partition
 // assigned here, but an unknown topic id and no metadata index. Every folder from
 // logdir.MakeFolder has that index.
-func (m *Manager) misnamed(img *image.Image, f folder) error {
+func (m *Manager) unknownTopicIDError(img *image.Image, f folder) error {
 	if f.Meta.Index != logdir.IndexUnknown {
 		return nil
 	}
-	topic, ok := m.placedHere(img, f.Key)
+	topic, ok := m.assignedTopic(img, f.Key)
 	if _, known := img.TopicByID(f.Meta.Topic); !ok || known {
 		return nil
 	}
@@ -74,13 +74,13 @@ func (m *Manager) misnamed(img *image.Image, f folder) error {
 
 // hostOffline registers a damaged folder's partition as an offline replica.
 func (m *Manager) hostOffline(f damagedFolder) {
-	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
+	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.Key.String(), "folder", f.Path(), "err", f.err,
 		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.Meta.Topic, path.Join(f.Path(), logdir.PartitionName)))
-	m.dirTrouble(f.dir, f.err)
+	m.handleDirError(f.dir, f.err)
 	m.hosted.put(r)
-	m.misplaced.Store(true)
+	m.dirReportDue.Store(true)
 }
 
 // setAsideUnclaimed renames the damaged folders that match no partition assigned here.

@@ -190,7 +190,7 @@ func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 	want, text := restart(fs.Kill(), "intact")
 	require.NotRegexp(t, "damaged|recovered|contradict|corrected|ignored|no use", text)
 	files, cases := derivedFiles(t, fs), 0
-	files[path.Join(derivedDir, logdir.CleanName)] = append([]byte{}, files[path.Join(derivedDir, logdir.CleanName)]...) // a kill leaves none
+	files[path.Join(derivedDir, logdir.CleanShutdownName)] = append([]byte{}, files[path.Join(derivedDir, logdir.CleanShutdownName)]...) // a kill leaves none
 	for name, data := range files {
 		if strings.Contains(name, "other-0") {
 			continue
@@ -264,7 +264,7 @@ func TestEmptyPartitionMetadataWithoutAStamp(t *testing.T) {
 		n.kill()
 		owner, err := locallog.OwnedBy(fs, derivedDir+"/t-0", "")
 		require.NoError(t, err)
-		require.Equal(t, locallog.Unstamped, owner)
+		require.Equal(t, locallog.OwnerUnknown, owner)
 		require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(derivedDir, "t-0", logdir.PartitionName), nil))
 		n = startNode(t, fs, ctl, nil, derivedDir)
 		defer n.kill()

@@ -23,7 +23,7 @@ type dir struct {
 	replicas          atomic.Int64
 }
 
-func useDirs(all []*logdir.Dir) (dirs []*dir) {
+func wrapLogDirs(all []*logdir.Dir) (dirs []*dir) {
 	for _, one := range all {
 		d := &dir{Dir: one, slots: make(chan struct{}, flushesMax), earlySlots: make(chan struct{}, earlySyncsMax)}
 		if one.Unlisted != nil {
@@ -53,7 +53,7 @@ func (d *dir) folder(k logdir.Key, meta logdir.PartitionMeta) folder {
 
 // rewriteCheckpointCopies rewrites the checkpoints' backup copies once per process, when the image has
 // this broker's registration. A failed write is repeated with the next checkpoint.
-func (m *Manager) renewCopies() {
+func (m *Manager) rewriteCheckpointCopies() {
 	if epoch := m.epoch.Load(); m.copiesRenewed || epoch < 0 || m.cfg.Watch.Image().Index() < uint64(epoch) {
 		return
 	}
@@ -63,9 +63,9 @@ func (m *Manager) renewCopies() {
 			if d.offlineErr() != nil {
 				break
 			}
-			f.Touch()
+			f.MarkDirty()
 			if err := f.WriteChanges(); err != nil {
-				m.dirTrouble(d, err)
+				m.handleDirError(d, err)
 			}
 		}
 	}
@@ -73,16 +73,16 @@ func (m *Manager) renewCopies() {
 
 // logStartOnlyInCheckpoint reports whether only the checkpoint records a log's start. The
 // catalog has those of tiered logs, and internal topics refuse DeleteRecords.
-func (m *Manager) startsByCheckpoint(tp cluster.TopicPartition) bool {
+func (m *Manager) logStartOnlyInCheckpoint(tp cluster.TopicPartition) bool {
 	topic, _, exists := m.cfg.Watch.Image().Partition(tp)
-	if !exists || cluster.InternalTopic(topic.Name) {
+	if !exists || cluster.IsInternalTopic(topic.Name) {
 		return false
 	}
-	return !m.startsByCatalog(tp)
+	return !m.logStartInCatalog(tp)
 }
 
 // logStartInCatalog reports whether the catalog has a log's start.
-func (m *Manager) startsByCatalog(tp cluster.TopicPartition) bool {
+func (m *Manager) logStartInCatalog(tp cluster.TopicPartition) bool {
 	if m.cfg.Remote == nil {
 		return false
 	}

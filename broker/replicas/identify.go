@@ -10,8 +10,10 @@ import (
 	"strandline/internal/disk"
 )
 
-// identity names a partition in the stamps of its log. It is part of the format.
-func identity(topic cluster.TopicID, k logdir.Key) string { return topic.String() + " " + k.String() }
+// logIdentity names a partition in the stamps of its log. It is part of the format.
+func logIdentity(topic cluster.TopicID, k logdir.Key) string {
+	return topic.String() + " " + k.String()
+}
 
 // identifyFolder is logdir.ReadFolder, but it rewrites a partition.metadata that is lost,
 // damaged or another folder's, where the folder belongs to the topic of its name.
@@ -22,11 +24,11 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	f.dir = d
 	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)
 	img := m.cfg.Watch.Image()
-	topic, placed := m.placedHere(img, k)
+	topic, placed := m.assignedTopic(img, k)
 	if !placed || f.Meta.Topic == topic.ID || err != nil && !isDamaged(err) || m.existsElsewhere(d, k) {
 		return f, empty, err
 	}
-	owner, readErr := locallog.OwnedBy(m.fs, f.Path(), identity(topic.ID, k))
+	owner, readErr := locallog.OwnedBy(m.fs, f.Path(), logIdentity(topic.ID, k))
 	if readErr != nil {
 		return f, false, readErr
 	}
@@ -34,7 +36,7 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	_, swapped := img.TopicByID(f.Meta.Topic)
 	_, had := d.HadRecords(k)
 	unusable := err != nil || swapped || empty && had
-	byName := owner == locallog.Unstamped && unusable && m.cfg.ImageComplete
+	byName := owner == locallog.OwnerUnknown && unusable && m.cfg.ImageComplete
 	if owner != locallog.Owned && !byName {
 		return f, empty, err
 	}

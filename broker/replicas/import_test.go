@@ -91,7 +91,7 @@ func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 			}
 			n = n.next(fs)
 			require.Equal(t, lose, len(n.m.Incomplete()) == 1)
-			_, err := n.get(tp.Topic, 0).Copying(func(l *locallog.Log) error {
+			_, err := n.get(tp.Topic, 0).RunCopyStep(func(l *locallog.Log) error {
 				gaps, all := 0, l.Segments()
 				for _, s := range all[:len(all)-1] {
 					v, err := l.Sealed(s.Base)
@@ -101,7 +101,7 @@ func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 					}
 					v.Release()
 				}
-				require.Equal(t, len(l.Lost())+1, gaps, "compaction has left a gap")
+				require.Equal(t, len(l.LostRanges())+1, gaps, "compaction has left a gap")
 				return nil
 			})
 			require.NoError(t, err)

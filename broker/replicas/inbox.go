@@ -8,9 +8,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// inbox gathers changes until the applier takes them. Its size is bounded by the
+// changeInbox gathers changes until the applier takes them. Its size is bounded by the
 // number of partitions: changes of one thing merge.
-type inbox struct {
+type changeInbox struct {
 	kick chan struct{} // cap 1
 
 	mu      sync.Mutex
@@ -18,17 +18,17 @@ type inbox struct {
 	all     bool // reconcile every replica, not only the changed ones
 	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
-	offline []failure
+	offline []replicaFailure
 }
 
-// failure is a replica that went offline.
-type failure struct {
+// replicaFailure is a replica that went offline.
+type replicaFailure struct {
 	tp  cluster.TopicPartition
 	err error
 }
 
-// concerned returns the hosted replicas that the changes may concern.
-func (w work) concerned(hosted *registry) (some []*replica) {
+// affectedReplicas returns the hosted replicas that the changes may concern.
+func (w changeBatch) affectedReplicas(hosted *registry) (some []*replica) {
 	if w.all {
 		for _, r := range hosted.all() {
 			some = append(some, r)
@@ -43,25 +43,25 @@ func (w work) concerned(hosted *registry) (some []*replica) {
 	return some
 }
 
-// work is one batch of changes for the applier.
-type work struct {
+// changeBatch is one batch of changes for the applier.
+type changeBatch struct {
 	img     *image.Image // nil if the image has not changed
 	all     bool
 	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
-	offline []failure
+	offline []replicaFailure
 }
 
-func (b *inbox) change(fn func()) {
+func (b *changeInbox) update(fn func()) {
 	b.mu.Lock()
 	fn()
 	b.mu.Unlock()
 	chans.Signal(b.kick)
 }
 
-// image queues the changes of a new metadata image.
-func (b *inbox) image(img *image.Image, d *image.Delta) {
-	b.change(func() {
+// onImage queues the changes of a new metadata image.
+func (b *changeInbox) onImage(img *image.Image, d *image.Delta) {
+	b.update(func() {
 		b.img = img
 		if b.changed == nil {
 			b.changed = map[cluster.TopicPartition]struct{}{}
@@ -85,9 +85,9 @@ func (b *inbox) image(img *image.Image, d *image.Delta) {
 	})
 }
 
-// catalog queues a partition whose entry in the catalog of remote segments has changed.
-func (b *inbox) catalog(tp cluster.TopicPartition) {
-	b.change(func() {
+// onCatalogChange queues a partition whose entry in the catalog of remote segments has changed.
+func (b *changeInbox) onCatalogChange(tp cluster.TopicPartition) {
+	b.update(func() {
 		if b.remote == nil {
 			b.remote = map[cluster.TopicPartition]struct{}{}
 		}
@@ -95,16 +95,16 @@ func (b *inbox) catalog(tp cluster.TopicPartition) {
 	})
 }
 
-func (b *inbox) everything() { b.change(func() { b.all = true }) }
+func (b *changeInbox) markAllChanged() { b.update(func() { b.all = true }) }
 
-func (b *inbox) failed(tp cluster.TopicPartition, err error) {
-	b.change(func() { b.offline = append(b.offline, failure{tp, err}) })
+func (b *changeInbox) addFailure(tp cluster.TopicPartition, err error) {
+	b.update(func() { b.offline = append(b.offline, replicaFailure{tp, err}) })
 }
 
-func (b *inbox) take() work {
+func (b *changeInbox) take() changeBatch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	w := work{img: b.img, all: b.all, changed: b.changed, remote: b.remote, offline: b.offline}
+	w := changeBatch{img: b.img, all: b.all, changed: b.changed, remote: b.remote, offline: b.offline}
 	b.img, b.all, b.changed, b.remote, b.offline = nil, false, nil, nil, nil
 	return w
 }

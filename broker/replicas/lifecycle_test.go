@@ -47,7 +47,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		require.True(t, leads)
 		n.stop()
 		for _, d := range twoDirs {
-			for _, name := range []string{logdir.CleanName, logdir.RecoveryName, logdir.LogStartName, logdir.ReplicationName, logdir.MetaName} {
+			for _, name := range []string{logdir.CleanShutdownName, logdir.RecoveryName, logdir.LogStartName, logdir.ReplicationName, logdir.MetaName} {
 				require.True(t, exists(fs, path.Join(d, name)), "%s/%s", d, name)
 			}
 		}
@@ -57,7 +57,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		again := startNode(t, fs, ctl.fork(t), nil, twoDirs...)
 		require.Equal(t, n.epoch, again.dirs.PreviousEpoch())
 		require.Equal(t, n.dirs.IDs(), again.dirs.IDs())
-		require.False(t, exists(fs, path.Join(twoDirs[0], logdir.CleanName)), "a stop from here on is not clean")
+		require.False(t, exists(fs, path.Join(twoDirs[0], logdir.CleanShutdownName)), "a stop from here on is not clean")
 		_, err := produce(again.get(topic, 0), records(1))
 		require.ErrorIs(t, err, partition.ErrNotLeader, "M1: not before the registration")
 		require.False(t, again.m.LeadershipApplied(cluster.TopicPartition{Topic: topic}))
@@ -290,8 +290,8 @@ func TestFailedDirectory(t *testing.T) {
 		n.produce(more, 0, 1)
 		n.produce(more, 1, 1)
 		require.Error(t, n.m.Close(context.Background()))
-		require.False(t, exists(crash, path.Join(twoDirs[0], logdir.CleanName)))
-		require.True(t, exists(crash, path.Join(twoDirs[1], logdir.CleanName)))
+		require.False(t, exists(crash, path.Join(twoDirs[0], logdir.CleanShutdownName)))
+		require.True(t, exists(crash, path.Join(twoDirs[1], logdir.CleanShutdownName)))
 	})
 }
 

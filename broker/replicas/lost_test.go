@@ -148,7 +148,7 @@ func TestLostFirstSegment(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, n, _ := filled(t, "delete")
 			time.Sleep(2 * housekeepingEvery) // the copies are renewed
-			require.NoError(t, n.m.lower(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
+			require.NoError(t, n.m.lowerCheckpoints(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
 			n.kill()
 			replaceLog(t, fs, 50)
 			require.NotContains(t, nextStart(n, fs), alarm)
@@ -375,9 +375,9 @@ func TestLostLogStarts(t *testing.T) {
 					require.Contains(t, refusal.Reason, logdir.LogStartName)
 				}
 				for text, start := range map[string]cluster.Offset{"0\n0\n": 0, "0\n1\nt 0 17\n": 17, "0\n1\nt 0 20\n": 20} {
-					mended := fs.Kill()
-					require.NoError(t, disk.WriteFileUnsynced(mended, name, []byte(text)))
-					again := startNode(t, mended, ctl.fork(t), nil, dir)
+					repaired := fs.Kill()
+					require.NoError(t, disk.WriteFileUnsynced(repaired, name, []byte(text)))
+					again := startNode(t, repaired, ctl.fork(t), nil, dir)
 					again.activate()
 					require.Equal(t, start, again.get(topic, 0).LogStartOffset())
 					require.EqualValues(t, 20, again.get(topic, 0).LogEndOffset())
@@ -448,7 +448,7 @@ func TestOccupiedFolder(t *testing.T) {
 		former := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "t", Partition: 0}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})
 		require.NoError(t, logdir.MakeFolder(fs, former.Folder))
 		topic := ctl.create("t", 1, nil)
-		time.Sleep(occupiedMax - time.Second)
+		time.Sleep(folderConflictWarnAfter - time.Second)
 		synctest.Wait()
 		require.NotContains(t, n.log.String(), "cannot take its role")
 		time.Sleep(3 * time.Second)

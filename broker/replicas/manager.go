@@ -135,7 +135,7 @@ type Manager struct {
 	fs      disk.FS
 	self    cluster.BrokerID
 	handles *disk.HandleCache
-	recent  *locallog.Recent
+	recent  *locallog.RecentWrites
 
 	hosted   registry
 	settings liveSettings
@@ -148,18 +148,18 @@ type Manager struct {
 	workers sync.WaitGroup
 	unsub   []func()
 
-	inbox inbox
+	inbox changeInbox
 	// applying guards these fields, which only the applier, Start and Close use.
-	applying disk.Mutex
-	unknown  []folder        // found at start, of topics that the image did not have
-	damaged  []damagedFolder // found at start; kept until resolveUnknownFolders has run
-	settled  bool            // resolveUnknownFolders has run
-	retry    map[cluster.TopicPartition]struct{}
-	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
-	starved  map[cluster.TopicPartition]time.Time // when to retry replicas that lacked space or a descriptor, or whose files changed
-	removals []removal
-	leading  bool         // the last applied image lets this broker lead (M1)
-	last     *image.Image // the last image applied
+	applying            disk.Mutex
+	unknown             []folder        // found at start, of topics that the image did not have
+	damaged             []damagedFolder // found at start; kept until resolveUnknownFolders has run
+	unknownResolved     bool            // resolveUnknownFolders has run
+	retry               map[cluster.TopicPartition]struct{}
+	folderConflictSince map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
+	reopenAfter         map[cluster.TopicPartition]time.Time // when to retry replicas that lacked space or a descriptor, or whose files changed
+	removals            []pendingRemoval
+	leading             bool         // the last applied image lets this broker lead (M1)
+	last                *image.Image // the last image applied
 
 	closeOnce sync.Once
 	closeErr  error
@@ -168,15 +168,15 @@ type Manager struct {
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
 
-	// misplaced says that the controller may not know where each replica is.
-	misplaced atomic.Bool
-	assignNow chan struct{} // cap 1
+	// dirReportDue says that the controller may not know where each replica is.
+	dirReportDue atomic.Bool
+	assignNow    chan struct{} // cap 1
 
 	// replicated is closed once a hosted partition has a second replica.
 	replicated     chan struct{}
 	replicatedOnce sync.Once
 	counters       partition.Counters
-	telling        sync.Mutex    // held over calls of Config.Replication
+	notifyMu       sync.Mutex    // held over calls of Config.Replication
 	promotions     chan struct{} // a semaphore of size promotionsMax
 	// roleChange is closed and replaced when LeadershipApplied may have changed.
 	roleChange atomic.Pointer[chan struct{}]
@@ -208,16 +208,16 @@ func New(cfg Config) *Manager {
 		cfg.Descriptors = descriptors.Unlimited()
 	}
 	m := &Manager{
-		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.Handles()),
-		recent: locallog.NewRecent(0), retry: map[cluster.TopicPartition]struct{}{}, starved: map[cluster.TopicPartition]time.Time{},
+		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.ReadHandlesMax()),
+		recent: locallog.NewRecentWrites(0), retry: map[cluster.TopicPartition]struct{}{}, reopenAfter: map[cluster.TopicPartition]time.Time{},
 	}
-	m.dirs, m.absent = useDirs(cfg.Dirs.Listed), useDirs(cfg.Dirs.Absent)
+	m.dirs, m.absent = wrapLogDirs(cfg.Dirs.Listed), wrapLogDirs(cfg.Dirs.Absent)
 	for _, d := range m.dirs {
-		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.Writers(m.handles.Lingering())/len(m.dirs), 1) })
+		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.WritersMax(m.handles.Lingering())/len(m.dirs), 1) })
 	}
 	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
 	m.roleChange.Store(new(make(chan struct{})))
-	m.misplaced.Store(true)
+	m.dirReportDue.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.inbox.kick = make(chan struct{}, 1)
@@ -227,12 +227,12 @@ func New(cfg Config) *Manager {
 		recheck: cfg.Recheck,
 	}
 	m.Space = &Space{
-		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, dirTrouble: m.dirTrouble, hasten: m.hasten,
+		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, handleDirError: m.handleDirError, removeDeletedFoldersNow: m.removeDeletedFoldersNow,
 		reserve: cfg.Broker.DiskReservedBytes, keepsBallast: cfg.Ballast, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
 	}
 	m.Moves = &Moves{
 		ctx: m.ctx, host: m, applying: &m.applying, dirs: m.dirs, hosted: &m.hosted, settings: m.settings, throttles: cfg.Throttles,
-		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, movesMax), by: map[cluster.TopicPartition]*move{},
+		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, movesMax), byPartition: map[cluster.TopicPartition]*move{},
 	}
 	m.Compaction = newCompaction(cfg, &m.hosted, m.settings, m.Moves.copying)
 	return m
@@ -258,9 +258,9 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runAssigner)
 	m.workers.Go(m.runISRChecks)
 	m.workers.Go(m.runRoles)
-	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.image))
+	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.onImage))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
-		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.catalog), catalog.SubscribeCatalog(m.hosted.changes.Touch))
+		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.onCatalogChange), catalog.SubscribeCatalog(m.hosted.changes.Touch))
 	}
 	return nil
 }
@@ -269,7 +269,7 @@ func (m *Manager) Start(ctx context.Context) error {
 // shows that registration unfenced.
 func (m *Manager) Activate(epoch cluster.BrokerEpoch) {
 	m.epoch.Store(int64(epoch))
-	m.inbox.everything()
+	m.inbox.markAllChanged()
 }
 
 // Get returns a hosted replica. It fails with ErrUnknownPartition, or with
@@ -351,7 +351,7 @@ func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starve
 			continue // a failed directory does not keep the broker from being ready
 		}
 		if r.p == nil {
-			if disk.NoDescriptor(r.err) {
+			if disk.IsOutOfDescriptors(r.err) {
 				starved++
 			} else if len(unopened) < reasonsMax {
 				unopened = append(unopened, finding.Finding{Code: "replica-is-offline", Topics: []string{t.Name}, Text: fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err)})
@@ -401,8 +401,8 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 	if r == nil {
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	r.keep.RLock()
-	defer r.keep.RUnlock()
+	r.logStartMu.RLock()
+	defer r.logStartMu.RUnlock()
 	if r = m.hosted.lookup(tp); r == nil { // the replica may have moved to another directory
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}

@@ -11,7 +11,7 @@ import (
 
 // findMissingReplicas lists the replicas that the image places here and that were not found,
 // or not whole.
-func (m *Manager) noteMissing(img *image.Image) {
+func (m *Manager) findMissingReplicas(img *image.Image) {
 	if !img.Clustered() {
 		return
 	}
@@ -37,10 +37,10 @@ func (m *Manager) Missing() []cluster.TopicPartition { return m.missing }
 // start. They may still hold the only copy of other records.
 func (m *Manager) Incomplete() []cluster.TopicPartition { return m.incomplete }
 
-// undecided returns the replicas that get no new folder before the broker is registered.
+// awaitingRegistration returns the replicas that get no new folder before the broker is registered.
 // An empty folder would hide the loss after a crash, or double one that was found.
-func (m *Manager) undecided() map[cluster.TopicPartition]bool {
-	if m.settled {
+func (m *Manager) awaitingRegistration() map[cluster.TopicPartition]bool {
+	if m.unknownResolved {
 		return nil
 	}
 	all := map[cluster.TopicPartition]bool{}
@@ -69,7 +69,7 @@ func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cl
 	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
-	for _, gone := range log.Lost() {
+	for _, gone := range log.LostRanges() {
 		if gone.To > needed && (dense || gone.To > log.EndOffset()) {
 			return gone.From
 		}
@@ -77,7 +77,7 @@ func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cl
 	return cluster.NoOffset
 }
 
-// showsLosses reports whether the gaps in Log.Lost are lost segments. In a log that is
+// showsLosses reports whether the gaps in Log.LostRanges are lost segments. In a log that is
 // compacted locally, only a lost tail can be told from a gap.
 func showsLosses(settings config.Topic, log *locallog.Log) bool {
 	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
@@ -89,12 +89,12 @@ func (m *Manager) acceptLoss(r *replica) error {
 	if r.role.hole == cluster.NoOffset {
 		return nil
 	}
-	return m.lower(r.home.Load(), r.Key, r.p.Checkpoints())
+	return m.lowerCheckpoints(r.home.Load(), r.Key, r.p.Checkpoints())
 }
 
 // refetchLostSegment makes a follower fetch its lost segment again; r.role is locked. A replica
 // that the controller still counts on keeps its records.
-func (m *Manager) mendHole(r *replica, want *image.Partition) error {
+func (m *Manager) refetchLostSegment(r *replica, want *image.Partition) error {
 	if r.role.hole != cluster.NoOffset && !slices.Contains(want.ISR, m.self) && !slices.Contains(want.ELR, m.self) {
 		if err := r.p.Refetch(want.LeaderEpoch, r.role.hole); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (m *Manager) mendHole(r *replica, want *image.Partition) error {
 // replica that failed alone is reported as lost, so that a peer takes over.
 // Without peers that is done only for changed files, so that the log gets a new leader epoch.
 func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
-	if err := r.failure(); err != nil && r.dir.offlineErr() == nil && (len(p.Replicas) > 1 || r.changed()) {
+	if err := r.failure(); err != nil && r.dir.offlineErr() == nil && (len(p.Replicas) > 1 || r.filesChanged()) {
 		return cluster.LostDirectory
 	}
 	return r.dir.ID

@@ -54,18 +54,18 @@ type Moves struct {
 	now       func() time.Time
 	logger    *slog.Logger
 
-	cutOff  []resumed     // moves that the last shutdown interrupted; guarded by applying
-	slots   chan struct{} // a semaphore of size movesMax
-	workers sync.WaitGroup
-	mu      sync.Mutex
-	by      map[cluster.TopicPartition]*move
+	interrupted []interruptedMove // moves that the last shutdown interrupted; guarded by applying
+	slots       chan struct{}     // a semaphore of size movesMax
+	workers     sync.WaitGroup
+	mu          sync.Mutex
+	byPartition map[cluster.TopicPartition]*move
 }
 
 // moveHost is what a move needs of the Manager.
 type moveHost interface {
-	logConfig(config.Topic, folder, opening) (locallog.Config, cluster.Offset)
-	dirTrouble(*dir, error)
-	movedOut(*replica)
+	logConfig(config.Topic, folder, openOptions) (locallog.Config, cluster.Offset)
+	handleDirError(*dir, error)
+	discardMovedFolder(*replica)
 	hook(step string)
 }
 
@@ -92,7 +92,7 @@ func (m *Moves) Move(tp cluster.TopicPartition, to string) error {
 		return fmt.Errorf("%w: %s", ErrNoSuchDir, to)
 	case d.offlineErr() != nil:
 		return fmt.Errorf("%w: log directory %s: %w", ErrOffline, d.Path, d.offlineErr())
-	case m.settings.cordons(d):
+	case m.settings.isCordoned(d):
 		return fmt.Errorf("%w: %s", ErrCordoned, to)
 	}
 	if _, err := m.hosted.open(tp); err != nil {
@@ -109,7 +109,7 @@ func (m *Moves) Move(tp cluster.TopicPartition, to string) error {
 
 func (m *Moves) dirAt(name string) *dir {
 	for _, d := range m.dirs {
-		if logdir.Absolute(d.Path) == logdir.Absolute(name) {
+		if logdir.AbsolutePath(d.Path) == logdir.AbsolutePath(name) {
 			return d
 		}
 	}
@@ -124,26 +124,26 @@ func (m *Moves) begin(tp cluster.TopicPartition, to *dir) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if old := m.by[tp]; old != nil {
+	if old := m.byPartition[tp]; old != nil {
 		if old.to == to {
 			return
 		}
 		old.cancel()
-		delete(m.by, tp)
+		delete(m.byPartition, tp)
 	}
 	if r.dir == to {
 		return
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	mv := &move{to: to, cancel: cancel}
-	m.by[tp] = mv
+	m.byPartition[tp] = mv
 	m.workers.Go(func() {
 		defer cancel()
 		m.run(ctx, r, mv)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.by[tp] == mv {
-			delete(m.by, tp)
+		if m.byPartition[tp] == mv {
+			delete(m.byPartition, tp)
 		}
 	})
 }
@@ -153,7 +153,7 @@ func (m *Moves) begin(tp cluster.TopicPartition, to *dir) {
 func (m *Moves) copying(tp cluster.TopicPartition) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	mv := m.by[tp]
+	mv := m.byPartition[tp]
 	return mv != nil && mv.copy.Load() != nil
 }
 
@@ -161,7 +161,7 @@ func (m *Moves) copying(tp cluster.TopicPartition) bool {
 func (m *Moves) underWay() map[cluster.TopicPartition]*move {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.by)
+	return maps.Clone(m.byPartition)
 }
 
 // wait returns once all moves have ended. Cancelling m.ctx ends them.
@@ -171,9 +171,9 @@ func (m *Moves) wait() { m.workers.Wait() }
 func (m *Moves) stop(tp cluster.TopicPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if mv := m.by[tp]; mv != nil {
+	if mv := m.byPartition[tp]; mv != nil {
 		mv.cancel()
-		delete(m.by, tp)
+		delete(m.byPartition, tp)
 	}
 }
 
@@ -187,9 +187,9 @@ func (m *Moves) run(ctx context.Context, r *replica, mv *move) {
 	began := m.now()
 	log := m.logger.With("partition", r.Key.String(), "from", r.dir.Path, "to", mv.to.Path)
 	log.Info("replica is copied to another log directory")
-	err := locallog.ErrOvertaken
-	for n := 0; n < moveAttempts && errors.Is(err, locallog.ErrOvertaken); n++ {
-		err = m.try(ctx, r, mv)
+	err := locallog.ErrSourceChanged
+	for n := 0; n < moveAttempts && errors.Is(err, locallog.ErrSourceChanged); n++ {
+		err = m.attemptMove(ctx, r, mv)
 	}
 	switch {
 	case err == nil:
@@ -198,30 +198,30 @@ func (m *Moves) run(ctx context.Context, r *replica, mv *move) {
 		log.Info("move of a replica ended")
 	default:
 		log.Error("replica stays in its log directory: the move failed", "err", err)
-		m.blame(r, mv, err)
+		m.handleMoveError(r, mv, err)
 	}
 }
 
-// blame takes offline the log directory that caused a move to fail.
-func (m *Moves) blame(r *replica, mv *move, err error) {
+// handleMoveError takes offline the log directory that caused a move to fail.
+func (m *Moves) handleMoveError(r *replica, mv *move, err error) {
 	var source *locallog.SourceError
 	switch {
-	case errors.Is(err, locallog.ErrOvertaken), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage):
+	case errors.Is(err, locallog.ErrSourceChanged), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage):
 	case errors.As(err, &source):
-		if !segment.Changed(err) { // else the replica alone has gone offline
-			m.host.dirTrouble(r.dir, err)
+		if !segment.IsFileChanged(err) { // else the replica alone has gone offline
+			m.host.handleDirError(r.dir, err)
 		}
 	default:
-		m.host.dirTrouble(mv.to, err)
+		m.host.handleDirError(mv.to, err)
 	}
 }
 
-// try copies the replica once. It removes a failed copy, except at shutdown, so that the
+// attemptMove copies the replica once. It removes a failed copy, except at shutdown, so that the
 // next start resumes the move.
-func (m *Moves) try(ctx context.Context, r *replica, mv *move) (err error) {
+func (m *Moves) attemptMove(ctx context.Context, r *replica, mv *move) (err error) {
 	f := mv.to.folder(r.Key, r.Meta)
 	f.Meta.Moves++
-	future := path.Join(mv.to.Path, logdir.AsideName(r.Key, logdir.FutureSuffix))
+	future := path.Join(mv.to.Path, logdir.SuffixedFolderName(r.Key, logdir.FutureSuffix))
 	defer func() {
 		if err != nil && m.ctx.Err() == nil {
 			_ = m.fs.RemoveAll(future)
@@ -236,7 +236,7 @@ func (m *Moves) try(ctx context.Context, r *replica, mv *move) (err error) {
 	if err := m.fs.SyncDir(mv.to.Path); err != nil {
 		return err
 	}
-	cfg, _ := m.host.logConfig(r.p.Settings(), f, openMade)
+	cfg, _ := m.host.logConfig(r.p.Settings(), f, openNewFolder)
 	cfg.Dir, cfg.FolderSync = future, nil
 	log, err := locallog.Open(cfg)
 	if err != nil {
@@ -247,12 +247,12 @@ func (m *Moves) try(ctx context.Context, r *replica, mv *move) (err error) {
 	if err != nil {
 		return err
 	}
-	return m.exchange(ctx, r, mv, f, future, log, changes)
+	return m.swapInCopy(ctx, r, mv, f, future, log, changes)
 }
 
 // copyAll copies until little is left, and makes that durable.
 func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog.Log) (changes int64, err error) {
-	if changes, err = r.p.Copying(func(source *locallog.Log) error { return source.BeginCopy(log) }); err != nil {
+	if changes, err = r.p.RunCopyStep(func(source *locallog.Log) error { return source.BeginCopy(log) }); err != nil {
 		return 0, err
 	}
 	mv.copy.Store(log)
@@ -266,9 +266,9 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 			copied int64
 			end    cluster.Offset
 		)
-		now, err := r.p.Copying(func(source *locallog.Log) (err error) {
+		now, err := r.p.RunCopyStep(func(source *locallog.Log) (err error) {
 			end = source.EndOffset()
-			copied, err = source.CopyOn(log, step)
+			copied, err = source.CopyNextBatches(log, step)
 			return err
 		})
 		pace.Charge(int(copied), 0, 0)
@@ -276,7 +276,7 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 		case err != nil:
 			return 0, err
 		case now != changes:
-			return 0, locallog.ErrOvertaken
+			return 0, locallog.ErrSourceChanged
 		case ctx.Err() != nil:
 			return 0, ctx.Err()
 		case log.EndOffset() >= end && synced:
@@ -295,22 +295,22 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 	}
 }
 
-// exchange puts the copy in the place of the replica's log. Appends wait
+// swapInCopy puts the copy in the place of the replica's log. Appends wait
 // meanwhile. From the moment that the copy has its name it is the replica: it has
 // everything, durably, and a higher number of moves than the old folder, which a
 // crash may leave behind.
-func (m *Moves) exchange(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
+func (m *Moves) swapInCopy(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	if ctx.Err() != nil || m.hosted.lookup(r.TopicPartition()) != r {
 		return errors.Join(ctx.Err(), ErrClosed)
 	}
-	r.keep.Lock() // no log start is persisted in between
-	defer r.keep.Unlock()
-	moved := &replica{folder: f, p: r.p, home: r.home, keep: r.keep, role: r.role}
-	err := r.p.Exchange(changes, func(old *locallog.Log) (*locallog.Log, error) {
+	r.logStartMu.Lock() // no log start is persisted in between
+	defer r.logStartMu.Unlock()
+	moved := &replica{folder: f, p: r.p, home: r.home, logStartMu: r.logStartMu, role: r.role}
+	err := r.p.SwapLog(changes, func(old *locallog.Log) (*locallog.Log, error) {
 		for {
-			if n, err := old.CopyOn(log, moveBytes); err != nil {
+			if n, err := old.CopyNextBatches(log, moveBytes); err != nil {
 				return nil, err
 			} else if n == 0 {
 				break
@@ -320,7 +320,7 @@ func (m *Moves) exchange(ctx context.Context, r *replica, mv *move, f folder, fu
 			return nil, err
 		}
 		m.host.hook(StepMoveCopied)
-		fresh, err := m.takePlace(r, f, future, old)
+		fresh, err := m.renameAndOpenCopy(r, f, future, old)
 		if err != nil {
 			return nil, err
 		}
@@ -333,13 +333,13 @@ func (m *Moves) exchange(ctx context.Context, r *replica, mv *move, f folder, fu
 	}
 	f.dir.replicas.Add(1)
 	r.dir.replicas.Add(-1)
-	m.host.movedOut(r)
+	m.host.discardMovedFolder(r)
 	return nil
 }
 
 // renameAndOpenCopy gives the copy its name and opens it. Where that fails the former
 // folder is unchanged.
-func (m *Moves) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
+func (m *Moves) renameAndOpenCopy(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()
 	if o, ok := r.dir.Starts.Get(r.Key); ok {
 		start = max(start, o)
@@ -356,7 +356,7 @@ func (m *Moves) takePlace(r *replica, f folder, future string, old *locallog.Log
 	err := m.fs.SyncDir(f.dir.Path)
 	if err == nil {
 		m.host.hook(StepMoveRenamed)
-		cfg, _ := m.host.logConfig(r.p.Settings(), f, openFound)
+		cfg, _ := m.host.logConfig(r.p.Settings(), f, openExistingFolder)
 		cfg.CleanStop, cfg.LogStart = true, start
 		var fresh *locallog.Log
 		if fresh, err = locallog.Open(cfg); err == nil {
@@ -374,30 +374,30 @@ func (m *Moves) takePlace(r *replica, f folder, future string, old *locallog.Log
 	return nil, err
 }
 
-// unfinished reports whether a folder is a copy that an earlier run left, and notes
+// recordInterruptedMove reports whether a folder is a copy that an earlier run left, and notes
 // its move for resume. The caller removes the folder.
-func (m *Moves) unfinished(d *dir, name string) bool {
-	tp, ok := logdir.ReadFuture(m.fs, path.Join(d.Path, name))
+func (m *Moves) recordInterruptedMove(d *dir, name string) bool {
+	tp, ok := logdir.ReadFutureFolder(m.fs, path.Join(d.Path, name))
 	if ok && !tp.Topic.IsZero() {
-		m.cutOff = append(m.cutOff, resumed{tp, d})
+		m.interrupted = append(m.interrupted, interruptedMove{tp, d})
 	}
 	return ok
 }
 
-// resumed is a move to begin again.
-type resumed struct {
+// interruptedMove is a move to begin again.
+type interruptedMove struct {
 	tp cluster.TopicPartition
 	to *dir
 }
 
 // resume begins the moves again that a stop cut off; applying is held.
 func (m *Moves) resume() {
-	for _, one := range m.cutOff {
+	for _, one := range m.interrupted {
 		if r := m.hosted.lookup(one.tp); r != nil && r.p != nil && one.to.offlineErr() == nil {
 			m.begin(one.tp, one.to)
 		}
 	}
-	m.cutOff = nil
+	m.interrupted = nil
 }
 
 // HasDir says that log.dirs lists the directory.

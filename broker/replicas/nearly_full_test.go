@@ -26,7 +26,7 @@ func (s *shrinking) Usage(string) (disk.Usage, error) {
 // there is little; not more often than every nearReserveCheckEvery, and never where there is much.
 func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	const reserve = 10 << 20
-	fs := &shrinking{usage: disk.Usage{FreeBytes: reserve + nearBytes, TotalBytes: 1 << 40}}
+	fs := &shrinking{usage: disk.Usage{FreeBytes: reserve + nearReserveBytes, TotalBytes: 1 << 40}}
 	now := time.Unix(1000, 0)
 	space := &Space{fs: fs, reserve: reserve, now: func() time.Time { return now }}
 	d := &dir{Dir: &logdir.Dir{}}
@@ -43,12 +43,12 @@ func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	require.False(t, full())
 	require.Equal(t, 3, fs.asked)
 	fs.usage.FreeBytes = reserve - 1
-	now = now.Add(nearEvery - 1)
+	now = now.Add(nearReserveCheckEvery - 1)
 	require.False(t, full())
 	now = now.Add(1)
 	require.True(t, full())
 	require.True(t, full())
 	require.Equal(t, 4, fs.asked)
-	began := d.room.look(fs.usage, reserve, false)
+	began := d.room.update(fs.usage, reserve, false)
 	require.True(t, began, "the housekeeping says so")
 }

@@ -15,7 +15,7 @@ import (
 // assigns here. Other folders wait for resolveUnknownFolders.
 func (m *Manager) openAll(ctx context.Context) error {
 	loader := logdir.Loader{
-		FS: m.fs, Logger: m.cfg.Logger, LastRun: cluster.NoBrokerEpoch, StartsByCheckpoint: m.startsByCheckpoint,
+		FS: m.fs, Logger: m.cfg.Logger, LastRun: cluster.NoBrokerEpoch, StartsByCheckpoint: m.logStartOnlyInCheckpoint,
 		Index: func() uint64 { return m.cfg.Watch.Image().Index() },
 	}
 	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
@@ -27,7 +27,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		if err := loader.Load(d.Dir, d.ballast); err != nil {
 			return err
 		}
-		if d.Clean && d.Epoch >= 0 && uint64(d.Epoch) > m.lastIndex() {
+		if d.Clean && d.Epoch >= 0 && uint64(d.Epoch) > m.maxMetadataIndex() {
 			return m.metadataLost(d.Path, "was closed", uint64(d.Epoch))
 		}
 	}
@@ -38,17 +38,17 @@ func (m *Manager) openAll(ctx context.Context) error {
 		}
 		found = append(found, folders...)
 	}
-	found, former, err := unique(found)
+	found, former, err := dedupeFolders(found)
 	if err != nil {
 		return err
 	}
 	for _, f := range former {
 		m.cfg.Logger.Info("a stop cut off the end of a move: what it left goes", "folder", f.Path())
-		m.discard(f, 0)
+		m.scheduleFolderRemoval(f, 0)
 	}
 	img := m.cfg.Watch.Image()
 	for _, f := range found {
-		if f.Meta.Index != logdir.IndexUnknown && f.Meta.Index > m.lastIndex() {
+		if f.Meta.Index != logdir.IndexUnknown && f.Meta.Index > m.maxMetadataIndex() {
 			return m.metadataLost(f.Path(), "was made", f.Meta.Index)
 		}
 	}
@@ -57,7 +57,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		topic, p, ok := img.Partition(f.TopicPartition())
 		if ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic {
 			hosted = append(hosted, f)
-		} else if err := m.misnamed(img, f); err != nil {
+		} else if err := m.unknownTopicIDError(img, f); err != nil {
 			m.damaged = append(m.damaged, damagedFolder{f, err})
 		} else {
 			m.unknown = append(m.unknown, f)
@@ -68,24 +68,24 @@ func (m *Manager) openAll(ctx context.Context) error {
 			return
 		}
 		topic, _ := img.TopicByID(hosted[i].Meta.Topic)
-		m.openReplica(m.settings.topic(img, topic), hosted[i], openFound)
+		m.openReplica(m.settings.topic(img, topic), hosted[i], openExistingFolder)
 		m.hook(StepStartupRecovery)
 	})
 	m.hostDamaged(img)
-	m.noteMissing(img)
+	m.findMissingReplicas(img)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start cancelled: %w", err)
 	}
 	m.reportNewerThanDirs(img)
 	for _, d := range m.dirs {
 		m.reportLostFolders(img, d, found)
-		m.dropEntries(d, found)
+		m.dropOrphanCheckpoints(d, found)
 	}
 	return nil
 }
 
 // maxMetadataIndex is the highest metadata index that a log directory may refer to (M6).
-func (m *Manager) lastIndex() uint64 {
+func (m *Manager) maxMetadataIndex() uint64 {
 	if !m.cfg.ImageComplete {
 		return logdir.IndexUnknown
 	}
@@ -95,7 +95,7 @@ func (m *Manager) lastIndex() uint64 {
 func (m *Manager) metadataLost(name, what string, index uint64) error {
 	return &logdir.Error{
 		Dir:    name,
-		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost", what, index, m.cfg.Broker.MetadataLogDir, m.lastIndex()),
+		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost", what, index, m.cfg.Broker.MetadataLogDir, m.maxMetadataIndex()),
 		Remedy: "bring back metadata.log.dir as it was with these log directories, or move away what is from elsewhere",
 	}
 }
@@ -103,7 +103,7 @@ func (m *Manager) metadataLost(name, what string, index uint64) error {
 // openDir removes a directory's clean-shutdown file (M3) and lists its folders. It
 // opens no log.
 func (m *Manager) openDir(d *dir) ([]folder, error) {
-	names, err := d.Begin(m.fs)
+	names, err := d.RemoveCleanStopAndList(m.fs)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		m.cfg.Logger.Warn("the last stop was not orderly; logs are scanned past their recovery points", "dir", d.Path)
 	}
 	for _, name := range names {
-		if m.leftover(d, name) {
+		if m.handleLeftoverFolder(d, name) {
 			continue
 		}
 		k, ok := logdir.ParseKey(name)
@@ -133,7 +133,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		case err != nil:
 			m.damaged = append(m.damaged, damagedFolder{f, err})
 		case empty:
-			m.discard(f, 0)
+			m.scheduleFolderRemoval(f, 0)
 		default:
 			folders = append(folders, f)
 		}
@@ -141,10 +141,10 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 	return folders, nil
 }
 
-// unique resolves duplicate folders left by a stop at the end of a move. The
+// dedupeFolders resolves duplicate folders left by a stop at the end of a move. The
 // folder with the higher move count is complete and is kept. Other duplicates are
 // refused.
-func unique(found []folder) (kept, former []folder, err error) {
+func dedupeFolders(found []folder) (kept, former []folder, err error) {
 	at := map[cluster.TopicPartition]int{}
 	for _, f := range found {
 		i, twice := at[f.TopicPartition()]
@@ -166,7 +166,7 @@ func unique(found []folder) (kept, former []folder, err error) {
 	return kept, former, nil
 }
 
-const folderGone = "the folder of a partition is gone, with its local records; it is made anew"
+const folderGoneMessage = "the folder of a partition is gone, with its local records; it is made anew"
 
 // reportLostFolders logs the replicas that have a recovery point in d but no folder. They
 // restart empty, a tiered one at its remote end offset.
@@ -187,7 +187,7 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 			!slices.Contains(topic.Partitions[k.Partition].Replicas, m.self) {
 			continue
 		}
-		m.cfg.Logger.Error(folderGone, "partition", k.String(), "dir", d.Path, "records_below", point)
+		m.cfg.Logger.Error(folderGoneMessage, "partition", k.String(), "dir", d.Path, "records_below", point)
 	}
 }
 
@@ -215,7 +215,7 @@ func (m *Manager) reportNewerThanDirs(img *image.Image) {
 
 // dropOrphanCheckpoints removes checkpoint entries without a folder, durably, so that none
 // is ever taken for one of a partition made later under the same name.
-func (m *Manager) dropEntries(d *dir, found []folder) {
+func (m *Manager) dropOrphanCheckpoints(d *dir, found []folder) {
 	here := map[logdir.Key]struct{}{}
 	for _, f := range found {
 		if f.dir == d {
@@ -230,7 +230,7 @@ func (m *Manager) dropEntries(d *dir, found []folder) {
 	for _, file := range d.Checkpoints() {
 		file.Keep(func(k logdir.Key) bool { _, ok := here[k]; return ok })
 		if err := file.WriteChanges(); err != nil {
-			m.dirTrouble(d, err)
+			m.handleDirError(d, err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 	// are swept.
 	housekeepingEvery = 100 * time.Millisecond
 	// idleHousekeepingEvery replaces housekeepingEvery while no replica is due and no directory is short of space.
-	restMax = 500 * time.Millisecond
+	idleHousekeepingEvery = 500 * time.Millisecond
 	// The next sweep waits so long for each replica that the last one has looked at, up to
 	// sweepPauseMax. Thousands may be busy, or be held up by an outage of the store.
 	sweepPausePerReplica = 250 * time.Microsecond
@@ -37,7 +37,7 @@ func (m *Manager) runHousekeeping() {
 	recovery := newSchedule(b.RecoveryCheckpointEvery, m.cfg.Now())
 	starts := newSchedule(b.LogStartCheckpointEvery, m.cfg.Now())
 	marks := newSchedule(b.HighWatermarkCheckpointEvery, m.cfg.Now())
-	queue, flushes := m.hosted.queue(), flushes{waiting: map[*partition.Partition]struct{}{}}
+	queue, flushes := m.hosted.queue(), flushQueue{waiting: map[*partition.Partition]struct{}{}}
 	for sweepAt := time.Now(); ; {
 		select {
 		case <-m.ctx.Done():
@@ -45,7 +45,7 @@ func (m *Manager) runHousekeeping() {
 		case <-tick.C:
 		}
 		now := m.cfg.Now()
-		m.renewCopies()
+		m.rewriteCheckpointCopies()
 		m.Space.check(m.ctx, now)
 		if began := time.Now(); !began.Before(sweepAt) {
 			sweepAt = began.Add(min(time.Duration(m.sweep(queue, &flushes))*sweepPausePerReplica, sweepPauseMax))
@@ -61,8 +61,8 @@ func (m *Manager) runHousekeeping() {
 		if marks.due(now) {
 			m.checkpoint(highWatermarks)
 		}
-		if len(flushes.waiting) == 0 && !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.room.pressed }) {
-			queue.Rest(m.ctx, m.cfg.Now(), restMax)
+		if len(flushes.waiting) == 0 && !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.room.underPressure }) {
+			queue.WaitUntilDue(m.ctx, m.cfg.Now(), idleHousekeepingEvery)
 		}
 	}
 }
@@ -85,15 +85,15 @@ func (s *schedule) due(now time.Time) bool {
 	return true
 }
 
-// flushes holds the replicas in which a sweep has found a sync due.
-type flushes struct {
+// flushQueue holds the replicas in which a sweep has found a sync due.
+type flushQueue struct {
 	waiting map[*partition.Partition]struct{}
 	running []*partition.Partition
 }
 
 // start begins waiting flushes, up to sweepFlushesMax at once. A finished flush queues its
 // replica for the next sweep.
-func (f *flushes) start() {
+func (f *flushQueue) start() {
 	f.running = slices.DeleteFunc(f.running, func(p *partition.Partition) bool { return !p.Flushing() })
 	for p := range f.waiting {
 		if len(f.running) == sweepFlushesMax {
@@ -108,13 +108,13 @@ func (f *flushes) start() {
 
 // sweep does the periodic duties of the logs that are due, and notes their offsets for the
 // next checkpoints. It returns how many those were.
-func (m *Manager) sweep(queue *due.Queue, f *flushes) (looked int) {
+func (m *Manager) sweep(queue *due.Queue, f *flushQueue) (looked int) {
 	m.hosted.visit(m.ctx, queue, m.cfg.Now(), func(r *replica) time.Time {
 		looked++
 		if r.dir.offlineErr() == nil {
-			m.raise(recoveryPoints, r)
-			m.raise(logStarts, r)
-			m.raise(highWatermarks, r)
+			m.raiseCheckpoint(recoveryPoints, r)
+			m.raiseCheckpoint(logStarts, r)
+			m.raiseCheckpoint(highWatermarks, r)
 		}
 		if r.p.FlushDue() {
 			f.waiting[r.p] = struct{}{}
@@ -147,35 +147,35 @@ func (m *Manager) sweepOne(r *replica) time.Time {
 // cannot wait for a retention pass.
 func (m *Manager) trimBelowFloor(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor()
-	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonFloor)
+	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonCompactedRemotely)
 	return err
 }
 
-// Outlook is a replica's status and retention plan.
-type Outlook struct {
+// ReplicaReport is a replica's status and retention plan.
+type ReplicaReport struct {
 	Status   partition.Status
 	Settings config.Topic
-	Plan     cleaner.Plan // what a retention pass would do now
+	Plan     cleaner.RetentionPlan // what a retention pass would do now
 	// SealsBy is when segment.ms seals the active segment at the latest; zero
 	// where it is empty. Jitter may make it earlier.
 	SealsBy time.Time
 	// SealBytes is how many more bytes fill the active segment.
 	SealBytes int64
 	// Compaction is nil where the topic is not compacted.
-	Compaction *CompactionOutlook
+	Compaction *CompactionStatus
 }
 
-// Outlook describes a replica and what the next retention pass does to it.
-func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
+// DescribeReplica describes a replica and what the next retention pass does to it.
+func (m *Manager) DescribeReplica(tp cluster.TopicPartition) (ReplicaReport, error) {
 	r, err := m.hosted.open(tp)
 	if err != nil {
-		return Outlook{}, err
+		return ReplicaReport{}, err
 	}
-	var o Outlook
+	var o ReplicaReport
 	o.Plan, o.Status = m.Retention.plan(r, false)
 	o.Settings = r.p.Settings()
 	if compacts(o.Settings) {
-		o.Compaction = m.Compaction.outlook(tp)
+		o.Compaction = m.Compaction.status(tp)
 	}
 	if n := len(o.Status.Segments); n > 0 {
 		active := o.Status.Segments[n-1]
@@ -187,33 +187,33 @@ func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
 	return o, nil
 }
 
-// checkpointed says which offset of a replica goes into which file.
-type checkpointed struct {
+// checkpointKind says which offset of a replica goes into which file.
+type checkpointKind struct {
 	file   func(*dir) *logdir.Checkpoint
 	offset func(partition.Checkpoints) cluster.Offset
 }
 
 var (
-	recoveryPoints = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
-	logStarts      = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
-	highWatermarks = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
+	recoveryPoints = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
+	logStarts      = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
+	highWatermarks = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
 )
 
-// raise raises a replica's offset in a checkpoint, unless the replica is no longer hosted.
-func (m *Manager) raise(c checkpointed, r *replica) {
+// raiseCheckpoint raises a replica's offset in a checkpoint, unless the replica is no longer hosted.
+func (m *Manager) raiseCheckpoint(c checkpointKind, r *replica) {
 	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) {
 		return c.offset(r.p.Checkpoints()), m.hosted.lookup(r.TopicPartition()) == r
 	})
 }
 
 // checkpoint writes one kind of file in every directory where it changed.
-func (m *Manager) checkpoint(c checkpointed) {
+func (m *Manager) checkpoint(c checkpointKind) {
 	for _, d := range m.dirs {
 		if d.offlineErr() != nil {
 			continue
 		}
 		if err := c.file(d).WriteChanges(); err != nil {
-			m.dirTrouble(d, err)
+			m.handleDirError(d, err)
 		}
 	}
 }

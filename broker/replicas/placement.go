@@ -15,14 +15,14 @@ import (
 const (
 	// reportDirsEvery is how often changed replica directories are reported to the
 	// controller.
-	assignEvery = time.Second
+	reportDirsEvery = time.Second
 	// replicasPerReportMax bounds the replicas in one report.
-	assignMax = 1000
+	replicasPerReportMax = 1000
 )
 
 // runAssigner reports each replica's log directory to the controller when it changes.
 func (m *Manager) runAssigner() {
-	tick := time.NewTicker(assignEvery)
+	tick := time.NewTicker(reportDirsEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -31,30 +31,30 @@ func (m *Manager) runAssigner() {
 		case <-tick.C:
 		case <-m.assignNow:
 		}
-		if m.cfg.Assign == nil || m.epoch.Load() < 0 || !m.misplaced.Swap(false) {
+		if m.cfg.Assign == nil || m.epoch.Load() < 0 || !m.dirReportDue.Swap(false) {
 			continue
 		}
-		wrong, incomplete := m.wrongDirs()
+		wrong, incomplete := m.unreportedDirs()
 		if len(wrong) == 0 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(m.ctx, stepMax)
+		ctx, cancel := context.WithTimeout(m.ctx, retentionStepTimeout)
 		err := m.cfg.Assign(ctx, wrong, incomplete)
 		cancel()
 		if err != nil && m.ctx.Err() == nil {
 			m.cfg.Logger.Warn("the controller was not told where replicas are; trying again", "replicas", len(wrong), "err", err)
 		}
-		m.misplaced.Store(true) // check again until every directory is reported
+		m.dirReportDue.Store(true) // check again until every directory is reported
 	}
 }
 
 // reportDirsNow wakes the assigner ahead of its schedule.
 func (m *Manager) reportDirsNow() {
-	m.misplaced.Store(true)
+	m.dirReportDue.Store(true)
 	chans.Signal(m.assignNow)
 }
 
-func (m *Manager) wrongDirs() (wrong map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) {
+func (m *Manager) unreportedDirs() (wrong map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) {
 	img := m.cfg.Watch.Image()
 	wrong = map[cluster.TopicPartition]cluster.DirectoryID{}
 	for tp, r := range m.hosted.all() {
@@ -65,7 +65,7 @@ func (m *Manager) wrongDirs() (wrong map[cluster.TopicPartition]cluster.Director
 		case p.Dir(m.self) != r.reportedDir(p):
 			wrong[tp] = r.reportedDir(p)
 		}
-		if len(wrong) == assignMax {
+		if len(wrong) == replicasPerReportMax {
 			break
 		}
 	}
@@ -93,7 +93,7 @@ func (m *Manager) chooseDir(p *image.Partition) *dir {
 			best = d
 			break
 		}
-		if best == nil || m.suitsBetter(d, best) {
+		if best == nil || m.isBetterDir(d, best) {
 			best = d
 		}
 	}
@@ -126,7 +126,7 @@ func (m *Manager) DirSizes() []DirSizes {
 	copies := m.Moves.underWay()
 	var out []DirSizes
 	for _, d := range m.dirs {
-		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), Cordoned: m.settings.cordons(d), TotalBytes: -1, UsableBytes: -1}
+		s := DirSizes{Path: logdir.AbsolutePath(d.Path), Offline: d.offlineErr(), Cordoned: m.settings.isCordoned(d), TotalBytes: -1, UsableBytes: -1}
 		if s.Offline == nil {
 			if usage, err := m.Space.measure(d); err != nil {
 				s.Offline = err

@@ -17,35 +17,35 @@ import (
 // replica is one hosted replica.
 type replica struct {
 	folder
-	p    *partition.Partition // nil: could not be opened
-	err  error                // why the log could not be opened
-	from opening              // how to reopen the log
-	home *atomic.Pointer[dir] // the current directory; shared with p, which outlives a move
-	keep *disk.RWMutex        // read-locked to checkpoint a log start offset; a move locks it exclusively
-	role *roleState           // set with p
+	p          *partition.Partition // nil: could not be opened
+	err        error                // why the log could not be opened
+	from       openOptions          // how to reopen the log
+	home       *atomic.Pointer[dir] // the current directory; shared with p, which outlives a move
+	logStartMu *disk.RWMutex        // read-locked to checkpoint a log start offset; a move locks it exclusively
+	role       *roleState           // set with p
 }
 
 // registry holds the hosted replicas. Reading it takes no lock.
 type registry struct {
-	shelves sync.Map   // a block's first partition -> *replicaBlock
+	blocks  sync.Map   // a block's first partition -> *replicaBlock
 	writing sync.Mutex // serialises changes to blocks
 	// changes gets every change of a replica, of its topic and of its entry in the catalog.
-	changes due.Board
+	changes due.ChangeFeed
 }
 
-// shelf holds consecutive partitions of a topic. They were opened together and so lie close in
+// replicaBlock holds consecutive partitions of a topic. They were opened together and so lie close in
 // memory. A pass over thousands of replicas in hash order would mostly wait for cache misses.
-type shelf [shelfSlots]atomic.Pointer[replica]
+type replicaBlock [replicaBlockSize]atomic.Pointer[replica]
 
-const shelfSlots = 32
+const replicaBlockSize = 32
 
 // blockAndSlot returns the first partition of tp's block, and tp's index in that block.
-func placeOf(tp cluster.TopicPartition) (first cluster.TopicPartition, slot int32) {
-	slot = tp.Partition & (shelfSlots - 1)
+func blockAndSlot(tp cluster.TopicPartition) (first cluster.TopicPartition, slot int32) {
+	slot = tp.Partition & (replicaBlockSize - 1)
 	return cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - slot}, slot
 }
 
-func (s *shelf) empty() bool {
+func (s *replicaBlock) empty() bool {
 	for i := range s {
 		if s[i].Load() != nil {
 			return false
@@ -62,21 +62,21 @@ func (g *registry) set(tp cluster.TopicPartition, r *replica) {
 	defer g.changes.Touch(tp)
 	g.writing.Lock()
 	defer g.writing.Unlock()
-	first, slot := placeOf(tp)
-	v, ok := g.shelves.Load(first)
+	first, slot := blockAndSlot(tp)
+	v, ok := g.blocks.Load(first)
 	if !ok {
-		v = new(shelf)
-		g.shelves.Store(first, v)
+		v = new(replicaBlock)
+		g.blocks.Store(first, v)
 	}
-	s := v.(*shelf)
+	s := v.(*replicaBlock)
 	if s[slot].Store(r); s.empty() {
-		g.shelves.Delete(first)
+		g.blocks.Delete(first)
 	}
 }
 
 // queue returns a periodic task's queue, in which every hosted replica is due.
 func (g *registry) queue() *due.Queue {
-	q := g.changes.Queue()
+	q := g.changes.NewQueue()
 	for tp := range g.all() {
 		q.Add(tp)
 	}
@@ -100,9 +100,9 @@ func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look 
 
 // lookup returns nil for a partition that is not hosted.
 func (g *registry) lookup(tp cluster.TopicPartition) *replica {
-	first, slot := placeOf(tp)
-	if v, ok := g.shelves.Load(first); ok {
-		return v.(*shelf)[slot].Load()
+	first, slot := blockAndSlot(tp)
+	if v, ok := g.blocks.Load(first); ok {
+		return v.(*replicaBlock)[slot].Load()
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 }
 
 // onLogSynced lets a replica's flusher take up the outcome of a sync that its log ran by itself.
-func (g *registry) noteSync(tp cluster.TopicPartition) {
+func (g *registry) onLogSynced(tp cluster.TopicPartition) {
 	if r := g.lookup(tp); r != nil && r.p != nil {
 		r.p.FlushSoon()
 	}
@@ -129,8 +129,8 @@ func (g *registry) noteSync(tp cluster.TopicPartition) {
 // all iterates over everything hosted.
 func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	return func(yield func(cluster.TopicPartition, *replica) bool) {
-		for _, v := range g.shelves.Range {
-			s := v.(*shelf)
+		for _, v := range g.blocks.Range {
+			s := v.(*replicaBlock)
 			for i := range s {
 				if r := s[i].Load(); r != nil && !yield(r.TopicPartition(), r) {
 					return
@@ -141,7 +141,7 @@ func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 }
 
 // openReplicasIn returns the replicas with an open log in a log directory.
-func (g *registry) openIn(d *dir) (here []*replica) {
+func (g *registry) openReplicasIn(d *dir) (here []*replica) {
 	for _, r := range g.all() {
 		if r.dir == d && r.p != nil {
 			here = append(here, r)

@@ -13,7 +13,7 @@ func TestRegistryAgreesWithAMap(t *testing.T) {
 	var g registry
 	want, rnd := map[cluster.TopicPartition]*replica{}, newRand(1)
 	for range 2000 {
-		tp := cluster.TopicPartition{Topic: cluster.TopicID{byte(rnd.IntN(2))}, Partition: rnd.Int32N(3*shelfSlots) - 1}
+		tp := cluster.TopicPartition{Topic: cluster.TopicID{byte(rnd.IntN(2))}, Partition: rnd.Int32N(3*replicaBlockSize) - 1}
 		require.True(t, want[tp] == g.lookup(tp), tp)
 		if rnd.IntN(2) == 0 {
 			g.remove(tp)
@@ -30,7 +30,7 @@ func TestRegistryAgreesWithAMap(t *testing.T) {
 	for tp := range want {
 		g.remove(tp)
 	}
-	for first := range g.shelves.Range {
+	for first := range g.blocks.Range {
 		t.Errorf("the empty shelf of %v remains", first)
 	}
 }

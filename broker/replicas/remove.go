@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// removal is a folder that is renamed -delete and waits for its delay.
-type removal struct {
+// pendingRemoval is a folder that is renamed -delete and waits for its delay.
+type pendingRemoval struct {
 	dir  *dir
 	path string
 	due  time.Time
@@ -41,8 +41,8 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 		if m.cfg.Hosting != nil {
 			m.cfg.Hosting.Unhosted(r.Key.Topic, r.TopicPartition())
 		}
-		m.tellRemoved(r.TopicPartition())
-		m.discard(r.folder, delay)
+		m.notifyRemoved(r.TopicPartition())
+		m.scheduleFolderRemoval(r.folder, delay)
 		for _, file := range r.dir.Checkpoints() {
 			file.Drop(r.Key)
 		}
@@ -52,35 +52,35 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 	}
 	for d := range dirs {
 		if err := d.WriteDropped(); err != nil {
-			m.dirTrouble(d, err)
+			m.handleDirError(d, err)
 		}
 	}
 }
 
 // discardMovedFolder disposes of the folder that a replica had before a move; applying is held.
-func (m *Manager) movedOut(former *replica) {
-	m.discard(former.folder, former.p.Settings().FileDeleteDelay)
-	m.forget(former.dir)
-	m.misplaced.Store(true)
+func (m *Manager) discardMovedFolder(former *replica) {
+	m.scheduleFolderRemoval(former.folder, former.p.Settings().FileDeleteDelay)
+	m.dropUnhostedCheckpoints(former.dir)
+	m.dirReportDue.Store(true)
 }
 
-// discard renames a folder and plans its removal.
-func (m *Manager) discard(f folder, delay time.Duration) {
+// scheduleFolderRemoval renames a folder and plans its removal.
+func (m *Manager) scheduleFolderRemoval(f folder, delay time.Duration) {
 	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.DeleteSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		m.cfg.Logger.Error("folder of a deleted replica cannot be renamed", "folder", f.Path(), "err", err)
-		m.dirTrouble(f.dir, err)
+		m.handleDirError(f.dir, err)
 		return
 	}
 	m.hook(StepTopicDeletion)
 	if aside != "" {
-		m.removals = append(m.removals, removal{dir: f.dir, path: aside, due: m.cfg.Now().Add(delay)})
+		m.removals = append(m.removals, pendingRemoval{dir: f.dir, path: aside, due: m.cfg.Now().Add(delay)})
 	}
 	m.cfg.Logger.Info("replica deleted", "partition", f.Key.String(), "topic_id", f.Meta.Topic.String())
 }
 
-// forget drops a directory's checkpoint entries of replicas that are not hosted.
-func (m *Manager) forget(d *dir) {
+// dropUnhostedCheckpoints drops a directory's checkpoint entries of replicas that are not hosted.
+func (m *Manager) dropUnhostedCheckpoints(d *dir) {
 	hosted := map[logdir.Key]struct{}{}
 	for _, r := range m.hosted.all() {
 		if r.dir == d {
@@ -100,7 +100,7 @@ func (m *Manager) forget(d *dir) {
 	for _, file := range d.Checkpoints() {
 		file.Keep(func(k logdir.Key) bool { _, ok := hosted[k]; return ok })
 		if err := file.WriteChanges(); err != nil {
-			m.dirTrouble(d, err)
+			m.handleDirError(d, err)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (m *Manager) forget(d *dir) {
 // retried.
 func (m *Manager) removeDue(now time.Time) {
 	m.applying.Lock()
-	var due, rest []removal
+	var due, rest []pendingRemoval
 	for _, r := range m.removals {
 		if r.due.After(now) || r.dir.offlineErr() != nil {
 			rest = append(rest, r)
@@ -138,15 +138,15 @@ func (m *Manager) removeDue(now time.Time) {
 // at start, once it has caught up with this incarnation's registration: hosted
 // after all, deleted while the broker was down, or a stray that is kept (M2).
 // It reports whether this call decided.
-func (m *Manager) resolveUnknown(img *image.Image) bool {
-	if m.settled || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
+func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
+	if m.unknownResolved || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
 		return false
 	}
-	m.settled = true
+	m.unknownResolved = true
 	unknown := m.unknown
 	m.unknown = nil
 	unknown = slices.DeleteFunc(unknown, func(f folder) bool {
-		err := m.misnamed(img, f)
+		err := m.unknownTopicIDError(img, f)
 		if err != nil {
 			m.damaged = append(m.damaged, damagedFolder{f, err})
 		}
@@ -158,10 +158,10 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 		topic, p, ok := img.Partition(f.TopicPartition())
 		switch {
 		case ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic:
-			m.openReplica(m.settings.topic(img, topic), f, openFound)
+			m.openReplica(m.settings.topic(img, topic), f, openExistingFolder)
 			continue
 		case f.Meta.Index <= img.Index():
-			m.discard(f, 0)
+			m.scheduleFolderRemoval(f, 0)
 		default:
 			if aside, ok := m.setStray(f); ok {
 				m.cfg.Logger.Error("folder of a partition that the cluster does not know: kept under another name, remove it by hand",
@@ -172,7 +172,7 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 	}
 	m.setAsideUnclaimed()
 	for d := range dirs {
-		m.forget(d)
+		m.dropUnhostedCheckpoints(d)
 	}
 	return true
 }
@@ -182,18 +182,18 @@ func (m *Manager) setStray(f folder) (aside string, ok bool) {
 	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.StraySuffix)
 	if err != nil {
 		m.cfg.Logger.Error("stray folder cannot be renamed", "folder", f.Path(), "err", err)
-		m.dirTrouble(f.dir, err)
+		m.handleDirError(f.dir, err)
 		return "", false
 	}
 	return aside, true
 }
 
-// leftover handles a folder that an earlier run set aside; it reports whether
+// handleLeftoverFolder handles a folder that an earlier run set aside; it reports whether
 // name is one.
-func (m *Manager) leftover(d *dir, name string) bool {
+func (m *Manager) handleLeftoverFolder(d *dir, name string) bool {
 	switch {
-	case m.Moves.unfinished(d, name), strings.HasSuffix(name, logdir.DeleteSuffix):
-		m.removals = append(m.removals, removal{dir: d, path: path.Join(d.Path, name), due: m.cfg.Now()})
+	case m.Moves.recordInterruptedMove(d, name), strings.HasSuffix(name, logdir.DeleteSuffix):
+		m.removals = append(m.removals, pendingRemoval{dir: d, path: path.Join(d.Path, name), due: m.cfg.Now()})
 	case strings.HasSuffix(name, logdir.StraySuffix):
 	default:
 		return false
@@ -201,8 +201,8 @@ func (m *Manager) leftover(d *dir, name string) bool {
 	return true
 }
 
-// hasten removes the folders of deleted replicas without waiting for their delay.
-func (m *Manager) hasten(d *dir) {
+// removeDeletedFoldersNow removes the folders of deleted replicas without waiting for their delay.
+func (m *Manager) removeDeletedFoldersNow(d *dir) {
 	m.applying.Lock()
 	for i := range m.removals {
 		if m.removals[i].dir == d {

@@ -49,14 +49,14 @@ const (
 	isrCheckMax = 250 * time.Millisecond
 	// isrPausePerReplica lengthens the pause after a check of thousands of replicas. After a
 	// failover, the checks would otherwise take the CPU from the followers that they wait for.
-	isrCheckEach = 100 * time.Microsecond
-	isrPauseMax  = time.Second
+	isrPausePerReplica = 100 * time.Microsecond
+	isrPauseMax        = time.Second
 )
 
 // isrPause returns the least pause after a check of that many replicas. It delays the
 // removal of a lagging follower by at most a tenth of lagMax.
 func isrPause(checked int, lagMax time.Duration) time.Duration {
-	return min(time.Duration(checked)*isrCheckEach, lagMax/10, isrPauseMax)
+	return min(time.Duration(checked)*isrPausePerReplica, lagMax/10, isrPauseMax)
 }
 
 // awaitReplicated spares a lone broker the work of replication. It returns false if
@@ -94,13 +94,13 @@ func (m *Manager) runISRChecks() {
 		if pause := isrPause(checked, lagMax); pause > every {
 			chans.Sleep(m.ctx, pause)
 		}
-		queue.Rest(m.ctx, time.Now(), time.Minute)
+		queue.WaitUntilDue(m.ctx, time.Now(), time.Minute)
 	}
 }
 
-// registration returns partition.Config.Broker. A failed replica is not active: its last
+// brokerStateFunc returns partition.Config.Broker. A failed replica is not active: its last
 // position stays in the fetch session, and the leader would propose it again and again.
-func (m *Manager) registration(tp cluster.TopicPartition) func(cluster.BrokerID) (cluster.BrokerEpoch, bool) {
+func (m *Manager) brokerStateFunc(tp cluster.TopicPartition) func(cluster.BrokerID) (cluster.BrokerEpoch, bool) {
 	return func(id cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool) {
 		img := m.cfg.Watch.Image()
 		b, ok := img.Broker(id)
@@ -112,9 +112,9 @@ func (m *Manager) registration(tp cluster.TopicPartition) func(cluster.BrokerID)
 	}
 }
 
-// lower durably lowers a replica's checkpoints. The partition's locks keep the replica in d.
-func (m *Manager) lower(d *dir, k logdir.Key, to partition.Checkpoints) error {
-	for _, c := range []checkpointed{recoveryPoints, highWatermarks, logStarts} {
+// lowerCheckpoints durably lowers a replica's checkpoints. The partition's locks keep the replica in d.
+func (m *Manager) lowerCheckpoints(d *dir, k logdir.Key, to partition.Checkpoints) error {
+	for _, c := range []checkpointKind{recoveryPoints, highWatermarks, logStarts} {
 		c.file(d).Lower(k, c.offset(to))
 	}
 	return m.checkpointError(d, d.WriteDropped())
@@ -126,7 +126,7 @@ func (m *Manager) checkpointError(d *dir, err error) error {
 	if err == nil {
 		return nil
 	}
-	m.dirTrouble(d, err)
+	m.handleDirError(d, err)
 	if noSpace(err) {
 		return fmt.Errorf("%w: %w", partition.ErrDiskFull, err)
 	}

@@ -69,14 +69,14 @@ func (n *node) next(fs disk.FS) *node {
 func TestFailedReplicaIsNotEligibleForTheISR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, tp := withPeer(t, disktest.NewCrash(1))
-		_, active := n.m.registration(tp)(self)
+		_, active := n.m.brokerStateFunc(tp)(self)
 		require.True(t, active)
 		_, p, _ := n.ctl.Image().Partition(tp)
 		n.ctl.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
 			PartitionEpoch: p.PartitionEpoch + 1, Leader: peer, LeaderEpoch: p.LeaderEpoch + 1, ISR: []cluster.BrokerID{peer},
 			Layout: &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}},
 		}}})
-		_, active = n.m.registration(tp)(self)
+		_, active = n.m.brokerStateFunc(tp)(self)
 		require.False(t, active)
 	})
 }

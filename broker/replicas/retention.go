@@ -16,7 +16,7 @@ import (
 )
 
 // retentionStepTimeout bounds one step of a retention pass that waits for the controller.
-const stepMax = 10 * time.Second
+const retentionStepTimeout = 10 * time.Second
 
 // trimCopyMax is how much a pass copies to remove the deleted records from a segment that
 // also has others. Some applications delete records in every interval.
@@ -80,7 +80,7 @@ func (t *Retention) run(ctx context.Context) {
 // number of segments with a timestamp in the future.
 func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, future int) {
 	now := t.now()
-	if r.p.Withheld() != nil {
+	if r.p.CheckWritable() != nil {
 		return now, 0
 	}
 	plan, err := t.retain(ctx, r, true)
@@ -89,7 +89,7 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}
-	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrOvertaken) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrSourceChanged) {
 		return next, plan.FutureStamped
 	}
 	if _, ok := t.image().TopicByID(r.Meta.Topic); ok {
@@ -100,9 +100,9 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 }
 
 // retain runs one pass over one replica. It waits for the store only with recheck.
-func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan cleaner.Plan, err error) {
+func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
-		if err := r.p.CheckTimes(); err != nil {
+		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
 		}
 	}
@@ -114,7 +114,7 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 		}
 	}
 	if plan.LogStart > r.p.LogStartOffset() {
-		ctx, cancel := context.WithTimeout(ctx, stepMax)
+		ctx, cancel := context.WithTimeout(ctx, retentionStepTimeout)
 		_, err := r.p.AdvanceLogStart(ctx, plan.LogStart)
 		cancel()
 		if err != nil {
@@ -136,7 +136,7 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 // trimInside removes the first segment's records below an offset. The copy of the others may
 // take half of the free space.
 func (t *Retention) trimInside(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
-	freed, err := r.p.TrimInside(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
+	freed, err := r.p.TrimWithinSegment(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
 		t.countRemoved(r, 1, freed, why)
 	}
@@ -153,9 +153,9 @@ func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why clean
 }
 
 // plan asks the policy about one replica, with or without disk pressure.
-func (t *Retention) plan(r *replica, pressure bool) (cleaner.Plan, partition.Status) {
+func (t *Retention) plan(r *replica, pressure bool) (cleaner.RetentionPlan, partition.Status) {
 	s := r.p.Status() // takes RemoteEndOffset before the segments
-	state := cleaner.State{
+	state := cleaner.RetentionState{
 		Now: t.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
 		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: pressure && s.Tiered,
 	}
@@ -165,13 +165,13 @@ func (t *Retention) plan(r *replica, pressure bool) (cleaner.Plan, partition.Sta
 			MaxTimestamp: segment.MaxTimestamp, Written: segment.Modified, Sealed: segment.Sealed,
 		})
 	}
-	return cleaner.Pass(state, Limits(r.p.Settings())), s
+	return cleaner.PlanRetention(state, Limits(r.p.Settings())), s
 }
 
 // Limits are the retention limits that follow from a topic's configuration. Where
 // the tier is off there is no local limit, whatever is left in the tier.
-func Limits(t config.Topic) cleaner.Limits {
-	l := cleaner.Limits{Delete: t.CleanupPolicy.Delete(), Age: t.RetentionTime, Bytes: t.RetentionBytes, LocalAge: -1, LocalBytes: -1}
+func Limits(t config.Topic) cleaner.RetentionLimits {
+	l := cleaner.RetentionLimits{Delete: t.CleanupPolicy.Delete(), Age: t.RetentionTime, Bytes: t.RetentionBytes, LocalAge: -1, LocalBytes: -1}
 	if t.Tiered {
 		l.LocalAge, l.LocalBytes = t.LocalRetentionTime, t.LocalRetentionBytes
 	}

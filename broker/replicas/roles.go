@@ -25,9 +25,9 @@ const (
 // replica's role changes, and is not held while the store is read.
 type roleState struct {
 	disk.Mutex
-	taken     *image.Partition // the last state that was applied in full
+	applied   *image.Partition // the last state that was applied in full
 	mayLead   bool             // whether this broker was allowed to lead then (M1)
-	told      partition.Leadership
+	notified  partition.Leadership
 	promoting bool           // a goroutine runs promote
 	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
 	// incomplete says that the hole was found after the registration. It needs no lock.
@@ -42,15 +42,15 @@ func (m *Manager) runRoles() {
 	if !m.awaitReplicated() {
 		return
 	}
-	changes := inbox{kick: make(chan struct{}, 1)}
-	defer m.cfg.Watch.Subscribe(changes.image)()
+	changes := changeInbox{kick: make(chan struct{}, 1)}
+	defer m.cfg.Watch.Subscribe(changes.onImage)()
 	for {
 		select {
 		case <-m.ctx.Done():
 			return
 		case <-changes.kick:
 		}
-		touched := slices.DeleteFunc(changes.take().concerned(&m.hosted), func(r *replica) bool { return r.p == nil })
+		touched := slices.DeleteFunc(changes.take().affectedReplicas(&m.hosted), func(r *replica) bool { return r.p == nil })
 		// The applier sees the same image, and retries and reports a failure.
 		parallel(len(touched), roleChangersMax, func(i int) { _ = m.takeRole(touched[i]) })
 	}
@@ -59,7 +59,7 @@ func (m *Manager) runRoles() {
 // takeRole gives an open replica its role in the newest image. A leader that needs
 // the store gets there in the background. Errors are retriable.
 func (m *Manager) takeRole(r *replica) error {
-	defer m.announceRoles()
+	defer m.wakeLeadershipWaiters()
 	r.role.Lock()
 	defer r.role.Unlock()
 	finish, err := m.beginRole(r)
@@ -86,7 +86,7 @@ func (m *Manager) AwaitLeadership(ctx context.Context, tp cluster.TopicPartition
 }
 
 // wakeLeadershipWaiters wakes the callers of AwaitLeadership.
-func (m *Manager) announceRoles() { close(*m.roleChange.Swap(new(make(chan struct{})))) }
+func (m *Manager) wakeLeadershipWaiters() { close(*m.roleChange.Swap(new(make(chan struct{})))) }
 
 // beginRole does the local part of a role change; r.role is locked.
 func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err error) {
@@ -94,13 +94,13 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	topic, want, ok := img.Partition(r.TopicPartition())
 	mayLead := m.mayLead(img)
 	switch {
-	case !ok, want == r.role.taken && mayLead == r.role.mayLead:
+	case !ok, want == r.role.applied && mayLead == r.role.mayLead:
 		return nil, nil
 	case want.Leader == m.self && !mayLead, !slices.Contains(want.Replicas, m.self):
 		r.p.Resign()
 	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker || r.failure() != nil):
 		// The replica keeps what it has until the controller has chosen a leader.
-	case m.awaitsCheck(r, want):
+	case m.needsLeaderCheck(r, want):
 		return func(ctx context.Context) error {
 			err := m.checkLeader(ctx, want.Leader, r.TopicPartition())
 			if err == nil {
@@ -117,28 +117,28 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR), Bucket: topic.Bucket(),
 		})
 		if err == nil {
-			err = m.mendHole(r, want)
+			err = m.refetchLostSegment(r, want)
 		}
 	}
 	if errors.Is(err, partition.ErrStorage) || errors.Is(err, partition.ErrClosed) {
 		return nil, nil // offline; another try would not help
 	}
-	r.role.taken = nil
+	r.role.applied = nil
 	if err != nil {
 		return nil, err
 	}
 	if finish == nil {
-		r.role.taken, r.role.mayLead = want, mayLead
+		r.role.applied, r.role.mayLead = want, mayLead
 	}
 	if len(want.Replicas) > 1 {
 		m.replicatedOnce.Do(func() { close(m.replicated) })
 	}
-	m.tellRole(r)
+	m.notifyRoleChanged(r)
 	return finish, nil
 }
 
 // needsLeaderCheck reports whether refetchLostSegment would remove records before checkLeader; r.role is locked.
-func (m *Manager) awaitsCheck(r *replica, want *image.Partition) bool {
+func (m *Manager) needsLeaderCheck(r *replica, want *image.Partition) bool {
 	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
 }
@@ -161,7 +161,7 @@ func (m *Manager) promote(r *replica) {
 			err = finish(m.ctx)
 		}
 		<-m.promotions
-		m.announceRoles()
+		m.wakeLeadershipWaiters()
 		if done || m.ctx.Err() != nil {
 			return
 		}
@@ -179,24 +179,24 @@ func (m *Manager) promote(r *replica) {
 }
 
 // notifyRoleChanged notifies Config.Replication of a new leader or epoch; r.role is locked.
-func (m *Manager) tellRole(r *replica) {
-	now, told := r.p.Role(), r.role.told
+func (m *Manager) notifyRoleChanged(r *replica) {
+	now, told := r.p.Role(), r.role.notified
 	if m.cfg.Replication == nil || now.Leader == told.Leader && now.LeaderEpoch == told.LeaderEpoch {
 		return
 	}
-	r.role.told = now
-	m.telling.Lock()
-	defer m.telling.Unlock()
+	r.role.notified = now
+	m.notifyMu.Lock()
+	defer m.notifyMu.Unlock()
 	if hosted := m.hosted.lookup(r.TopicPartition()); hosted != nil && hosted.p == r.p {
 		m.cfg.Replication.RoleChanged(r.p)
 	}
 }
 
 // notifyRemoved notifies Config.Replication of a replica that is no longer hosted.
-func (m *Manager) tellRemoved(tp cluster.TopicPartition) {
+func (m *Manager) notifyRemoved(tp cluster.TopicPartition) {
 	if m.cfg.Replication != nil {
-		m.telling.Lock()
-		defer m.telling.Unlock()
+		m.notifyMu.Lock()
+		defer m.notifyMu.Unlock()
 		m.cfg.Replication.Removed(tp)
 	}
 }

@@ -30,9 +30,9 @@ func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
 	return s
 }
 
-// cordons reports whether cordoned.log.dirs lists a directory. The key has no cluster default.
-func (l liveSettings) cordons(d *dir) bool {
+// isCordoned reports whether cordoned.log.dirs lists a directory. The key has no cluster default.
+func (l liveSettings) isCordoned(d *dir) bool {
 	layers := l.layers(l.image())
 	layers.Cluster = nil
-	return layers.Cordons(d.Path)
+	return layers.IsCordoned(d.Path)
 }

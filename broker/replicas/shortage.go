@@ -21,21 +21,21 @@ const (
 	inodesReserved = 8
 	// inodeRecheckEvery is how often a file system is tested again if it reports too few free
 	// inodes but still creates files.
-	recountEvery = 10 * time.Second
+	inodeRecheckEvery = 10 * time.Second
 	// sameIncidentWithin is how soon after a successful probe another refused write
 	// counts as the same incident.
-	relapseWithin = 2 * time.Second
+	sameIncidentWithin = 2 * time.Second
 )
 
 // recordNoSpace notes that the file system refused a write in the directory.
-func (d *dir) hadNoSpace(err error) {
+func (d *dir) recordNoSpace(err error) {
 	d.room.quota.Store(errors.Is(err, syscall.EDQUOT))
 	d.room.refused.Store(true)
 	d.room.full.Store(true)
 }
 
 // shortage says what a full directory lacks.
-func (d *dir) shortage() partition.Shortage {
+func (d *dir) shortage() partition.DiskShortage {
 	switch {
 	case !d.room.refused.Load():
 		return partition.BelowReserve
@@ -48,7 +48,7 @@ func (d *dir) shortage() partition.Shortage {
 }
 
 // remedyFor tells an operator how to end a shortage.
-func remedyFor(s partition.Shortage) string {
+func remedyFor(s partition.DiskShortage) string {
 	const free = "delete topics or records, lower retention.bytes, local.retention.bytes or, of a compacted topic, min.cleanable.dirty.ratio, or move replicas to another log directory"
 	switch s {
 	case partition.OverQuota:
@@ -66,19 +66,19 @@ func remedyFor(s partition.Shortage) string {
 // show that a directory takes writes: a quota or the inodes may be used up.
 func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 	h := &d.room
-	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < recountEvery) {
+	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < inodeRecheckEvery) {
 		return false
 	}
-	if u.FreeBytes < h.resumeAt(u, s.reserve) || now.Sub(h.probed) < probeEvery {
+	if u.FreeBytes < h.resumeThreshold(u, s.reserve) || now.Sub(h.probed) < probeEvery {
 		return false
 	}
-	if h.refused.Load() && h.said.IsZero() {
+	if h.refused.Load() && h.loggedAt.IsZero() {
 		return false // do not probe before the shortage has been logged
 	}
 	h.probed = now
 	err := s.testWrite(d, u)
 	if err != nil {
-		s.dirTrouble(d, err)
+		s.handleDirError(d, err)
 	}
 	return err == nil
 }
@@ -88,7 +88,7 @@ func (s *Space) testWrite(d *dir, u disk.Usage) error {
 	if s.keepsBallast && !d.ballast.Held() {
 		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
 	}
-	return disk.Probe(s.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
+	return disk.ProbeSpace(s.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
 }
 
 // DirStatus describes one log directory.
@@ -99,7 +99,7 @@ type DirStatus struct {
 	FreeBytes int64 // as last measured
 	Replicas  int
 	// Full is why produce requests are refused, or "" if they are accepted.
-	Full partition.Shortage
+	Full partition.DiskShortage
 }
 
 // DirStatuses describes the log directories.

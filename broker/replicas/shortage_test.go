@@ -36,7 +36,7 @@ func TestShortageThatFreeBytesDoNotShow(t *testing.T) {
 		op     disktest.OpKind
 		suffix string
 		errno  error
-		want   partition.Shortage
+		want   partition.DiskShortage
 	}{
 		"quota of bytes":      {disktest.OpWriteAt, "", syscall.EDQUOT, partition.OverQuota},
 		"quota of files":      {disktest.OpCreate, "", syscall.EDQUOT, partition.OverQuota},

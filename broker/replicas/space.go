@@ -19,17 +19,17 @@ import (
 
 const (
 	// logDiskFullEvery is how often a full directory is named in the log.
-	spaceSaidEvery = time.Minute
+	logDiskFullEvery = time.Minute
 	// freeSpaceEvery is how often a full directory is searched for removable files.
-	relieveEvery = time.Second
+	freeSpaceEvery = time.Second
 	// Within nearReserveBytes of the reserve, a write checks free space itself if the
 	// last check is older than nearReserveCheckEvery. A fast disk could use up the reserve
 	// between two housekeeping checks.
-	nearBytes = 1 << 30
-	nearEvery = 5 * time.Millisecond
+	nearReserveBytes      = 1 << 30
+	nearReserveCheckEvery = 5 * time.Millisecond
 	// resumeFreeBytesMax bounds the free space that has to be there before clients
 	// write again after the disk itself had no room.
-	refusedFloorMax = 128 << 20
+	resumeFreeBytesMax = 128 << 20
 	// ballastMaxBytes bounds the space that a log directory reserves for its checkpoints:
 	// twice the largest file, because the old version exists while the new one is written.
 	ballastMaxBytes = 4 << 20
@@ -39,16 +39,16 @@ const (
 // Space watches the free space of the log directories. It decides when clients are
 // refused, and frees space. It keeps a headroom in each dir, and needs no lock.
 type Space struct {
-	dirs         []*dir
-	hosted       *registry
-	retention    *Retention
-	dirTrouble   func(*dir, error) // takes a directory offline if the error calls for it
-	hasten       func(*dir)        // removes the folders of deleted replicas at once
-	reserve      int64             // disk.reserved.bytes
-	keepsBallast bool
-	fs           disk.FS
-	now          func() time.Time
-	logger       *slog.Logger
+	dirs                    []*dir
+	hosted                  *registry
+	retention               *Retention
+	handleDirError          func(*dir, error) // takes a directory offline if the error calls for it
+	removeDeletedFoldersNow func(*dir)        // removes the folders of deleted replicas at once
+	reserve                 int64             // disk.reserved.bytes
+	keepsBallast            bool
+	fs                      disk.FS
+	now                     func() time.Time
+	logger                  *slog.Logger
 }
 
 // noSpace says that an error means a full disk.
@@ -61,45 +61,45 @@ func noSpace(err error) bool {
 // eighth more than the reserve; below one and a half times the reserve uploaded
 // segments are removed.
 type headroom struct {
-	full    atomic.Bool  // clients are refused
-	refused atomic.Bool  // the file system has refused a write during this shortage
-	looked  atomic.Int64 // when a write last measured free space, in Unix nanoseconds
+	full       atomic.Bool  // clients are refused
+	refused    atomic.Bool  // the file system has refused a write during this shortage
+	measuredAt atomic.Int64 // when a write last measured free space, in Unix nanoseconds
 	// quota: the last refusal was EDQUOT. fewInodes: fewer than inodesReserved are free.
 	quota, fewInodes atomic.Bool
 	// Only the housekeeping goroutine uses the fields below.
-	pressed                 bool
-	said                    time.Time // when the incident was last logged; zero outside one
+	underPressure           bool
+	loggedAt                time.Time // when the incident was last logged; zero outside one
 	relieve, probed, tended time.Time
 }
 
 // resumeThreshold is the free space at which produce requests are accepted again.
-func (h *headroom) resumeAt(u disk.Usage, reserve int64) int64 {
+func (h *headroom) resumeThreshold(u disk.Usage, reserve int64) int64 {
 	at := reserve + reserve/8
 	if h.refused.Load() {
-		at = max(at, min(u.TotalBytes/8, refusedFloorMax))
+		at = max(at, min(u.TotalBytes/8, resumeFreeBytesMax))
 	}
 	return at
 }
 
-// comfortable is the free space below which uploaded segments are removed early.
-func (h *headroom) comfortable(u disk.Usage, reserve int64) int64 {
-	return max(reserve+reserve/2, h.resumeAt(u, reserve)+reserve/8)
+// evictionThreshold is the free space below which uploaded segments are removed early.
+func (h *headroom) evictionThreshold(u disk.Usage, reserve int64) int64 {
+	return max(reserve+reserve/2, h.resumeThreshold(u, reserve)+reserve/8)
 }
 
-// look applies a measurement of free space; probed says that a test write has just
+// update applies a measurement of free space; probed says that a test write has just
 // succeeded. It reports whether a shortage has begun.
-func (h *headroom) look(u disk.Usage, reserve int64, probed bool) (began bool) {
+func (h *headroom) update(u disk.Usage, reserve int64, probed bool) (began bool) {
 	if probed {
 		h.refused.Store(false)
 	}
 	switch {
 	case u.FreeBytes < reserve || h.refused.Load():
 		h.full.Store(true)
-	case u.FreeBytes >= h.resumeAt(u, reserve):
+	case u.FreeBytes >= h.resumeThreshold(u, reserve):
 		h.full.Store(false)
 	}
-	h.pressed = h.full.Load() || u.FreeBytes < h.comfortable(u, reserve)
-	return h.full.Load() && h.said.IsZero()
+	h.underPressure = h.full.Load() || u.FreeBytes < h.evictionThreshold(u, reserve)
+	return h.full.Load() && h.loggedAt.IsZero()
 }
 
 // diskFull reports whether a directory refuses produce requests for lack of space.
@@ -107,11 +107,11 @@ func (s *Space) diskFull(d *dir) bool {
 	if d.room.full.Load() {
 		return true
 	}
-	if d.freeBytes.Load()-s.reserve >= nearBytes || d.totalBytes.Load() == 0 {
+	if d.freeBytes.Load()-s.reserve >= nearReserveBytes || d.totalBytes.Load() == 0 {
 		return false
 	}
-	looked, now := d.room.looked.Load(), s.now().UnixNano()
-	if now-looked < int64(nearEvery) || !d.room.looked.CompareAndSwap(looked, now) {
+	looked, now := d.room.measuredAt.Load(), s.now().UnixNano()
+	if now-looked < int64(nearReserveCheckEvery) || !d.room.measuredAt.CompareAndSwap(looked, now) {
 		return false
 	}
 	usage, err := s.fs.Usage(d.Path)
@@ -126,19 +126,19 @@ func (s *Space) diskFull(d *dir) bool {
 // freeing space may first require writing a new log start offset.
 func (s *Space) newBallast(d *dir) *disk.Ballast {
 	return disk.NewBallast(s.fs, disk.BallastConfig{
-		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: s.logger, OnRelease: d.hadNoSpace,
+		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: s.logger, OnRelease: d.recordNoSpace,
 		Of: "a log directory", Effect: "clients are refused until there is room again",
 	})
 }
 
-// tend creates the file that reserves space for checkpoints, and recreates it after use.
-func (s *Space) tend(d *dir, now time.Time) {
-	if !s.keepsBallast || d.room.pressed || now.Sub(d.room.tended) < probeEvery {
+// ensureBallast creates the file that reserves space for checkpoints, and recreates it after use.
+func (s *Space) ensureBallast(d *dir, now time.Time) {
+	if !s.keepsBallast || d.room.underPressure || now.Sub(d.room.tended) < probeEvery {
 		return
 	}
 	d.room.tended = now
-	if err := d.ballast.Tend(s.reserve); err != nil && !noSpace(err) {
-		s.dirTrouble(d, err)
+	if err := d.ballast.Reserve(s.reserve); err != nil && !noSpace(err) {
+		s.handleDirError(d, err)
 	}
 }
 
@@ -153,27 +153,27 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 		if err != nil {
 			continue
 		}
-		began := d.room.look(usage, s.reserve, s.probe(d, usage, now))
+		began := d.room.update(usage, s.reserve, s.probe(d, usage, now))
 		switch {
-		case began, d.room.full.Load() && now.Sub(d.room.said) >= spaceSaidEvery:
-			d.room.said = now
-			s.sayFull(d, usage)
-		case !d.room.full.Load() && !d.room.said.IsZero() && now.Sub(d.room.probed) >= relapseWithin:
-			d.room.said = time.Time{}
+		case began, d.room.full.Load() && now.Sub(d.room.loggedAt) >= logDiskFullEvery:
+			d.room.loggedAt = now
+			s.logDiskFull(d, usage)
+		case !d.room.full.Load() && !d.room.loggedAt.IsZero() && now.Sub(d.room.probed) >= sameIncidentWithin:
+			d.room.loggedAt = time.Time{}
 			s.logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
-		if d.room.pressed && (began || now.Sub(d.room.relieve) >= relieveEvery) {
+		if d.room.underPressure && (began || now.Sub(d.room.relieve) >= freeSpaceEvery) {
 			d.room.relieve = now
-			s.relieve(ctx, d)
+			s.freeSpace(ctx, d)
 		}
-		s.tend(d, now)
+		s.ensureBallast(d, now)
 	}
 }
 
 func (s *Space) measure(d *dir) (disk.Usage, error) {
 	usage, err := s.fs.Usage(d.Path)
 	if err != nil {
-		s.dirTrouble(d, err)
+		s.handleDirError(d, err)
 		return usage, err
 	}
 	d.freeBytes.Store(usage.FreeBytes)
@@ -183,11 +183,11 @@ func (s *Space) measure(d *dir) (disk.Usage, error) {
 }
 
 // logDiskFull logs a full directory with the remedy.
-func (s *Space) sayFull(d *dir, u disk.Usage) {
+func (s *Space) logDiskFull(d *dir, u disk.Usage) {
 	name, bytes := s.largestTopic(d)
 	attrs := []any{
 		"dir", d.Path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", s.reserve,
-		"resumes_at_bytes", d.room.resumeAt(u, s.reserve),
+		"resumes_at_bytes", d.room.resumeThreshold(u, s.reserve),
 		"cause", d.shortage().Error(), "remedy", remedyFor(d.shortage()),
 	}
 	if name != "" {
@@ -198,7 +198,7 @@ func (s *Space) sayFull(d *dir, u disk.Usage) {
 
 func (s *Space) largestTopic(d *dir) (string, int64) {
 	sizes := map[string]int64{}
-	for _, r := range s.hosted.openIn(d) {
+	for _, r := range s.hosted.openReplicasIn(d) {
 		sizes[r.Key.Topic] += r.p.LocalBytes()
 	}
 	name, most := "", int64(0)
@@ -210,13 +210,13 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 	return name, most
 }
 
-// relieve frees space in a full directory, cheapest loss first. It removes files
+// freeSpace frees space in a full directory, cheapest loss first. It removes files
 // that await their delay, then expired segments, then as many uploaded segments
 // as needed, oldest first. If that is not enough, it removes the uploaded parts of
 // the remaining segments. tiering/backup has the other records uploaded meanwhile.
-func (s *Space) relieve(ctx context.Context, d *dir) {
-	s.hasten(d)
-	here := s.hosted.openIn(d)
+func (s *Space) freeSpace(ctx context.Context, d *dir) {
+	s.removeDeletedFoldersNow(d)
+	here := s.hosted.openReplicasIn(d)
 	for _, r := range here {
 		if ctx.Err() != nil {
 			return
@@ -224,25 +224,25 @@ func (s *Space) relieve(ctx context.Context, d *dir) {
 		if _, err := s.retention.retain(ctx, r, false); err != nil {
 			s.logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
-		_ = r.p.RemoveNow()
+		_ = r.p.PurgeDeletedFiles()
 	}
-	for _, l := range s.leaving(here) {
-		if ctx.Err() != nil || s.comfortable(d) {
+	for _, l := range s.evictableSegments(here) {
+		if ctx.Err() != nil || s.hasEnoughSpace(d) {
 			return
 		}
-		s.leave(l)
+		s.evictSegment(l)
 	}
 	for _, r := range here {
-		if !r.p.Settings().Tiered || r.p.Withheld() != nil {
+		if !r.p.Settings().Tiered || r.p.CheckWritable() != nil {
 			continue
 		}
-		if ctx.Err() != nil || !d.room.full.Load() || s.comfortable(d) {
+		if ctx.Err() != nil || !d.room.full.Load() || s.hasEnoughSpace(d) {
 			return
 		}
 		if err := s.retention.trimInside(ctx, r, r.p.HighWatermark(), math.MaxInt64, cleaner.ReasonDiskPressure); err != nil {
 			s.logger.Debug("the uploaded part of a segment cannot leave a full directory", "partition", r.Key.String(), "err", err)
 		}
-		_ = r.p.RemoveNow()
+		_ = r.p.PurgeDeletedFiles()
 	}
 }
 
@@ -250,7 +250,7 @@ func (s *Space) relieve(ctx context.Context, d *dir) {
 func (s *Space) OnFullDisks() (all []partition.Status) {
 	for _, d := range s.dirs {
 		if d.room.full.Load() {
-			for _, r := range s.hosted.openIn(d) {
+			for _, r := range s.hosted.openReplicasIn(d) {
 				all = append(all, r.p.Status())
 			}
 		}
@@ -267,45 +267,45 @@ func (s *Space) MakeRoom(other string, bytes int64) {
 		if err != nil || d.offlineErr() != nil || d.totalBytes.Load() != theirs.TotalBytes {
 			continue
 		}
-		for _, l := range s.leaving(s.hosted.openIn(d)) {
+		for _, l := range s.evictableSegments(s.hosted.openReplicasIn(d)) {
 			if usage, err := s.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= s.reserve {
 				break
 			}
-			l.removal.Reason = cleaner.ReasonRoom
-			s.leave(l)
+			l.removal.Reason = cleaner.ReasonRewriteSpace
+			s.evictSegment(l)
 		}
 	}
 }
 
-// comfortable reports whether the directory needs no more segments evicted.
-func (s *Space) comfortable(d *dir) bool {
+// hasEnoughSpace reports whether the directory needs no more segments evicted.
+func (s *Space) hasEnoughSpace(d *dir) bool {
 	usage, err := s.measure(d)
 	if err != nil {
 		return true
 	}
-	if usage.FreeBytes < d.room.comfortable(usage, s.reserve) {
+	if usage.FreeBytes < d.room.evictionThreshold(usage, s.reserve) {
 		return false
 	}
 	return !d.room.refused.Load() || s.testWrite(d, usage) == nil
 }
 
-// spare returns how many bytes a directory can take before uploaded segments are evicted.
-func (s *Space) spare(d *dir) (int64, error) {
+// spareBytes returns how many bytes a directory can take before uploaded segments are evicted.
+func (s *Space) spareBytes(d *dir) (int64, error) {
 	usage, err := s.fs.Usage(d.Path)
-	return usage.FreeBytes - d.room.comfortable(usage, s.reserve), err
+	return usage.FreeBytes - d.room.evictionThreshold(usage, s.reserve), err
 }
 
-// leaver is a local segment that may be removed because it has been uploaded.
-type leaver struct {
+// evictableSegment is a local segment that may be removed because it has been uploaded.
+type evictableSegment struct {
 	r       *replica
 	removal cleaner.Removal
 	age     time.Time
 }
 
-// leaving lists the removable segments, oldest first and in log order within a
+// evictableSegments lists the removable segments, oldest first and in log order within a
 // replica.
-func (s *Space) leaving(here []*replica) []leaver {
-	var all []leaver
+func (s *Space) evictableSegments(here []*replica) []evictableSegment {
+	var all []evictableSegment
 	for _, r := range here {
 		var age time.Time
 		plan, _ := s.retention.plan(r, true)
@@ -316,19 +316,19 @@ func (s *Space) leaving(here []*replica) []leaver {
 			if removal.Segment.Written.After(age) {
 				age = removal.Segment.Written
 			}
-			all = append(all, leaver{r, removal, age})
+			all = append(all, evictableSegment{r, removal, age})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b leaver) int {
+	slices.SortStableFunc(all, func(a, b evictableSegment) int {
 		return cmp.Or(a.age.Compare(b.age), cmp.Compare(a.removal.Segment.Base, b.removal.Segment.Base))
 	})
 	return all
 }
 
-func (s *Space) leave(l leaver) {
+func (s *Space) evictSegment(l evictableSegment) {
 	removed, bytes, err := l.r.p.TrimLocal(l.removal.Segment.Next)
 	if err == nil {
-		err = l.r.p.RemoveNow()
+		err = l.r.p.PurgeDeletedFiles()
 	}
 	s.retention.countRemoved(l.r, removed, bytes, l.removal.Reason)
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {

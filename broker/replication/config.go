@@ -76,11 +76,13 @@ type Config struct {
 }
 
 // longPollTimeout is the duration of a long poll. Several fit into the lag time.
-func (c *Config) waitMax() time.Duration { return max(min(c.Wait, c.LagMax/4), 2*linger) }
+func (c *Config) longPollTimeout() time.Duration {
+	return max(min(c.Wait, c.LagMax/4), 2*watermarkLinger)
+}
 
 // idleTimeout is how long a connection may be silent. A follower gives up a dead one
 // early enough to stay in the ISR.
-func (c *Config) silenceMax() time.Duration {
+func (c *Config) idleTimeout() time.Duration {
 	const least = 100 * time.Millisecond
-	return c.waitMax() + max(min(c.SocketTimeout, c.LagMax/3), least)
+	return c.longPollTimeout() + max(min(c.SocketTimeout, c.LagMax/3), least)
 }

@@ -20,7 +20,7 @@ import (
 
 // backgroundJobWait is how long a fetch without new positions waits for jobs that have just moved
 // to the background. A sync often ends within it, which saves a round trip.
-const asideWait = time.Millisecond
+const backgroundJobWait = time.Millisecond
 
 // fetcher copies the partitions that one broker leads, over one connection.
 type fetcher struct {
@@ -30,23 +30,23 @@ type fetcher struct {
 	cancel context.CancelFunc
 	// assigned counts the fetcher's followers; guarded by the manager's lock.
 	assigned int
-	relief   relief
+	stall    stallGuard
 	signal   chan struct{} // inbox has grown
 
 	// Only the fetch loop's goroutine uses the fields from here to mu.
-	parts     map[cluster.TopicPartition]*follower
-	due       []*follower // followers whose positions go into the next request
-	jobs      []job       // from the last response
-	done      int         // how many of jobs have been handled
-	setAside  bool        // the last response left work in the background
-	formatter *kmsg.RequestFormatter
-	req       kmsg.FetchRequest
-	resp      kmsg.FetchResponse
-	frame     []byte
-	retry     retry
+	parts              map[cluster.TopicPartition]*follower
+	due                []*follower // followers whose positions go into the next request
+	jobs               []applyJob  // from the last response
+	done               int         // how many of jobs have been handled
+	leftBackgroundWork bool        // the last response left work in the background
+	formatter          *kmsg.RequestFormatter
+	req                kmsg.FetchRequest
+	resp               kmsg.FetchResponse
+	frame              []byte
+	retry              retryBackoff
 
 	mu    sync.Mutex
-	link  *link       // nil: not connected; only the loop writes it
+	link  *frameConn  // nil: not connected; only the loop writes it
 	inbox []*follower // followers that are ready to fetch, or have been cancelled
 
 	warnings ratelimit.Log
@@ -60,14 +60,14 @@ func (m *Manager) startFetcher(source Source) *fetcher {
 	f.req.Version, f.req.ReplicaState.ID = fetchVersion, int32(m.cfg.Self)
 	f.req.MinBytes, f.req.MaxBytes = 1, m.cfg.ResponseBytes
 	f.ctx, f.cancel = context.WithCancel(m.ctx)
-	f.relief.busy = make(chan struct{}, 1)
+	f.stall.busy = make(chan struct{}, 1)
 	m.wg.Go(f.run)
-	m.wg.Go(f.relieve)
+	m.wg.Go(f.watchForStall)
 	return f
 }
 
-// post hands a follower to the loop and interrupts a long poll.
-func (f *fetcher) post(p *follower) {
+// enqueue hands a follower to the loop and interrupts a long poll.
+func (f *fetcher) enqueue(p *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.inbox = append(f.inbox, p)
@@ -80,12 +80,12 @@ func (f *fetcher) post(p *follower) {
 // run is the fetch loop. It returns early if another goroutine has taken it over.
 func (f *fetcher) run() {
 	for f.runJobs() {
-		err := f.round()
+		err := f.fetchOnce()
 		if err == nil {
-			if f.retry.lasting() {
+			if f.retry.worthLogging() {
 				f.m.cfg.Logger.Info("fetching from the leader again", "leader", f.source.Node)
 			}
-			f.retry = retry{}
+			f.retry = retryBackoff{}
 			continue
 		}
 		err = f.disconnect(err)
@@ -93,7 +93,7 @@ func (f *fetcher) run() {
 			return
 		}
 		f.m.metrics.linkErrors.Inc()
-		if f.retry.lasting() && f.warnings.Allow("link", remindEvery) {
+		if f.retry.worthLogging() && f.warnings.Allow("link", repeatWarningEvery) {
 			f.m.cfg.Logger.Warn("cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener",
 				"leader", f.source.Node, "address", f.source.Address, "error", err)
 		}
@@ -124,7 +124,7 @@ func (f *fetcher) connect() error {
 	return nil
 }
 
-func (f *fetcher) setLink(l *link) {
+func (f *fetcher) setLink(l *frameConn) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.link = l
@@ -138,20 +138,20 @@ func (f *fetcher) disconnect(cause error) error {
 	}
 	f.req.ForgottenTopics, f.due = nil, nil
 	for _, p := range f.parts {
-		if p.state != aside {
-			f.makeDue(p)
+		if p.state != stateBusy {
+			f.queueForFetch(p)
 		}
 	}
 	return cause
 }
 
-func (f *fetcher) makeDue(p *follower) {
-	p.state = due
+func (f *fetcher) queueForFetch(p *follower) {
+	p.state = stateFetchDue
 	f.due = append(f.due, p)
 }
 
-// round sends one request and turns its response into jobs.
-func (f *fetcher) round() error {
+// fetchOnce sends one request and turns its response into jobs.
+func (f *fetcher) fetchOnce() error {
 	if err := f.ctx.Err(); err != nil {
 		return err
 	}
@@ -160,10 +160,10 @@ func (f *fetcher) round() error {
 			return err
 		}
 	}
-	if f.setAside && len(f.due) == 0 {
-		f.pause(asideWait)
+	if f.leftBackgroundWork && len(f.due) == 0 {
+		f.pause(backgroundJobWait)
 	}
-	f.setAside = false
+	f.leftBackgroundWork = false
 	f.takeInbox()
 	if err := f.send(); err != nil {
 		return err
@@ -182,9 +182,9 @@ func (f *fetcher) round() error {
 		for j := range t.Partitions {
 			a := &t.Partitions[j]
 			// Skip a follower that is busy in the background. It will send its position again.
-			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil && p.state == asked {
-				p.state = aside
-				f.jobs = append(f.jobs, job{p, answerOf(a, p.position)})
+			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil && p.state == stateRequested {
+				p.state = stateBusy
+				f.jobs = append(f.jobs, applyJob{p, toPartitionResponse(a, p.position)})
 			}
 			f.m.metrics.received.Add(float64(len(a.RecordBatches)))
 		}
@@ -204,7 +204,7 @@ func (f *fetcher) takeInbox() {
 	for _, p := range inbox {
 		if p.ctx.Err() == nil {
 			f.parts[p.tp] = p
-			f.makeDue(p)
+			f.queueForFetch(p)
 		} else if f.parts[p.tp] == p {
 			delete(f.parts, p.tp)
 			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{TopicID: p.tp.Topic, Partitions: []int32{p.tp.Partition}})
@@ -223,13 +223,13 @@ func (f *fetcher) send() error {
 	}
 	f.req.ReplicaState.Epoch, f.req.Topics = int64(epoch), f.req.Topics[:0]
 	sent := min(len(f.due), cmp.Or(f.m.cfg.positionsMax, defaultPositionsMax))
-	f.req.MaxWaitMillis = int32(f.m.cfg.waitMax().Milliseconds())
+	f.req.MaxWaitMillis = int32(f.m.cfg.longPollTimeout().Milliseconds())
 	if sent < len(f.due) {
 		f.req.MaxWaitMillis = 0 // the positions that did not fit must not wait for a long poll
 	}
 	for _, p := range f.due[:sent] {
 		if f.parts[p.tp] == p {
-			p.state = asked
+			p.state = stateRequested
 			addPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.takesReferences())
 		}
 	}
@@ -243,7 +243,7 @@ func (f *fetcher) send() error {
 // the leader to respond at once.
 func (f *fetcher) receive() ([]byte, error) {
 	for hurried := false; ; {
-		frame, err := f.link.next()
+		frame, err := f.link.nextFrame()
 		if !errors.Is(err, errWoken) {
 			return frame, err
 		}

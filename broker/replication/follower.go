@@ -17,9 +17,9 @@ import (
 const (
 	// optionalTierStartTimeout bounds an empty replica's attempt to start from the tier. The
 	// leader may have the records too.
-	tierPreferredMax = 5 * time.Second
+	optionalTierStartTimeout = 5 * time.Second
 	// requiredTierStartTimeout bounds an attempt to start from the tier when the leader lacks the records locally.
-	tierNeededMax = time.Minute
+	requiredTierStartTimeout = time.Minute
 )
 
 var errNotFollowing = errors.New("the replica is offline or has another role")
@@ -28,9 +28,9 @@ var errNotFollowing = errors.New("the replica is offline or has another role")
 type followerState int8
 
 const (
-	aside followerState = iota // a job or a background goroutine is working on the follower
-	due                        // the follower's position goes into the next request
-	asked                      // the follower's position has been sent to the leader
+	stateBusy      followerState = iota // a job or a background goroutine is working on the follower
+	stateFetchDue                       // the follower's position goes into the next request
+	stateRequested                      // the follower's position has been sent to the leader
 )
 
 // follower is one replica under one leader epoch.
@@ -41,44 +41,44 @@ type follower struct {
 	fetcher *fetcher
 	ctx     context.Context // ends with the role
 	cancel  context.CancelFunc
-	// turn is held while the replica is changed. A follower that replaces another under
+	// applyLock is held while the replica is changed. A follower that replaces another under
 	// the same epoch shares it, since the partition cannot tell their answers apart.
-	turn chan struct{}
+	applyLock chan struct{}
 
 	state followerState // used only by the fetch loop
 
 	// Only the goroutine that is working on the follower uses the fields below (R1).
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppend
-	retry    retry
+	retry    retryBackoff
 	// wantsBytes says that the last references could not be read.
 	wantsBytes bool
 
-	copy       replicaquota.Copy
+	copy       replicaquota.ReplicaThrottle
 	maxBytes   int            // the size limit of the next fetch
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
 // start finds the follower's first fetch position.
 func (p *follower) start() {
-	p.turn <- struct{}{}
+	p.applyLock <- struct{}{}
 	if p.ctx.Err() == nil && p.replica.PrefersTier() {
-		_ = p.restartFromTier(tierPreferredMax)
+		_ = p.restartFromTier(optionalTierStartTimeout)
 	}
-	<-p.turn
-	p.rejoin(p.locate())
+	<-p.applyLock
+	p.returnToFetchLoop(p.refreshPosition())
 }
 
 // apply changes the replica as the leader's answer demands, and finds the next position.
-func (p *follower) apply(a *answer) (err error) {
+func (p *follower) apply(a *partitionResponse) (err error) {
 	if a.referenced {
-		p.resolve(a)
-	} else if a.final() {
+		p.resolveReferences(a)
+	} else if a.needsNewPosition() {
 		p.wantsBytes = false
 	}
-	p.turn <- struct{}{}
-	defer func() { <-p.turn }()
-	defer p.charge(a)
+	p.applyLock <- struct{}{}
+	defer func() { <-p.applyLock }()
+	defer p.chargeThrottle(a)
 	switch {
 	case p.ctx.Err() != nil:
 		err = errNotFollowing
@@ -91,7 +91,7 @@ func (p *follower) apply(a *answer) (err error) {
 	case errors.Is(a.refusal, kerr.OffsetOutOfRange):
 		err = p.replica.RestartAtLogStart(p.epoch, a.LogStartOffset)
 	case errors.Is(a.refusal, kerr.OffsetMovedToTieredStorage):
-		err = p.restartFromTier(tierNeededMax)
+		err = p.restartFromTier(requiredTierStartTimeout)
 	default:
 		err = fmt.Errorf("the leader answered %w", a.refusal)
 	}
@@ -99,23 +99,25 @@ func (p *follower) apply(a *answer) (err error) {
 		return err
 	}
 	before := p.position
-	if err := p.locate(); err != nil {
+	if err := p.refreshPosition(); err != nil {
 		return err
 	}
-	if a.final() && p.position == before {
+	if a.needsNewPosition() && p.position == before {
 		return fmt.Errorf("the leader's answer left the replica at offset %d", before.Offset)
 	}
-	if a.final() {
-		p.retry = retry{}
+	if a.needsNewPosition() {
+		p.retry = retryBackoff{}
 	}
 	return nil
 }
 
-// final reports whether the leader now waits for a new position (R2). It ignores
+// needsNewPosition reports whether the leader now waits for a new position (R2). It ignores
 // unresolved references, because a follower always sends a position after those.
-func (a *answer) final() bool { return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil }
+func (a *partitionResponse) needsNewPosition() bool {
+	return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil
+}
 
-func (p *follower) locate() error {
+func (p *follower) refreshPosition() error {
 	position, ok := p.replica.FetchPosition()
 	if !ok || position.LeaderEpoch != p.epoch {
 		return errNotFollowing
@@ -137,20 +139,20 @@ func (p *follower) restartFromTier(limit time.Duration) error {
 	}
 }
 
-// rejoin returns the follower to the loop once it has a position that may be sent. err
+// returnToFetchLoop returns the follower to the loop once it has a position that may be sent. err
 // is the outcome of its last step. It runs in the background.
-func (p *follower) rejoin(err error) {
+func (p *follower) returnToFetchLoop(err error) {
 	for p.ctx.Err() == nil {
 		switch {
 		case err != nil:
 			p.backOff(err)
-			err = p.locate()
+			err = p.refreshPosition()
 		case p.position.Unsynced:
 			if err = p.replica.AwaitSynced(p.ctx); err == nil {
-				err = p.locate()
+				err = p.refreshPosition()
 			}
-		case p.admit():
-			p.fetcher.post(p)
+		case p.passThrottle():
+			p.fetcher.enqueue(p)
 			return
 		default:
 			_, _ = p.copy.Await(p.ctx, int(p.fetcher.m.cfg.PartitionBytes))
@@ -164,7 +166,7 @@ func (p *follower) backOff(cause error) {
 	f.m.metrics.partitionErrors.Inc()
 	f.m.metrics.failing.Inc()
 	defer f.m.metrics.failing.Dec()
-	if p.retry.lasting() && f.warnings.Allow("partition", remindEvery) {
+	if p.retry.worthLogging() && f.warnings.Allow("partition", repeatWarningEvery) {
 		f.m.cfg.Logger.Warn("a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
 			"topic", p.replica.Topic(), "partition", p.tp.Partition, "leader", f.source.Node, "error", cause)
 	}

@@ -17,38 +17,38 @@ const (
 	stuckAppend = 50 * time.Millisecond
 	// backgroundAfterStall is how long all appends run in the background after one was stuck. Other
 	// partitions probably share its disk.
-	waryFor = time.Second
+	backgroundAfterStall = time.Second
 	// backgroundBytesMax bounds a fetcher's records in the background. At the bound, the
 	// loop waits for its appends.
-	asideBytesMax = 128 << 20
+	backgroundBytesMax = 128 << 20
 )
 
-// job is a partition's fetch response that has yet to be applied.
-type job struct {
+// applyJob is a partition's fetch response that has yet to be applied.
+type applyJob struct {
 	follower *follower
-	answer   answer
+	answer   partitionResponse
 }
 
-// relief lets a new goroutine take over a fetch loop that is stuck in an append.
-type relief struct {
-	// turn rises before and after each append of the loop, so it is odd during one.
+// stallGuard lets a new goroutine take over a fetch loop that is stuck in an append.
+type stallGuard struct {
+	// appendSeq rises before and after each append of the loop, so it is odd during one.
 	// The goroutine that makes it even again owns the loop.
-	turn  atomic.Uint64
-	busy  chan struct{} // signals that the fetch loop has jobs to watch
-	bytes atomic.Int64  // size of the records in background jobs
+	appendSeq atomic.Uint64
+	busy      chan struct{} // signals that the fetch loop has jobs to watch
+	bytes     atomic.Int64  // size of the records in background jobs
 	// backgroundUntil is when appends may run inline again. Only the fetch loop uses it.
-	waryUntil time.Time
+	backgroundUntil time.Time
 }
 
 // runJobs applies the last response. It returns false if another goroutine has taken over the fetch loop.
 func (f *fetcher) runJobs() bool {
-	wary := time.Now().Before(f.relief.waryUntil)
+	wary := time.Now().Before(f.stall.backgroundUntil)
 	for f.done < len(f.jobs) {
 		j := f.jobs[f.done]
 		f.done++
 		repair := j.answer.refusal != nil || j.answer.diverging != nil
-		if repair || j.answer.referenced || (wary || j.follower.slow) && f.roomAside() {
-			f.runAside(j)
+		if repair || j.answer.referenced || (wary || j.follower.slow) && f.hasBackgroundRoom() {
+			f.runInBackground(j)
 		} else if !f.runInline(j) {
 			return false
 		}
@@ -58,75 +58,75 @@ func (f *fetcher) runJobs() bool {
 	return true
 }
 
-func (f *fetcher) roomAside() bool {
-	room := f.relief.bytes.Load() < asideBytesMax
+func (f *fetcher) hasBackgroundRoom() bool {
+	room := f.stall.bytes.Load() < backgroundBytesMax
 	if !room {
 		f.m.cfg.LimitHit(LimitPendingBytes)
 	}
 	return room
 }
 
-func (f *fetcher) runAside(j job) {
+func (f *fetcher) runInBackground(j applyJob) {
 	records := wire.GetBuffer(len(j.answer.Records))
 	records.B = append(records.B, j.answer.Records...)
-	j.answer.Records, f.setAside = records.B, true
-	f.relief.bytes.Add(int64(cap(records.B)))
+	j.answer.Records, f.leftBackgroundWork = records.B, true
+	f.stall.bytes.Add(int64(cap(records.B)))
 	f.m.wg.Go(func() {
 		err := j.follower.apply(&j.answer)
 		f.release(records)
-		j.follower.rejoin(err)
+		j.follower.returnToFetchLoop(err)
 	})
 }
 
 func (f *fetcher) release(b *wire.Buffer) {
-	f.relief.bytes.Add(-int64(cap(b.B)))
+	f.stall.bytes.Add(-int64(cap(b.B)))
 	b.Free()
 }
 
 // runInline applies a job in the fetch loop. It returns false if another goroutine has taken the loop over.
-func (f *fetcher) runInline(j job) bool {
+func (f *fetcher) runInline(j applyJob) bool {
 	p, frameBytes, start := j.follower, int64(cap(f.link.buf.B)), j.follower.position.LogStartOffset
-	turn := f.relief.turn.Add(1)
-	chans.Signal(f.relief.busy)
+	turn := f.stall.appendSeq.Add(1)
+	chans.Signal(f.stall.busy)
 	err := p.apply(&j.answer)
 	switch {
-	case !f.relief.turn.CompareAndSwap(turn, turn+1):
-		f.relief.bytes.Add(-frameBytes)
-		p.rejoin(err)
+	case !f.stall.appendSeq.CompareAndSwap(turn, turn+1):
+		f.stall.bytes.Add(-frameBytes)
+		p.returnToFetchLoop(err)
 		return false
 	case err != nil || p.position.Unsynced:
-		f.setAside = true
-		f.m.wg.Go(func() { p.rejoin(err) })
-	case j.answer.final() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
-		if p.admit() {
-			f.makeDue(p)
+		f.leftBackgroundWork = true
+		f.m.wg.Go(func() { p.returnToFetchLoop(err) })
+	case j.answer.needsNewPosition() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
+		if p.passThrottle() {
+			f.queueForFetch(p)
 		} else {
-			f.m.wg.Go(func() { p.rejoin(nil) })
+			f.m.wg.Go(func() { p.returnToFetchLoop(nil) })
 		}
 	default:
-		p.state = asked
+		p.state = stateRequested
 	}
 	return true
 }
 
-// relieve watches the loop while it has jobs. If an append is stuck, it continues the
+// watchForStall watches the loop while it has jobs. If an append is stuck, it continues the
 // loop on a new goroutine. The old one keeps its follower and the receive buffer.
-func (f *fetcher) relieve() {
-	r := &f.relief
+func (f *fetcher) watchForStall() {
+	r := &f.stall
 	for f.ctx.Err() == nil {
-		if r.turn.Load()%2 == 0 {
+		if r.appendSeq.Load()%2 == 0 {
 			select {
 			case <-r.busy:
 			case <-f.ctx.Done():
 			}
 		}
-		turn := r.turn.Load()
+		turn := r.appendSeq.Load()
 		if !chans.Sleep(f.ctx, stuckAppend) {
 			return
 		}
-		if turn%2 == 1 && f.roomAside() && r.turn.CompareAndSwap(turn, turn+1) {
+		if turn%2 == 1 && f.hasBackgroundRoom() && r.appendSeq.CompareAndSwap(turn, turn+1) {
 			r.bytes.Add(int64(cap(f.link.replaceBuffer(0).B)))
-			r.waryUntil = time.Now().Add(waryFor)
+			r.backgroundUntil = time.Now().Add(backgroundAfterStall)
 			f.m.wg.Go(f.run)
 		}
 	}

@@ -22,15 +22,15 @@ const (
 	sizeBytes = 4
 	// preallocBytesMax is the most memory that a frame's length can claim before its bytes
 	// have arrived.
-	trustBytes = 2 << 20
+	preallocBytesMax = 2 << 20
 	// silenceChecks is how often a link is checked within its timeout. With several
 	// checks, a pause of this process does not count as the peer's silence.
 	silenceChecks = 4
 )
 
-// link is a connection that one goroutine reads and writes. That goroutine waits for
+// frameConn is a connection that one goroutine reads and writes. That goroutine waits for
 // frames and for local events in the same read, so a round needs no hand-over.
-type link struct {
+type frameConn struct {
 	conn net.Conn
 	ctx  context.Context // ends with the link
 	end  context.CancelCauseFunc
@@ -43,14 +43,14 @@ type link struct {
 }
 
 // newLink takes over conn. It is closed when ctx ends or the peer is silent.
-func (m *Manager) newLink(ctx context.Context, conn net.Conn) *link {
-	l := &link{conn: conn, buf: wire.GetBuffer(4 << 10)}
+func (m *Manager) newLink(ctx context.Context, conn net.Conn) *frameConn {
+	l := &frameConn{conn: conn, buf: wire.GetBuffer(4 << 10)}
 	l.ctx, l.end = context.WithCancelCause(ctx)
-	m.wg.Go(func() { l.watch(m.cfg.silenceMax()) })
+	m.wg.Go(func() { l.closeWhenIdle(m.cfg.idleTimeout()) })
 	return l
 }
 
-func (l *link) watch(timeout time.Duration) {
+func (l *frameConn) closeWhenIdle(timeout time.Duration) {
 	defer func() { _ = l.conn.Close() }()
 	tick := time.NewTicker(timeout / silenceChecks)
 	defer tick.Stop()
@@ -70,15 +70,15 @@ func (l *link) watch(timeout time.Duration) {
 }
 
 // wake makes the current or the next read return errWoken. Any goroutine may call it.
-func (l *link) wake() {
+func (l *frameConn) wake() {
 	if !l.woken.Swap(true) {
 		_ = l.conn.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
-// next returns a frame, which is valid until the next call. After errWoken, the next
+// nextFrame returns a frame, which is valid until the next call. After errWoken, the next
 // call continues with the same frame.
-func (l *link) next() ([]byte, error) {
+func (l *frameConn) nextFrame() ([]byte, error) {
 	if l.used > 0 {
 		l.buf.B, l.used = l.buf.B[:copy(l.buf.B, l.buf.B[l.used:])], 0
 	}
@@ -96,10 +96,10 @@ func (l *link) next() ([]byte, error) {
 	return l.buf.B[sizeBytes:l.used], nil
 }
 
-func (l *link) fill(n int) error {
+func (l *frameConn) fill(n int) error {
 	for len(l.buf.B) < n {
-		if room := cap(l.buf.B); room < n && (room < trustBytes || room == len(l.buf.B)) {
-			l.replaceBuffer(min(n, max(trustBytes, 2*room))).Free()
+		if room := cap(l.buf.B); room < n && (room < preallocBytesMax || room == len(l.buf.B)) {
+			l.replaceBuffer(min(n, max(preallocBytesMax, 2*room))).Free()
 		}
 		b := l.buf.B
 		got, err := l.conn.Read(b[len(b):cap(b)])
@@ -122,7 +122,7 @@ func (l *link) fill(n int) error {
 
 // replaceBuffer moves the unread bytes to a buffer of at least n bytes. It returns the
 // old buffer, which still holds the last frame.
-func (l *link) replaceBuffer(n int) *wire.Buffer {
+func (l *frameConn) replaceBuffer(n int) *wire.Buffer {
 	old := l.buf
 	l.buf = wire.GetBuffer(n)
 	l.buf.B, l.used = append(l.buf.B, old.B[l.used:]...), 0
@@ -130,7 +130,7 @@ func (l *link) replaceBuffer(n int) *wire.Buffer {
 }
 
 // close ends the link and returns the first cause of its end.
-func (l *link) close(cause error) error {
+func (l *frameConn) close(cause error) error {
 	l.end(cause)
 	l.buf.Free()
 	return context.Cause(l.ctx)

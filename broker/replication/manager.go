@@ -20,9 +20,9 @@ const tierRestartsMax = 16
 type Manager struct {
 	cfg       Config
 	metrics   *metrics
-	gate      *wire.Gate
+	gate      *wire.DiskReadLimiter
 	tierSlots chan struct{}
-	proposals proposals
+	proposals proposalQueue
 	replicas  sync.Map // cluster.TopicPartition to Partition
 
 	ctx    context.Context
@@ -38,7 +38,7 @@ type Manager struct {
 // Start returns a manager that accepts followers' connections.
 func Start(cfg Config) *Manager {
 	m := &Manager{
-		cfg: cfg, metrics: newMetrics(cfg.Registry), gate: wire.NewGate(cfg.LogDirs, nil), tierSlots: make(chan struct{}, tierRestartsMax),
+		cfg: cfg, metrics: newMetrics(cfg.Registry), gate: wire.NewDiskReadLimiter(cfg.LogDirs, nil), tierSlots: make(chan struct{}, tierRestartsMax),
 		followers: map[cluster.TopicPartition]*follower{}, fetchers: map[cluster.BrokerID]*fetcher{}, sessions: map[cluster.BrokerID]*session{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -113,7 +113,7 @@ func (m *Manager) BrokersChanged() {
 		}
 	}
 	for _, p := range moved {
-		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch, p.turn)
+		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch, p.applyLock)
 	}
 	for _, s := range m.sessions {
 		s.sweepDue.Store(true)
@@ -131,7 +131,7 @@ func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch
 		m.fetchers[leader] = f
 	}
 	f.assigned++
-	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, turn: turn, leaderMark: cluster.NoOffset}
+	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, applyLock: turn, leaderMark: cluster.NoOffset}
 	p.copy = m.cfg.Throttles.Receiving(p.tp)
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	m.followers[p.tp] = p
@@ -147,7 +147,7 @@ func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
 	p.cancel()
 	f := p.fetcher
 	if f.assigned--; f.assigned > 0 {
-		f.post(p)
+		f.enqueue(p)
 		return
 	}
 	f.cancel()
@@ -169,7 +169,7 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 		_ = conn.Close()
 		return
 	}
-	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newLink(m.ctx, conn), parts: map[cluster.TopicPartition]*served{}}
+	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newLink(m.ctx, conn), parts: map[cluster.TopicPartition]*sessionPartition{}}
 	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
 	s.sender.AlwaysCork()
 	m.wg.Go(func() {
@@ -183,8 +183,8 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 	})
 }
 
-// admit makes s the only session of its follower, unless a later incarnation has one.
-func (m *Manager) admit(s *session, epoch cluster.BrokerEpoch) error {
+// registerSession makes s the only session of its follower, unless a later incarnation has one.
+func (m *Manager) registerSession(s *session, epoch cluster.BrokerEpoch) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if old := m.sessions[s.follower]; old != nil && old != s {

@@ -68,7 +68,7 @@ func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition
 	}
 }
 
-func readOf(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {
+func toReadRequest(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {
 	_, takesReferences := tagOf(&a.UnknownTags, tagReferences)
 	return partition.ReadRequest{
 		Offset: cluster.Offset(a.FetchOffset), MaxBytes: int(a.PartitionMaxBytes),
@@ -93,18 +93,18 @@ func decodeRequest(frame []byte, req *kmsg.FetchRequest) (correlation int32, err
 }
 
 // encodeResponse takes over the regions of parts. kmsg cannot encode file regions.
-func encodeResponse(out *wire.Out, correlation int32, parts []*served) {
+func encodeResponse(out *wire.Out, correlation int32, parts []*sessionPartition) {
 	out.Begin(correlation, true)
 	out.Buf = kbin.AppendInt32(out.Buf, 0) // throttle
 	out.Buf = kbin.AppendInt16(out.Buf, codeNone)
 	out.Buf = kbin.AppendInt32(out.Buf, sessionID)
 	topics := 0
-	for rest := parts; len(rest) > 0; rest = rest[sameTopic(rest):] {
+	for rest := parts; len(rest) > 0; rest = rest[countSameTopic(rest):] {
 		topics++
 	}
 	out.Buf = kbin.AppendCompactArrayLen(out.Buf, topics)
 	for len(parts) > 0 {
-		n := sameTopic(parts)
+		n := countSameTopic(parts)
 		out.Buf = kbin.AppendUuid(out.Buf, parts[0].tp.Topic)
 		out.Buf = kbin.AppendCompactArrayLen(out.Buf, n)
 		for _, p := range parts[:n] {
@@ -121,7 +121,7 @@ func encodeResponse(out *wire.Out, correlation int32, parts []*served) {
 }
 
 // countSameTopic counts the leading parts that share a topic.
-func sameTopic(parts []*served) int {
+func countSameTopic(parts []*sessionPartition) int {
 	n := 1
 	for n < len(parts) && parts[n].tp.Topic == parts[0].tp.Topic {
 		n++
@@ -130,7 +130,7 @@ func sameTopic(parts []*served) int {
 }
 
 // encodePartition returns false if a region cannot be read.
-func encodePartition(out *wire.Out, p *served) bool {
+func encodePartition(out *wire.Out, p *sessionPartition) bool {
 	r := &p.result
 	defer r.Release()
 	b := kbin.AppendInt32(out.Buf, p.tp.Partition)
@@ -144,7 +144,7 @@ func encodePartition(out *wire.Out, p *served) bool {
 	for len(r.Regions) > 0 {
 		region := r.Regions[0]
 		r.Regions = r.Regions[1:]
-		if out.Place(region, wire.LocalTier) != nil {
+		if out.AddRegion(region, wire.LocalTier) != nil {
 			return false
 		}
 	}
@@ -182,8 +182,8 @@ func decodeResponse(frame []byte, correlation int32, resp *kmsg.FetchResponse) e
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// answer is the leader's response for one partition.
-type answer struct {
+// partitionResponse is the leader's response for one partition.
+type partitionResponse struct {
 	partition.Fetched
 	refusal   error // a *kerr.Error
 	diverging *partition.Divergence
@@ -192,8 +192,8 @@ type answer struct {
 	references []partition.Reference
 }
 
-func answerOf(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition) answer {
-	a := answer{Fetched: partition.Fetched{
+func toPartitionResponse(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition) partitionResponse {
+	a := partitionResponse{Fetched: partition.Fetched{
 		LeaderEpoch: asked.LeaderEpoch, Offset: asked.Offset, Records: p.RecordBatches,
 		HighWatermark: cluster.Offset(p.HighWatermark), LogStartOffset: cluster.Offset(p.LogStartOffset),
 	}, refusal: kerr.ErrorForCode(p.ErrorCode)}

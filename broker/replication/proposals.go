@@ -17,8 +17,8 @@ const (
 	proposalTimeout     = 5 * time.Second
 )
 
-// proposals holds the ISR proposals that wait for the request in flight. A partition makes one at a time.
-type proposals struct {
+// proposalQueue holds the ISR proposals that wait for the request in flight. A partition makes one at a time.
+type proposalQueue struct {
 	mu      sync.Mutex
 	waiting []partition.ISRProposal
 	added   chan struct{}

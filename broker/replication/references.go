@@ -39,8 +39,8 @@ func readReferences(value []byte) []partition.Reference {
 // referenceBytes is about what a reference takes in a response.
 const referenceBytes = 96
 
-// carried returns the bytes of records that a result holds or refers to.
-func carried(r *partition.ReadResult) int {
+// recordBytes returns the bytes of records that a result holds or refers to.
+func recordBytes(r *partition.ReadResult) int {
 	bytes := r.Bytes
 	for i := range r.References {
 		bytes += r.References[i].Ref.Length
@@ -53,9 +53,9 @@ func (p *follower) takesReferences() bool {
 	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
 }
 
-// resolve reads the records that a response refers to from their bundles, outside the fetch
+// resolveReferences reads the records that a response refers to from their bundles, outside the fetch
 // loop (B9). What the store does not deliver in time is fetched from the leader next.
-func (p *follower) resolve(a *answer) {
+func (p *follower) resolveReferences(a *partitionResponse) {
 	m := p.fetcher.m
 	ctx, cancel := context.WithTimeout(p.ctx, m.cfg.LagMax/4) // short enough for the follower to stay in the ISR
 	defer cancel()

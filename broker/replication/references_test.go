@@ -84,7 +84,7 @@ func TestAHangingStoreDelaysNoOtherPartitionAndShrinksNoISR(t *testing.T) {
 		w.settings = nil
 		ordinary, _ := w.pair(1, nil)
 		leader.writeBundled(store)
-		pass(asideWait)
+		pass(backgroundJobWait)
 		ordinary.write(10)
 		require.True(w, ordinary.committed())
 		require.False(w, leader.committed(), "B7")

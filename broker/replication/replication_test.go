@@ -29,7 +29,7 @@ func TestAnAppendCostsOneRoundAndNothingForIdlePartitions(t *testing.T) {
 			pass(time.Millisecond)
 		}
 		require.Equal(w, rounds+100, w.two.counted("fetches"))
-		pass(2 * linger)
+		pass(2 * watermarkLinger)
 		w.same(leader, follower)
 		pass(time.Minute)
 		require.Equal(w, calls, idleLeader.calls.Load()+idleFollower.calls.Load())
@@ -85,9 +85,9 @@ func TestAFollowerAdoptsTheLogStart(t *testing.T) {
 		require.NoError(w, err)
 		leader.become(1, 1)
 		follower.become(1, 1)
-		pass(2 * linger)
+		pass(2 * watermarkLinger)
 		w.same(leader, follower)
-		ctx, cancel := context.WithTimeout(w.Context(), 3*linger)
+		ctx, cancel := context.WithTimeout(w.Context(), 3*watermarkLinger)
 		defer cancel()
 		_, err = leader.DeleteRecords(ctx, 4)
 		require.NoError(w, err)
@@ -96,9 +96,9 @@ func TestAFollowerAdoptsTheLogStart(t *testing.T) {
 }
 
 func TestTroubleStaysWithItsPartition(t *testing.T) {
-	until := func(mended chan struct{}, err error) error {
+	until := func(repaired chan struct{}, err error) error {
 		select {
-		case <-mended:
+		case <-repaired:
 			return nil
 		default:
 			return err
@@ -108,42 +108,42 @@ func TestTroubleStaysWithItsPartition(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	for name, trouble := range map[string]func(l, f *replica, mended chan struct{}){
-		"full disk": func(_, f *replica, mended chan struct{}) {
-			f.onAppend = func(partition.Fetched) error { return until(mended, partition.ErrDiskFull) }
+	for name, trouble := range map[string]func(l, f *replica, repaired chan struct{}){
+		"full disk": func(_, f *replica, repaired chan struct{}) {
+			f.onAppend = func(partition.Fetched) error { return until(repaired, partition.ErrDiskFull) }
 		},
-		"stuck append": func(_, f *replica, mended chan struct{}) {
-			f.onAppend = func(partition.Fetched) error { <-mended; return nil }
+		"stuck append": func(_, f *replica, repaired chan struct{}) {
+			f.onAppend = func(partition.Fetched) error { <-repaired; return nil }
 		},
-		"stuck sync": func(_, f *replica, mended chan struct{}) { f.synced = mended },
-		"unreadable leader": func(l, _ *replica, mended chan struct{}) {
-			l.onRead = func(*partition.ReadResult) error { return until(mended, partition.ErrStorage) }
+		"stuck sync": func(_, f *replica, repaired chan struct{}) { f.synced = repaired },
+		"unreadable leader": func(l, _ *replica, repaired chan struct{}) {
+			l.onRead = func(*partition.ReadResult) error { return until(repaired, partition.ErrStorage) }
 		},
-		"needed store hangs": func(l, f *replica, mended chan struct{}) {
-			l.onRead, f.onTier = func(*partition.ReadResult) error { return until(mended, partition.ErrMovedToTier) }, hang
+		"needed store hangs": func(l, f *replica, repaired chan struct{}) {
+			l.onRead, f.onTier = func(*partition.ReadResult) error { return until(repaired, partition.ErrMovedToTier) }, hang
 		},
 		"preferred store hangs": func(_, f *replica, _ chan struct{}) { f.prefers, f.onTier = true, hang },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, nil, func(w *world) {
-				mended := make(chan struct{})
+				repaired := make(chan struct{})
 				healthy, _ := w.pair(0, nil)
-				leader, follower := w.pair(1, func(l, f *replica) { trouble(l, f, mended) })
+				leader, follower := w.pair(1, func(l, f *replica) { trouble(l, f, repaired) })
 				leader.write(100)
 				pass(2 * stuckAppend)
 				for range 400 {
 					healthy.write(200)
-					pass(asideWait)
+					pass(backgroundJobWait)
 					require.True(w, healthy.committed())
 					pass(10 * time.Millisecond)
 				}
 				require.False(w, leader.committed())
 				failures := w.two.counted("errors")
 				require.Less(w, failures, 30)
-				close(mended)
+				close(repaired)
 				pass(2 * time.Second)
 				require.Equal(w, failures, w.two.counted("errors"), "held records must stay intact")
-				pass(tierNeededMax)
+				pass(requiredTierStartTimeout)
 				w.same(leader, follower)
 				require.LessOrEqual(w, w.two.log.count("WARN"), 1)
 			})
@@ -167,7 +167,7 @@ func TestPartitionsTakeTurnsUnderTheByteLimits(t *testing.T) {
 			}
 			defer w.same(leader, follower)
 		}
-		w.net.MendAll()
+		w.net.RepairAll()
 		pass(5 * time.Second)
 		require.Len(w, order, partitions*batches)
 		require.GreaterOrEqual(w, w.two.counted("fetches"), partitions*batches)
@@ -186,13 +186,13 @@ func TestAFollowerHasMorePartitionsThanOneRequestHolds(t *testing.T) {
 		}
 		w.net.Cut("one", "two") // the next session starts with every position
 		pass(time.Minute)
-		w.net.MendAll()
+		w.net.RepairAll()
 		pass(time.Minute)
 		for range 3 {
 			for _, p := range pairs {
 				p[0].write(10)
 			}
-			pass(10 * linger)
+			pass(10 * watermarkLinger)
 			for _, p := range pairs {
 				w.same(p[0], p[1])
 			}
@@ -232,7 +232,7 @@ func TestADeadLinkEndsOnBothSidesAndIsLoggedOnce(t *testing.T) {
 		require.Empty(w, w.one.sessions)
 		pass(2 * time.Minute)
 		require.Equal(w, 1, w.two.log.count("WARN"))
-		w.net.MendAll()
+		w.net.RepairAll()
 		pass(7 * time.Second)
 		w.same(leader, follower)
 	})

@@ -18,9 +18,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// linger is how long a new high watermark or log start waits for records to travel
+// watermarkLinger is how long a new high watermark or log start waits for records to travel
 // with. Without it, every append would cost two round trips.
-const linger = 5 * time.Millisecond
+const watermarkLinger = 5 * time.Millisecond
 
 // responseBytesMax keeps a response and its last batch within a frame's length.
 const responseBytesMax = 1 << 30
@@ -30,7 +30,7 @@ type session struct {
 	m        *Manager
 	follower cluster.BrokerID
 	epoch    cluster.BrokerEpoch // the follower's; written under the manager's lock
-	link     *link
+	link     *frameConn
 	sender   *wire.Sender
 	alarm    *time.Timer // interrupts the connection's read
 	// sweepDue asks for a read of every partition.
@@ -42,20 +42,20 @@ type session struct {
 	open        bool // req is unanswered
 	answerBy    time.Time
 	repeatedAt  time.Time
-	answers     []*served // for the next response
-	reading     []*served
-	again       []*served // to be read once more, although no waiter announces a change
+	answers     []*sessionPartition // for the next response
+	reading     []*sessionPartition
+	again       []*sessionPartition // to be read once more, although no waiter announces a change
 
 	// mu is taken under a partition's lock, so no partition is called under it.
 	mu      sync.Mutex
-	parts   map[cluster.TopicPartition]*served // only the session's goroutine writes
-	changed []*served                          // to be read, oldest first
-	waiting bool                               // a change must wake the link
+	parts   map[cluster.TopicPartition]*sessionPartition // only the session's goroutine writes
+	changed []*sessionPartition                          // to be read, oldest first
+	waiting bool                                         // a change must wake the link
 	alarmAt time.Time
 }
 
-// served is one partition of a session.
-type served struct {
+// sessionPartition is one partition of a session.
+type sessionPartition struct {
 	tp     cluster.TopicPartition
 	read   partition.ReadRequest
 	asked  bool // the follower has sent a position and awaits its response (R2)
@@ -66,19 +66,21 @@ type served struct {
 	replica             Partition // nil: not hosted
 	appends, watermarks *partition.Waiter
 
-	copy    replicaquota.Copy
+	copy    replicaquota.ReplicaThrottle
 	wait    replicaquota.Wait  // the throttle wait after which the partition is read again
 	unwatch context.CancelFunc // ends the goroutine that waits for the throttle
 
-	result partition.ReadResult
-	code   int16
-	told   marks
+	result   partition.ReadResult
+	code     int16
+	lastSent leaderOffsets
 }
 
-// marks are the leader's offsets that a follower copies.
-type marks struct{ highWatermark, logStart cluster.Offset }
+// leaderOffsets are the leader's offsets that a follower copies.
+type leaderOffsets struct{ highWatermark, logStart cluster.Offset }
 
-func marksOf(r *partition.ReadResult) marks { return marks{r.HighWatermark, r.LogStartOffset} }
+func leaderOffsetsOf(r *partition.ReadResult) leaderOffsets {
+	return leaderOffsets{r.HighWatermark, r.LogStartOffset}
+}
 
 func (s *session) run() error {
 	s.alarm = time.AfterFunc(time.Hour, s.link.wake)
@@ -89,7 +91,7 @@ func (s *session) run() error {
 		}
 	}()
 	for {
-		frame, err := s.link.next()
+		frame, err := s.link.nextFrame()
 		switch {
 		case errors.Is(err, errWoken):
 			err = nil
@@ -97,10 +99,10 @@ func (s *session) run() error {
 		case len(frame) == 0: // the follower has a new request
 			s.answerBy = time.Time{}
 		default:
-			err = s.begin(frame)
+			err = s.applyRequest(frame)
 		}
 		if err == nil && s.open {
-			err = s.step()
+			err = s.readAndRespond()
 		}
 		if err != nil {
 			return err
@@ -108,8 +110,8 @@ func (s *session) run() error {
 	}
 }
 
-// begin applies a request to the session.
-func (s *session) begin(frame []byte) (err error) {
+// applyRequest applies a request to the session.
+func (s *session) applyRequest(frame []byte) (err error) {
 	if s.correlation, err = decodeRequest(frame, &s.req); err != nil {
 		return err
 	}
@@ -117,7 +119,7 @@ func (s *session) begin(frame []byte) (err error) {
 		return fmt.Errorf("%w: a fetch out of turn, or for another broker", wire.ErrMalformed)
 	}
 	if epoch := cluster.BrokerEpoch(s.req.ReplicaState.Epoch); epoch != s.epoch || s.req.SessionEpoch == 0 {
-		if err := s.m.admit(s, epoch); err != nil {
+		if err := s.m.registerSession(s, epoch); err != nil {
 			return err
 		}
 		s.sweepDue.Store(true)
@@ -131,22 +133,22 @@ func (s *session) begin(frame []byte) (err error) {
 	for i := range s.req.Topics {
 		t := &s.req.Topics[i]
 		for j := range t.Partitions {
-			s.ask(t.TopicID, &t.Partitions[j])
+			s.setFetchPosition(t.TopicID, &t.Partitions[j])
 		}
 	}
 	if len(s.parts) > wire.MaxElements {
 		return fmt.Errorf("%w: a session of %d partitions", wire.ErrMalformed, len(s.parts))
 	}
-	now, wait := time.Now(), s.m.cfg.waitMax()
+	now, wait := time.Now(), s.m.cfg.longPollTimeout()
 	if now.Sub(s.repeatedAt) >= partition.FollowerReadEvery {
 		s.repeatedAt = now
-		s.repeat()
+		s.queueRereads()
 	}
 	s.open, s.answerBy = true, now.Add(min(wait, time.Duration(s.req.MaxWaitMillis)*time.Millisecond))
 	return nil
 }
 
-func (s *session) repeat() {
+func (s *session) queueRereads() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.again {
@@ -156,17 +158,17 @@ func (s *session) repeat() {
 	s.again = nil
 }
 
-func (s *session) ask(topic cluster.TopicID, a *kmsg.FetchRequestTopicPartition) {
+func (s *session) setFetchPosition(topic cluster.TopicID, a *kmsg.FetchRequestTopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tp := cluster.TopicPartition{Topic: topic, Partition: a.Partition}
 	p := s.parts[tp]
 	if p == nil {
-		p = &served{tp: tp, copy: s.m.cfg.Throttles.Sending(tp, s.follower)}
+		p = &sessionPartition{tp: tp, copy: s.m.cfg.Throttles.Sending(tp, s.follower)}
 		s.parts[tp] = p
 	}
-	p.asked, p.read = true, readOf(a, s.follower)
-	p.told = marks{cluster.Offset(a.HighWatermark), cluster.Offset(a.LogStartOffset)}
+	p.asked, p.read = true, toReadRequest(a, s.follower)
+	p.lastSent = leaderOffsets{cluster.Offset(a.HighWatermark), cluster.Offset(a.LogStartOffset)}
 	s.queueLocked(p)
 }
 
@@ -181,13 +183,13 @@ func (s *session) forget(tp cluster.TopicPartition) {
 }
 
 // attach subscribes to the changes of a replica, in place of the previous one.
-func (s *session) attach(p *served, replica Partition) {
+func (s *session) attach(p *sessionPartition, replica Partition) {
 	if p.replica == replica {
 		return
 	}
 	if p.replica != nil {
 		p.copy.Release()
-		s.watch(p, replicaquota.Wait{})
+		s.rereadAfter(p, replicaquota.Wait{})
 		p.replica.RemoveWaiter(p.appends)
 		p.replica.RemoveWaiter(p.watermarks)
 	}
@@ -205,7 +207,7 @@ func (s *session) attach(p *served, replica Partition) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.queueLocked(p); s.waiting {
-			s.alarmLocked(time.Now().Add(linger))
+			s.wakeByLocked(time.Now().Add(watermarkLinger))
 		}
 	}
 	replica.AddWaiter(p.appends)
@@ -222,7 +224,7 @@ func (s *session) reread(tp cluster.TopicPartition) {
 	}
 }
 
-func (s *session) queueLocked(p *served) {
+func (s *session) queueLocked(p *sessionPartition) {
 	if !p.queued {
 		p.queued = true
 		s.changed = append(s.changed, p)
@@ -238,22 +240,22 @@ func (s *session) wakeLocked() {
 
 // wakeByLocked wakes the link no later than at. It leaves an earlier alarm alone: under
 // load, a rare needless wake-up is cheaper than a timer reset in every round.
-func (s *session) alarmLocked(at time.Time) {
+func (s *session) wakeByLocked(at time.Time) {
 	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
 		s.alarmAt = at
 		s.alarm.Reset(at.Sub(now))
 	}
 }
 
-// step reads the changed partitions. It then responds, or arranges to be woken.
-func (s *session) step() error {
+// readAndRespond reads the changed partitions. It then responds, or arranges to be woken.
+func (s *session) readAndRespond() error {
 	for {
 		urgent := s.readChanged()
 		now := time.Now()
 		if urgent || !now.Before(s.answerBy) {
 			return s.respond()
 		}
-		if soon := now.Add(linger); len(s.answers) > 0 && soon.Before(s.answerBy) {
+		if soon := now.Add(watermarkLinger); len(s.answers) > 0 && soon.Before(s.answerBy) {
 			s.answerBy = soon
 		}
 		if s.wait() {
@@ -267,7 +269,7 @@ func (s *session) wait() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.waiting = len(s.changed) == 0; s.waiting {
-		s.alarmLocked(s.answerBy)
+		s.wakeByLocked(s.answerBy)
 	}
 	return s.waiting
 }
@@ -304,14 +306,14 @@ func (s *session) readChanged() (urgent bool) {
 			continue
 		}
 		r := &p.result
-		if bytes := carried(r); bytes > 0 || r.Diverging != nil || p.code != codeNone {
+		if bytes := recordBytes(r); bytes > 0 || r.Diverging != nil || p.code != codeNone {
 			p.asked, urgent = false, true
 			room -= bytes
 			s.m.cfg.Traffic.Sent(traffic.Replication, p.tp.Topic, s.follower, r.Bytes+len(r.References)*referenceBytes)
 		} else if room <= 0 {
 			unserved = append(unserved, p)
 		}
-		if !p.listed && (!p.asked || marksOf(r).after(p.told)) {
+		if !p.listed && (!p.asked || leaderOffsetsOf(r).after(p.lastSent)) {
 			p.listed = true
 			s.answers = append(s.answers, p)
 		}
@@ -322,12 +324,12 @@ func (s *session) readChanged() (urgent bool) {
 	return urgent
 }
 
-func (m marks) after(told marks) bool {
+func (m leaderOffsets) after(told leaderOffsets) bool {
 	return m.highWatermark > told.highWatermark || m.logStart > told.logStart
 }
 
 // serveFirst puts partitions that found no room at the front of the queue (R3).
-func (s *session) serveFirst(parts []*served) {
+func (s *session) serveFirst(parts []*sessionPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	others := slices.Clone(s.changed)
@@ -343,13 +345,13 @@ func (s *session) serveFirst(parts []*served) {
 // read reads a partition. Without room it still reports the follower's position. It
 // returns false if this broker has yet to take the role that the follower knows of.
 // RoleChanged then repeats the read, so the follower needs no retry.
-func (s *session) read(p *served, room int) bool {
+func (s *session) read(p *sessionPartition, room int) bool {
 	if s.attach(p, s.m.replica(p.tp)); p.replica == nil {
 		return false
 	}
 	req := p.read
 	if room > 0 {
-		room = s.admitted(p, min(req.MaxBytes, room))
+		room = s.throttleAllowance(p, min(req.MaxBytes, room))
 	}
 	req.ReplicaEpoch, req.MaxBytes, req.MinOneBatch = s.epoch, max(room, 0), room > 0
 	result, err := p.replica.Read(req)
@@ -368,7 +370,7 @@ func (s *session) respond() error {
 	defer out.Free()
 	encodeResponse(out, s.correlation, s.answers)
 	for _, p := range s.answers {
-		p.listed, p.told = false, marksOf(&p.result)
+		p.listed, p.lastSent = false, leaderOffsetsOf(&p.result)
 	}
 	clear(s.answers)
 	s.answers, s.open = s.answers[:0], false

@@ -11,21 +11,21 @@ import (
 // A leader throttles a partition by reading no records of it. A follower throttles one by
 // keeping its position back. The connection goes on for the other partitions in both cases.
 
-// admitted returns how many bytes of a partition may be sent now, up to most (R5).
+// throttleAllowance returns how many bytes of a partition may be sent now, up to most (R5).
 // With 0, the partition is read again when its turn has come.
-func (s *session) admitted(p *served, most int) int {
+func (s *session) throttleAllowance(p *sessionPartition, most int) int {
 	bytes, wait := max(most, 1), replicaquota.Wait{}
 	if p.read.Offset < p.replica.HighWatermark() {
 		bytes, wait = p.copy.Admit(most)
 	} else {
 		p.copy.Release()
 	}
-	s.watch(p, wait)
+	s.rereadAfter(p, wait)
 	return bytes
 }
 
-// watch reads a partition again once a throttle wait ends. It cancels the partition's previous wait.
-func (s *session) watch(p *served, wait replicaquota.Wait) {
+// rereadAfter reads a partition again once a throttle wait ends. It cancels the partition's previous wait.
+func (s *session) rereadAfter(p *sessionPartition, wait replicaquota.Wait) {
 	if wait == p.wait {
 		return
 	}
@@ -44,8 +44,8 @@ func (s *session) watch(p *served, wait replicaquota.Wait) {
 	})
 }
 
-// admit reports whether the follower's position may be sent now (R5), and sets maxBytes.
-func (p *follower) admit() bool {
+// passThrottle reports whether the follower's position may be sent now (R5), and sets maxBytes.
+func (p *follower) passThrottle() bool {
 	p.maxBytes = int(p.fetcher.m.cfg.PartitionBytes)
 	if p.leaderMark != cluster.NoOffset && p.position.Offset >= p.leaderMark {
 		p.copy.Release()
@@ -65,13 +65,13 @@ func (p *follower) positionToSend() partition.FetchPosition {
 	return at
 }
 
-// charge charges an applied response to the throttle. An empty response to a lagging follower
+// chargeThrottle charges an applied response to the throttle. An empty response to a lagging follower
 // comes from the leader's own throttle, so the follower keeps its permission to fetch.
-func (p *follower) charge(a *answer) {
+func (p *follower) chargeThrottle(a *partitionResponse) {
 	if a.refusal == nil {
 		p.leaderMark = a.HighWatermark
 	}
-	if a.final() || p.position.Offset >= p.leaderMark {
+	if a.needsNewPosition() || p.position.Offset >= p.leaderMark {
 		p.copy.Charge(len(a.Records), p.position.Offset-a.Offset, p.leaderMark)
 	}
 }

@@ -12,17 +12,17 @@ var (
 	ErrFull       = errors.New("the broker is at max.connections or max.connections.per.ip")
 )
 
-// adopted is a connection from Adopt. It carries a principal, and has no TLS or SASL exchange.
-type adopted struct {
+// adoptedConn is a connection from Adopt. It carries a principal, and has no TLS or SASL exchange.
+type adoptedConn struct {
 	net.Conn
 	principal string
 	remote    net.Addr
 }
 
-func (a adopted) RemoteAddr() net.Addr { return a.remote }
+func (a adoptedConn) RemoteAddr() net.Addr { return a.remote }
 
 // Write drops empty writes, which block on a connection in memory until the next read.
-func (a adopted) Write(b []byte) (int, error) {
+func (a adoptedConn) Write(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
@@ -41,7 +41,7 @@ func (s *Server) Adopt(nc net.Conn, listener, principal string, remote netip.Add
 	case !s.hasRoomLocked(listener):
 		s.cfg.Metrics.LimitHit(LimitConnections)
 		return ErrFull
-	case !s.openLocked(listener, adopted{nc, principal, net.TCPAddrFromAddrPort(remote)}):
+	case !s.openLocked(listener, adoptedConn{nc, principal, net.TCPAddrFromAddrPort(remote)}):
 		return ErrFull
 	}
 	return nil

@@ -19,7 +19,7 @@ type Handler interface {
 	// Serve writes one response frame to out or returns a DeferredResponse. It does neither if
 	// the request expects no response. q and its buffers are valid until Serve returns. An
 	// error closes the connection.
-	Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error)
+	Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error)
 }
 
 // Config configures a Server. Zero values take the defaults of DefaultConfig.
@@ -65,8 +65,8 @@ type Config struct {
 	ReceiveBufferBytes int
 }
 
-// Default returns the default limits.
-func Default() Config {
+// DefaultConfig returns the default limits.
+func DefaultConfig() Config {
 	return Config{
 		MaxSockets:       1<<31 - 1,
 		IdleMax:          10 * time.Minute,
@@ -77,7 +77,7 @@ func Default() Config {
 }
 
 func (c Config) withDefaults() Config {
-	d := Default()
+	d := DefaultConfig()
 	pick := func(v *int, def int) {
 		if *v <= 0 {
 			*v = def

@@ -24,34 +24,34 @@ const coalesceBytes = 64 << 10
 
 // Reasons for which the server closes a healthy connection.
 const (
-	reasonIdle   = "idle"
-	reasonExcess = "max_connections"
-	reasonDisk   = "hung_disk"
+	reasonIdle           = "idle"
+	reasonMaxConnections = "max_connections"
+	reasonHungDisk       = "hung_disk"
 )
 
-var ownReasons = []string{
-	reasonIdle, reasonExcess, reasonDisk, reasonLoginFailed, reasonLoginTimeout, reasonLoginCrowded, reasonExpired, reasonUserDeleted,
+var serverCloseReasons = []string{
+	reasonIdle, reasonMaxConnections, reasonHungDisk, reasonLoginFailed, reasonLoginTimeout, reasonLoginCrowded, reasonExpired, reasonUserDeleted,
 }
 
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
 // comment says otherwise.
 type conn struct {
-	server  *Server
-	nc      net.Conn // the accepted socket; any goroutine may close it
-	stream  net.Conn // nc, or TLS over it
-	greeted bool     // the client has sent at least one byte
-	ip      string
-	ctx     context.Context
-	cancel  context.CancelFunc
-	charged context.Context // ctx with the client's quotas, for the handler
-	info    api.Conn
-	reader  *wire.Reader
-	q       wire.Request // the request that is being started
-	sender  *wire.Sender // used by one goroutine at a time (S3)
-	out     *wire.Out    // immediate responses that are not written yet
-	queue   queue
-	login   *login        // nil on a listener without SASL
-	paused  time.Duration // how long quotas have delayed the current request
+	server        *Server
+	nc            net.Conn // the accepted socket; any goroutine may close it
+	stream        net.Conn // nc, or TLS over it
+	receivedBytes bool     // the client has sent at least one byte
+	ip            string
+	ctx           context.Context
+	cancel        context.CancelFunc
+	quotaCtx      context.Context // ctx with the client's quotas, for the handler
+	info          api.Conn
+	reader        *wire.Reader
+	q             wire.Request // the request that is being started
+	sender        *wire.Sender // used by one goroutine at a time (S3)
+	out           *wire.Out    // immediate responses that are not written yet
+	queue         responseQueue
+	login         *login        // nil on a listener without SASL
+	paused        time.Duration // how long quotas have delayed the current request
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -60,8 +60,8 @@ type conn struct {
 	// lastUsed is when the last request arrived, in Unix nanoseconds.
 	lastUsed atomic.Int64
 	// Only Server.closeIdleLoop uses lastActivity and idleChecks.
-	seen  uint64
-	still int
+	lastActivity uint64
+	idleChecks   int
 
 	reason atomic.Pointer[string]
 }
@@ -71,7 +71,7 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Principal: api.Anonymous, Draining: s.draining}
-	c.reader = wire.NewReader(source{c}, s.cfg.MaxRequestBytes)
+	c.reader = wire.NewReader(activityReader{c}, s.cfg.MaxRequestBytes)
 	c.sender = wire.NewSender(nc, s.gate, s.cfg.Metrics.Stats(), &c.activity)
 	c.queue.init(s.cfg.MaxInFlight, s.cfg.MaxInFlightBytes, s.cfg.Metrics.LimitHit)
 	if tcp, ok := socketOf(nc).(*net.TCPConn); ok {
@@ -85,23 +85,23 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	return c
 }
 
-var errNode = errors.New("the caller is a node: its greeting came too late, or this listener is only for clients")
+var errCallerIsNode = errors.New("the caller is a node: its greeting came too late, or this listener is only for clients")
 
-// source wraps the socket for the Reader and counts received bytes as activity.
-type source struct{ c *conn }
+// activityReader wraps the socket for the Reader and counts received bytes as activity.
+type activityReader struct{ c *conn }
 
-func (s source) Read(b []byte) (int, error) {
-	defer s.c.info.Quota.Transfer(len(b)).End()
+func (s activityReader) Read(b []byte) (int, error) {
+	defer s.c.info.Quota.MeasureTransfer(len(b)).End()
 	n, err := s.c.stream.Read(b)
 	if n > 0 {
 		s.c.activity.Add(1)
-		if !s.c.greeted && keystore.LooksLikeTLS(b[:n]) {
+		if !s.c.receivedBytes && keystore.LooksLikeTLS(b[:n]) {
 			return 0, errWantsTLS
 		}
-		if !s.c.greeted && peer.LooksLikeNode(b[:n]) {
-			return 0, errNode
+		if !s.c.receivedBytes && peer.LooksLikeNode(b[:n]) {
+			return 0, errCallerIsNode
 		}
-		s.c.greeted = true
+		s.c.receivedBytes = true
 	}
 	return n, err
 }
@@ -115,19 +115,19 @@ func (c *conn) serve() {
 	}
 	c.out = c.sender.NewOut()
 	c.info.Quota = c.server.cfg.Quotas.Open(c.pause)
-	c.charged = quota.With(c.ctx, c.info.Quota)
+	c.quotaCtx = quota.NewContext(c.ctx, c.info.Quota)
 	if err == nil {
-		err = c.read()
+		err = c.readLoop()
 	}
 	if err == nil || isDeadline(err) {
 		// The client closed its side or the server is stopping. Requests in flight are still
 		// answered. A long poll is dropped if the client has probably gone.
 		if c.flush() == nil && (c.isDraining() || !c.queue.hasFetch()) {
-			_ = c.queue.wait(c.ctx, (*queue).mayBarrier)
+			_ = c.queue.wait(c.ctx, (*responseQueue).mayStartExclusive)
 		}
 		err = nil
 	}
-	c.report(err)
+	c.reportClose(err)
 	stop()
 	c.cancel()
 	_ = c.stream.Close()
@@ -135,10 +135,10 @@ func (c *conn) serve() {
 	c.info.Quota.Close()
 	c.out.Free()
 	c.reader.Close()
-	c.server.forget(c)
+	c.server.removeConn(c)
 }
 
-func (c *conn) read() error {
+func (c *conn) readLoop() error {
 	if c.login != nil {
 		if err := c.logIn(); errors.Is(err, io.EOF) {
 			return nil
@@ -152,7 +152,7 @@ func (c *conn) read() error {
 				return err
 			}
 		}
-		if c.isDraining() || c.info.Dismissed {
+		if c.isDraining() || c.info.CloseAfterResponse {
 			return nil
 		}
 		frame, err := c.reader.Next()
@@ -180,11 +180,11 @@ func (c *conn) handle(frame []byte) error {
 		return err
 	}
 	if c.login != nil {
-		if taken, err := c.guard(q, started); taken {
+		if taken, err := c.interceptLogin(q, started); taken {
 			return err
 		}
 	}
-	if err := c.admit(q); err != nil {
+	if err := c.awaitStart(q); err != nil {
 		return err
 	}
 	if err := c.awaitQuotas(q); err != nil {
@@ -192,7 +192,7 @@ func (c *conn) handle(frame []byte) error {
 	}
 	started, c.paused = started.Add(c.paused), 0
 	if c.queue.empty() {
-		d, err := c.call(q, c.out)
+		d, err := c.callHandler(q, c.out)
 		if err != nil {
 			return err
 		}
@@ -204,45 +204,45 @@ func (c *conn) handle(frame []byte) error {
 			d.Abandon()
 			return err
 		}
-		c.enqueue(entry{key: q.Key, bytes: q.Bytes, started: started, deferred: d})
+		c.enqueue(queuedResponse{key: q.Key, bytes: q.Bytes, started: started, deferred: d})
 		return nil
 	}
 	out := c.sender.NewOut()
-	d, err := c.call(q, out)
+	d, err := c.callHandler(q, out)
 	switch {
 	case err != nil:
 		out.Free()
 		return err
 	case d != nil:
 		out.Free()
-		c.enqueue(entry{key: q.Key, bytes: q.Bytes, started: started, deferred: d})
+		c.enqueue(queuedResponse{key: q.Key, bytes: q.Bytes, started: started, deferred: d})
 	case out.Bytes() == 0: // no answer is expected
 		out.Free()
 		c.server.cfg.Metrics.observe(q.Key, time.Since(started))
 	default:
-		c.enqueue(entry{key: q.Key, bytes: out.Bytes(), started: started, out: out})
+		c.enqueue(queuedResponse{key: q.Key, bytes: out.Bytes(), started: started, out: out})
 	}
 	return nil
 }
 
-func (c *conn) call(q *wire.Request, out *wire.Out) (api.Deferred, error) {
+func (c *conn) callHandler(q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
 	c.executing.Add(1)
 	defer c.executing.Add(-1)
 	defer c.info.Quota.End()
-	return c.server.cfg.Handler.Serve(c.charged, &c.info, q, out)
+	return c.server.cfg.Handler.Serve(c.quotaCtx, &c.info, q, out)
 }
 
-// admit waits until the request may start (S2, S4).
-func (c *conn) admit(q *wire.Request) error {
-	var wait func(*queue) (limit string, may bool)
+// awaitStart waits until the request may start (S2, S4).
+func (c *conn) awaitStart(q *wire.Request) error {
+	var wait func(*responseQueue) (limit string, may bool)
 	switch q.Key {
 	case wire.KeyProduce:
-		wait = (*queue).mayProduce
+		wait = (*responseQueue).mayStartProduce
 	case wire.KeyFetch, wire.KeyShareFetch:
-		wait = (*queue).mayFetch
+		wait = (*responseQueue).mayStartFetch
 	default:
-		c.info.Arrived(q.Key)
-		wait = (*queue).mayBarrier
+		c.info.RequestArrived(q.Key)
+		wait = (*responseQueue).mayStartExclusive
 	}
 	if q.Key != wire.KeyProduce && c.out.Bytes() > 0 {
 		// This request may block, so the finished responses are sent first.
@@ -253,9 +253,9 @@ func (c *conn) admit(q *wire.Request) error {
 	return c.queue.wait(c.ctx, wait)
 }
 
-func (c *conn) enqueue(e entry) {
+func (c *conn) enqueue(e queuedResponse) {
 	if c.queue.add(e) {
-		c.server.start("writer", c.write)
+		c.server.spawn("writer", c.writeLoop)
 	}
 }
 
@@ -267,8 +267,8 @@ func (c *conn) flush() error {
 	return c.send(c.out)
 }
 
-// write is the connection's writing goroutine. It completes and writes queued responses.
-func (c *conn) write() {
+// writeLoop is the connection's writing goroutine. It completes and writes queued responses.
+func (c *conn) writeLoop() {
 	for {
 		e, ok := c.queue.head(c.ctx)
 		if !ok {
@@ -290,7 +290,7 @@ func (c *conn) write() {
 			err = c.send(out)
 		}
 		out.Free()
-		c.queue.taken()
+		c.queue.removeHead()
 		if err != nil {
 			c.fail(err)
 			return
@@ -299,7 +299,7 @@ func (c *conn) write() {
 }
 
 // complete adds an entry's response to out, if it was deferred.
-func (c *conn) complete(e entry, out *wire.Out) error {
+func (c *conn) complete(e queuedResponse, out *wire.Out) error {
 	if e.deferred != nil {
 		c.executing.Add(1)
 		defer c.executing.Add(-1)
@@ -314,7 +314,7 @@ func (c *conn) complete(e entry, out *wire.Out) error {
 // fail ends the connection from the writing goroutine.
 func (c *conn) fail(err error) {
 	if c.ctx.Err() == nil {
-		c.report(err)
+		c.reportClose(err)
 	}
 	c.cancel()
 }
@@ -339,16 +339,16 @@ func (c *conn) isDraining() bool {
 
 // isIdle records one idle check and reports whether the connection has timed out.
 func (c *conn) isIdle() bool {
-	if n := c.activity.Load(); n != c.seen || c.executing.Load() > 0 {
-		c.seen, c.still = n, 0
+	if n := c.activity.Load(); n != c.lastActivity || c.executing.Load() > 0 {
+		c.lastActivity, c.idleChecks = n, 0
 		return false
 	}
-	c.still++
-	return c.still >= idleTicks
+	c.idleChecks++
+	return c.idleChecks >= idleChecksMax
 }
 
-// report counts and logs why the connection ended, once.
-func (c *conn) report(err error) {
+// reportClose counts and logs why the connection ended, once.
+func (c *conn) reportClose(err error) {
 	const quiet, loud = slog.LevelDebug, slog.LevelWarn
 	reason, level := "client", quiet
 	switch failure, isTLS := errors.AsType[*keystore.Failure](err); {
@@ -374,7 +374,7 @@ func (c *conn) report(err error) {
 	}
 	if !c.reason.CompareAndSwap(nil, &reason) {
 		r := *c.reason.Load()
-		if !slices.Contains(ownReasons, r) {
+		if !slices.Contains(serverCloseReasons, r) {
 			return
 		}
 		reason, level = r, quiet
@@ -382,7 +382,7 @@ func (c *conn) report(err error) {
 	c.server.cfg.Metrics.closed.WithLabelValues(reason).Inc()
 	attrs := []any{"listener", c.info.Listener, "client", c.info.Remote, "reason", reason, "error", err}
 	if level == loud {
-		switch suppressed, ok := c.server.warnings.Count(reason, warnEvery); {
+		switch suppressed, ok := c.server.warnings.AllowWithCount(reason, warnInterval); {
 		case !ok:
 			level = quiet
 		case suppressed > 0:

@@ -3,10 +3,10 @@ package server
 import "time"
 
 const (
-	// spareAfter is how long a connection must be unused before it gives up its descriptor.
-	spareAfter = 2 * time.Second
-	// shareEvery is how often the server rechecks how many file descriptors clients may use.
-	shareEvery = time.Second
+	// reclaimIdleAfter is how long a connection must be unused before it gives up its descriptor.
+	reclaimIdleAfter = 2 * time.Second
+	// descriptorCheckInterval is how often the server rechecks how many file descriptors clients may use.
+	descriptorCheckInterval = time.Second
 )
 
 // Descriptors is the clients' share of the file descriptors; see descriptors.Budget.
@@ -16,12 +16,12 @@ type Descriptors interface {
 	AdmitsClient() bool
 }
 
-// followShare closes idle connections above Descriptors.ClientsMax, and wakes the accept
+// enforceDescriptorLimit closes idle connections above Descriptors.ClientsMax, and wakes the accept
 // loops that wait for a free connection slot.
-func (s *Server) followShare() {
+func (s *Server) enforceDescriptorLimit() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closeLeastUsedLocked(len(s.conns)-s.cfg.Descriptors.ClientsMax(), (*conn).isSpare)
+	s.closeLeastUsedLocked(len(s.conns)-s.cfg.Descriptors.ClientsMax(), (*conn).isReclaimable)
 	s.room.Broadcast()
 }
 
@@ -30,13 +30,13 @@ func (s *Server) freeDescriptorLocked() {
 	if s.cfg.Descriptors.AdmitsClient() {
 		return
 	}
-	if s.warnings.Allow("descriptors", warnEvery) {
+	if s.warnings.Allow("descriptors", warnInterval) {
 		s.cfg.Logger.Warn("new clients wait, because connections and logs have used the file descriptors; raise ulimit -n",
 			"connections", len(s.conns))
 	}
-	s.closeLeastUsedLocked(1, (*conn).isSpare)
+	s.closeLeastUsedLocked(1, (*conn).isReclaimable)
 }
 
-func (c *conn) isSpare() bool {
-	return c.executing.Load() == 0 && time.Since(time.Unix(0, c.lastUsed.Load())) >= spareAfter
+func (c *conn) isReclaimable() bool {
+	return c.executing.Load() == 0 && time.Since(time.Unix(0, c.lastUsed.Load())) >= reclaimIdleAfter
 }

@@ -24,17 +24,17 @@ func TestIdleConnectionsGiveUpTheirDescriptors(t *testing.T) {
 		idle, active := m.dial(), m.dial()
 		began := time.Now()
 		late := m.dial()
-		time.Sleep(spareAfter / 2)
+		time.Sleep(reclaimIdleAfter / 2)
 		requireServed(t, active)
 		requireServed(t, late)
-		require.Equal(t, spareAfter, time.Since(began), "a new client waits until another is idle")
+		require.Equal(t, reclaimIdleAfter, time.Since(began), "a new client waits until another is idle")
 		ended(t, idle)
 		require.EqualValues(t, 2, share.open.Load())
 
 		share.most.Store(1) // more nodes
 		for range 5 {
 			requireServed(t, active)
-			time.Sleep(spareAfter / 2)
+			time.Sleep(reclaimIdleAfter / 2)
 		}
 		require.EqualValues(t, 1, share.open.Load())
 		ended(t, late)

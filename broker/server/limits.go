@@ -41,8 +41,8 @@ func withRate(current *rate.Limiter, perSecond int) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(perSecond), perSecond)
 }
 
-// throttle waits until the creation rates allow another connection, or the server stops.
-func (s *Server) throttle(listener string) {
+// throttleAccept waits until the creation rates allow another connection, or the server stops.
+func (s *Server) throttleAccept(listener string) {
 	s.mu.Lock()
 	var delay time.Duration
 	if own := s.rates[listener]; own != nil {
@@ -94,11 +94,11 @@ func (s *Server) openLocked(listener string, nc net.Conn) bool {
 	c := newConn(s, listener, ip, nc)
 	s.conns[c] = struct{}{}
 	s.cfg.Descriptors.SetClients(len(s.conns))
-	s.enterLocked(c)
+	s.beginLoginLocked(c)
 	s.perIP[ip]++
 	s.perListener[listener]++
 	s.cfg.Metrics.connections.Inc()
-	s.start("connection", c.serve)
+	s.spawn("connection", c.serve)
 	s.closeExcessLocked()
 	return true
 }
@@ -106,7 +106,7 @@ func (s *Server) openLocked(listener string, nc net.Conn) bool {
 // listenerHasRoomLocked checks the limits of one listener alone.
 func (s *Server) listenerHasRoomLocked(listener string) bool {
 	own, limited := s.limits.Listeners[listener]
-	return (!limited || s.perListener[listener] < own.Open) && len(s.lobby.waiting[listener]) < lobbyMax
+	return (!limited || s.perListener[listener] < own.Open) && len(s.unauthenticated.waiting[listener]) < unauthenticatedMax
 }
 
 func (s *Server) hasRoomLocked(listener string) bool {
@@ -143,12 +143,12 @@ func (s *Server) closeLeastUsedLocked(excess int, eligible func(*conn) bool) {
 	slices.SortFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
 	for i := range min(excess, len(candidates)) {
 		s.cfg.Metrics.LimitHit(LimitConnections)
-		candidates[i].conn.close(reasonExcess)
+		candidates[i].conn.close(reasonMaxConnections)
 	}
 }
 
-// forget removes a closed connection and wakes the listeners that wait for room.
-func (s *Server) forget(c *conn) {
+// removeConn removes a closed connection and wakes the listeners that wait for room.
+func (s *Server) removeConn(c *conn) {
 	if c.login != nil {
 		c.login.Close()
 	}
@@ -156,7 +156,7 @@ func (s *Server) forget(c *conn) {
 	defer s.mu.Unlock()
 	delete(s.conns, c)
 	s.cfg.Descriptors.SetClients(len(s.conns))
-	s.leaveLocked(c)
+	s.endLoginLocked(c)
 	s.perListener[c.info.Listener]--
 	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
 		delete(s.perIP, c.ip)

@@ -74,7 +74,7 @@ func TestLoweringTheLimitClosesTheLeastRecentlyUsed(t *testing.T) {
 		ended(t, quiet)
 		requireServed(t, busy)
 		synctest.Wait()
-		require.Equal(t, 1.0, valueOf(t, metrics.closed.WithLabelValues(reasonExcess)))
+		require.Equal(t, 1.0, valueOf(t, metrics.closed.WithLabelValues(reasonMaxConnections)))
 		closeNow(t, s)
 	})
 }
@@ -82,8 +82,8 @@ func TestLoweringTheLimitClosesTheLeastRecentlyUsed(t *testing.T) {
 func TestTheProtectedListenerDisplacesClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, clients, brokers := New(Config{Handler: &script{}, ProtectedListener: "BROKERS"}), newMemory(), newMemory()
-		s.Add("TEST", clients)
-		s.Add("BROKERS", brokers)
+		s.AddListener("TEST", clients)
+		s.AddListener("BROKERS", brokers)
 		setLimits(s, "max.connections=1")
 		require.NoError(t, s.Serve())
 		client := clients.dial()

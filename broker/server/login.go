@@ -22,35 +22,35 @@ const (
 	reasonUserDeleted  = "user_deleted"
 )
 
-// earlyRequestsMax bounds the requests before a login. A client needs five at most.
-const earlyRequestsMax = 16
+// preLoginRequestsMax bounds the requests before a login. A client needs five at most.
+const preLoginRequestsMax = 16
 
 var errNoLogin = errors.New("the client sent a request before its login: this listener needs SASL, so check the client's security.protocol")
 
 // login is the SASL state of a connection. The reading goroutine owns it.
 type login struct {
 	*sasl.Session
-	bare  bool // after SaslHandshake v0, tokens are frames without a header
-	large bool // the connection has taken one of largeFrameSlots
-	early int  // requests before the login
+	rawTokens           bool // after SaslHandshake v0, tokens are frames without a header
+	holdsLargeFrameSlot bool // the connection has taken one of largeFrameSlots
+	preLoginRequests    int  // requests before the login
 }
 
 // logIn serves a connection until its first login has succeeded. Only ApiVersions
 // reaches the handler before that.
 func (c *conn) logIn() error {
 	l := c.login
-	defer c.releaseLarge()
+	defer c.releaseLargeFrameSlot()
 	for l.Principal() == "" {
-		if l.early++; l.early > earlyRequestsMax {
-			return c.refuse(l.Fail(c.ctx, sasl.ErrOutOfTurn))
+		if l.preLoginRequests++; l.preLoginRequests > preLoginRequestsMax {
+			return c.refuseLogin(l.Fail(c.ctx, sasl.ErrUnexpectedRequest))
 		}
-		frame, err := c.earlyFrame()
+		frame, err := c.readPreLoginFrame()
 		if err != nil {
 			return err
 		}
 		c.server.cfg.Metrics.received.Add(float64(len(frame)))
-		if l.bare {
-			err = c.bareToken(frame)
+		if l.rawTokens {
+			err = c.handleRawToken(frame)
 		} else {
 			err = c.handle(frame)
 		}
@@ -60,21 +60,21 @@ func (c *conn) logIn() error {
 	}
 	c.info.Principal = l.Principal()
 	c.reader.SetBounds(wire.RequestBytesMin, c.server.cfg.MaxRequestBytes)
-	c.server.admitted(c)
+	c.server.markAuthenticated(c)
 	return nil
 }
 
-// earlyFrame reads a frame within the memory limit that unauthenticated connections share.
-func (c *conn) earlyFrame() ([]byte, error) {
+// readPreLoginFrame reads a frame within the memory limit that unauthenticated connections share.
+func (c *conn) readPreLoginFrame() ([]byte, error) {
 	c.reader.SetBounds(0, min(c.login.Settings().ReceiveBytes, c.server.cfg.MaxRequestBytes))
 	size, err := c.reader.NextSize()
 	if err != nil {
 		return nil, err
 	}
-	if size > smallFrameBytes && !c.login.large {
+	if size > smallFrameBytes && !c.login.holdsLargeFrameSlot {
 		select {
-		case c.server.lobby.large <- struct{}{}:
-			c.login.large = true
+		case c.server.unauthenticated.largeFrameSlots <- struct{}{}:
+			c.login.holdsLargeFrameSlot = true
 		case <-c.ctx.Done():
 			return nil, c.ctx.Err()
 		}
@@ -82,24 +82,24 @@ func (c *conn) earlyFrame() ([]byte, error) {
 	return c.reader.Next()
 }
 
-func (c *conn) releaseLarge() {
-	if c.login.large {
-		<-c.server.lobby.large
+func (c *conn) releaseLargeFrameSlot() {
+	if c.login.holdsLargeFrameSlot {
+		<-c.server.unauthenticated.largeFrameSlots
 	}
 }
 
-func (c *conn) bareToken(token []byte) error {
-	reply, _, err := c.login.Token(c.ctx, token)
+func (c *conn) handleRawToken(token []byte) error {
+	reply, _, err := c.login.HandleToken(c.ctx, token)
 	if err != nil {
-		return c.refuse(err)
+		return c.refuseLogin(err)
 	}
-	c.out.Bare(reply)
+	c.out.AddRawFrame(reply)
 	return nil
 }
 
-// guard answers the requests of a login, and fails for a request that the state of
+// interceptLogin answers the requests of a login, and fails for a request that the state of
 // the login forbids. It returns false for a request that the handler should serve.
-func (c *conn) guard(q *wire.Request, now time.Time) (taken bool, err error) {
+func (c *conn) interceptLogin(q *wire.Request, now time.Time) (taken bool, err error) {
 	l := c.login
 	state := l.State(now)
 	switch {
@@ -116,17 +116,17 @@ func (c *conn) guard(q *wire.Request, now time.Time) (taken bool, err error) {
 	case q.Key == kmsg.SASLAuthenticate.Int16():
 		return true, c.saslAuthenticate(q)
 	}
-	return true, c.refuse(l.Fail(c.ctx, errNoLogin))
+	return true, c.refuseLogin(l.Fail(c.ctx, errNoLogin))
 }
 
 func (c *conn) saslHandshake(q *wire.Request) error {
 	req, resp := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLHandshakeResponse()
-	if err := c.decodeInTurn(q, req); err != nil {
+	if err := c.decodeInOrder(q, req); err != nil {
 		return err
 	}
 	var err error
-	if c.login.bare = q.Version == 0; c.login.bare && c.login.Principal() != "" {
-		err = c.login.Fail(c.ctx, sasl.ErrOutOfTurn) // re-authentication (KIP-368) needs SaslHandshake v1
+	if c.login.rawTokens = q.Version == 0; c.login.rawTokens && c.login.Principal() != "" {
+		err = c.login.Fail(c.ctx, sasl.ErrUnexpectedRequest) // re-authentication (KIP-368) needs SaslHandshake v1
 	} else {
 		err = c.login.Handshake(c.ctx, req.Mechanism)
 	}
@@ -136,10 +136,10 @@ func (c *conn) saslHandshake(q *wire.Request) error {
 
 func (c *conn) saslAuthenticate(q *wire.Request) error {
 	req, resp := kmsg.NewPtrSASLAuthenticateRequest(), kmsg.NewPtrSASLAuthenticateResponse()
-	if err := c.decodeInTurn(q, req); err != nil {
+	if err := c.decodeInOrder(q, req); err != nil {
 		return err
 	}
-	reply, lifetime, err := c.login.Token(c.ctx, req.SASLAuthBytes)
+	reply, lifetime, err := c.login.HandleToken(c.ctx, req.SASLAuthBytes)
 	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = loginCode(err), reply, lifetime.Milliseconds()
 	if err != nil {
 		resp.ErrorMessage = new(err.Error())
@@ -147,9 +147,9 @@ func (c *conn) saslAuthenticate(q *wire.Request) error {
 	return c.answerLogin(q, resp, err)
 }
 
-// decodeInTurn waits for the answers to earlier requests, and decodes the body.
-func (c *conn) decodeInTurn(q *wire.Request, req kmsg.Request) error {
-	if err := c.admit(q); err != nil {
+// decodeInOrder waits for the answers to earlier requests, and decodes the body.
+func (c *conn) decodeInOrder(q *wire.Request, req kmsg.Request) error {
+	if err := c.awaitStart(q); err != nil {
 		return err
 	}
 	served, _ := api.Lookup(q.Key)
@@ -170,13 +170,13 @@ func (c *conn) answerLogin(q *wire.Request, resp kmsg.Response, failure error) e
 	c.out.End()
 	c.server.cfg.Metrics.observe(q.Key, time.Since(time.Unix(0, c.lastUsed.Load())))
 	if failure != nil {
-		return c.refuse(failure)
+		return c.refuseLogin(failure)
 	}
 	return nil
 }
 
-// refuse flushes the pending responses and ends the connection. The audit log has the cause.
-func (c *conn) refuse(cause error) error {
+// refuseLogin flushes the pending responses and ends the connection. The audit log has the cause.
+func (c *conn) refuseLogin(cause error) error {
 	_ = c.flush()
 	c.close(reasonLoginFailed)
 	return cause
@@ -188,7 +188,7 @@ func loginCode(err error) int16 {
 		return 0
 	case errors.Is(err, sasl.ErrMechanism):
 		return kerr.UnsupportedSaslMechanism.Code
-	case errors.Is(err, sasl.ErrOutOfTurn):
+	case errors.Is(err, sasl.ErrUnexpectedRequest):
 		return kerr.IllegalSaslState.Code
 	}
 	return kerr.SaslAuthenticationFailed.Code

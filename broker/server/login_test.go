@@ -34,7 +34,7 @@ type emptyCluster struct{ api.Cluster }
 
 func (emptyCluster) Image() *image.Image { return image.Empty() }
 
-func (h afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+func (h afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
 	if q.Key == wire.KeyAPIVersions {
 		return h.versions.Serve(ctx, c, q, out)
 	}
@@ -130,7 +130,7 @@ func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
 }
 
 func TestSilentConnectionsMakeRoom(t *testing.T) {
-	for sockets, silent := range map[int]int{0: lobbyMax, 10: 9} {
+	for sockets, silent := range map[int]int{0: unauthenticatedMax, 10: 9} {
 		synctest.Test(t, func(t *testing.T) {
 			m, began := startWithLogins(t, sockets, 0), time.Now()
 			first := m.dial()
@@ -139,7 +139,7 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 				m.dial()
 			}
 			require.True(t, answered(m.dial(), handshake(1), authenticate(goodToken), produce))
-			require.Equal(t, lobbyGrace, time.Since(began))
+			require.Equal(t, loginGrace, time.Since(began))
 			time.Sleep(2 * loginTimeout)
 			require.True(t, answered(first, produce))
 		})

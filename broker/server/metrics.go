@@ -60,7 +60,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	for _, a := range api.Supported() {
 		m.requests[a.Key] = latency.WithLabelValues(a.Name)
 	}
-	for _, l := range []string{LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle, LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitOldAnswers} {
+	for _, l := range []string{LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle, LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitConvertedBytes} {
 		m.limits.WithLabelValues(l)
 	}
 	if reg == nil {
@@ -69,7 +69,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m.limits = register(reg, m.limits)
 	reg.MustRegister(m.connections, m.accepted, m.closed, m.received, latency)
 	for tier, name := range map[wire.Tier]string{wire.LocalTier: "local", wire.RemoteTier: "remote"} {
-		for path, way := range map[wire.Path]string{wire.SendfilePath: "sendfile", wire.CopyPath: "copy"} {
+		for path, way := range map[wire.SendPath]string{wire.SendfilePath: "sendfile", wire.CopyPath: "copy"} {
 			reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 				Name:        "strandline_fetch_bytes_total",
 				Help:        "Bytes of records sent to consumers, by tier (local or remote) and path (sendfile or copy).",

@@ -10,16 +10,16 @@ import (
 	"strandline/internal/chans"
 )
 
-// entry is one response that is not written yet: encoded, or deferred.
-type entry struct {
+// queuedResponse is one response that is not written yet: encoded, or deferred.
+type queuedResponse struct {
 	key      int16
 	bytes    int
 	started  time.Time
 	out      *wire.Out
-	deferred api.Deferred
+	deferred api.DeferredResponse
 }
 
-func (e entry) drop() {
+func (e queuedResponse) drop() {
 	if e.deferred != nil {
 		e.deferred.Abandon()
 	}
@@ -28,14 +28,14 @@ func (e entry) drop() {
 	}
 }
 
-// queue holds a connection's responses in order. The reading goroutine adds entries
+// responseQueue holds a connection's responses in order. The reading goroutine adds entries
 // and the writing goroutine removes each one after writing it.
-type queue struct {
+type responseQueue struct {
 	maxCount, maxBytes int
 	limitHit           func(string)
 
 	mu      sync.Mutex
-	entries []entry
+	entries []queuedResponse
 	bytes   int
 	fetches int
 	running bool // the writing goroutine exists
@@ -46,14 +46,14 @@ type queue struct {
 	removed chan struct{} // wakes the reading goroutine
 }
 
-func (q *queue) init(maxCount, maxBytes int, limitHit func(string)) {
+func (q *responseQueue) init(maxCount, maxBytes int, limitHit func(string)) {
 	q.maxCount, q.maxBytes, q.limitHit = maxCount, maxBytes, limitHit
 	q.added, q.removed = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
 // add appends an entry and reports whether the caller must start the writing
 // goroutine.
-func (q *queue) add(e entry) (start bool) {
+func (q *responseQueue) add(e queuedResponse) (start bool) {
 	q.mu.Lock()
 	q.entries = append(q.entries, e)
 	q.bytes += e.bytes
@@ -69,12 +69,12 @@ func (q *queue) add(e entry) (start bool) {
 
 // head waits for an entry and returns it; it stays queued until removeHead. It returns
 // false when ctx ends.
-func (q *queue) head(ctx context.Context) (entry, bool) {
+func (q *responseQueue) head(ctx context.Context) (queuedResponse, bool) {
 	for {
 		q.mu.Lock()
 		if q.closed || ctx.Err() != nil {
 			q.mu.Unlock()
-			return entry{}, false
+			return queuedResponse{}, false
 		}
 		if len(q.entries) > 0 {
 			e := q.entries[0]
@@ -92,23 +92,23 @@ func (q *queue) head(ctx context.Context) (entry, bool) {
 
 // nextReady replaces the head by the next entry, if that can be completed at once. The
 // queue does not become empty, so the caller remains the only writer (S3).
-func (q *queue) nextReady() (entry, bool) {
+func (q *responseQueue) nextReady() (queuedResponse, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.entries) < 2 {
-		return entry{}, false
+		return queuedResponse{}, false
 	}
 	if next, ok := q.entries[1].deferred.(api.Pollable); !ok || !next.Ready() {
-		return entry{}, false
+		return queuedResponse{}, false
 	}
 	q.removeHeadLocked()
 	return q.entries[0], true
 }
 
-func (q *queue) removeHeadLocked() {
+func (q *responseQueue) removeHeadLocked() {
 	e := q.entries[0]
 	n := copy(q.entries, q.entries[1:])
-	q.entries[n] = entry{}
+	q.entries[n] = queuedResponse{}
 	q.entries = q.entries[:n]
 	q.bytes -= e.bytes
 	if e.key == wire.KeyFetch || e.key == wire.KeyShareFetch {
@@ -116,7 +116,7 @@ func (q *queue) removeHeadLocked() {
 	}
 }
 
-func (q *queue) taken() {
+func (q *responseQueue) removeHead() {
 	q.mu.Lock()
 	q.removeHeadLocked()
 	q.busy = false
@@ -130,10 +130,10 @@ func (q *queue) taken() {
 
 // close abandons the queued responses. If the writing goroutine is completing the
 // head, it releases that entry itself.
-func (q *queue) close() {
+func (q *responseQueue) close() {
 	q.mu.Lock()
 	q.closed = true
-	var rest []entry
+	var rest []queuedResponse
 	if !q.busy {
 		rest, q.entries = q.entries, nil
 	}
@@ -143,20 +143,20 @@ func (q *queue) close() {
 	}
 }
 
-func (q *queue) empty() bool {
+func (q *responseQueue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.entries) == 0
 }
 
-func (q *queue) hasFetch() bool {
+func (q *responseQueue) hasFetch() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.fetches > 0
 }
 
 // wait blocks until may returns true. It counts each limit that caused a wait.
-func (q *queue) wait(ctx context.Context, may func(*queue) (limit string, ok bool)) error {
+func (q *responseQueue) wait(ctx context.Context, may func(*responseQueue) (limit string, ok bool)) error {
 	hit := ""
 	for {
 		q.mu.Lock()
@@ -177,7 +177,7 @@ func (q *queue) wait(ctx context.Context, may func(*queue) (limit string, ok boo
 	}
 }
 
-func (q *queue) mayProduce() (string, bool) {
+func (q *responseQueue) mayStartProduce() (string, bool) {
 	switch {
 	case len(q.entries) >= q.maxCount:
 		return LimitInFlight, false
@@ -187,11 +187,11 @@ func (q *queue) mayProduce() (string, bool) {
 	return "", true
 }
 
-func (q *queue) mayFetch() (string, bool) {
+func (q *responseQueue) mayStartFetch() (string, bool) {
 	if q.fetches > 0 {
 		return "", false
 	}
-	return q.mayProduce()
+	return q.mayStartProduce()
 }
 
-func (q *queue) mayBarrier() (string, bool) { return "", len(q.entries) == 0 }
+func (q *responseQueue) mayStartExclusive() (string, bool) { return "", len(q.entries) == 0 }

@@ -18,7 +18,7 @@ var errConnectionRate = errors.New("the address is over its connection_creation_
 
 // checkConnectionRate delays and then refuses a connection above its address's quota.
 func (c *conn) checkConnectionRate() error {
-	if delay := c.server.cfg.Quotas.Accept(c.ip); delay > 0 {
+	if delay := c.server.cfg.Quotas.ChargeConnection(c.ip); delay > 0 {
 		_ = c.sleep(delay, nil)
 		return errConnectionRate
 	}
@@ -39,7 +39,7 @@ func (c *conn) awaitQuotas(q *wire.Request) error {
 
 // send writes responses, and charges the CPU time to the client's quota.
 func (c *conn) send(out *wire.Out) error {
-	defer c.info.Quota.Transfer(out.Bytes()).End()
+	defer c.info.Quota.MeasureTransfer(out.Bytes()).End()
 	return c.sender.Send(out)
 }
 

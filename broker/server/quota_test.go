@@ -26,7 +26,7 @@ func quotasOf(t *testing.T, entity access.Entity, key string, value float64) *qu
 func TestPipelinedRequestsAreHeldToTheQuota(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &script{serve: func(*wire.Request) (api.Deferred, bool, error) { return nil, silent, nil }}
+			h := &script{serve: func(*wire.Request) (api.DeferredResponse, bool, error) { return nil, silent, nil }}
 			// A request has 10 bytes, so the quota is one request a second.
 			s, m := startMemory(t, Config{Handler: h, Quotas: quotasOf(t, access.Entity{User: access.DefaultName}, access.ProducerByteRate, 10)})
 			c, began := m.dial(), time.Now()

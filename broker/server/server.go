@@ -18,9 +18,9 @@ import (
 	"strandline/metadata/config"
 )
 
-// warnEvery limits the warnings for each close reason, so that clients cannot flood
+// warnInterval limits the warnings for each close reason, so that clients cannot flood
 // the log. The metric counts every close.
-const warnEvery = 10 * time.Second
+const warnInterval = 10 * time.Second
 
 // ErrListen means that an address cannot be bound.
 var ErrListen = errors.New("cannot listen")
@@ -31,23 +31,23 @@ var ErrClosed = errors.New("server closed")
 // Server accepts connections and serves them until Close.
 type Server struct {
 	cfg  Config
-	gate *wire.Gate
+	gate *wire.DiskReadLimiter
 
 	// ctx is cancelled to abort all connections. draining is closed to make them finish
 	// their requests in flight.
 	ctx      context.Context
-	cut      context.CancelFunc
+	abort    context.CancelFunc
 	draining chan struct{}
 	wg       sync.WaitGroup
 	warnings ratelimit.Log
 
-	mu        sync.Mutex
-	listeners []*listener
-	conns     map[*conn]struct{}
-	perIP     map[string]int
-	lobby     lobby
-	serving   bool
-	closed    bool
+	mu              sync.Mutex
+	listeners       []*listener
+	conns           map[*conn]struct{}
+	perIP           map[string]int
+	unauthenticated unauthenticatedConns
+	serving         bool
+	closed          bool
 
 	// The connection limits and their state, also guarded by mu.
 	limits      config.Connections
@@ -65,24 +65,24 @@ type listener struct {
 // New returns a server without listeners; see Listen.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg:      cfg.withDefaults(),
-		draining: make(chan struct{}),
-		conns:    map[*conn]struct{}{},
-		perIP:    map[string]int{},
-		lobby:    lobby{waiting: map[string]map[*conn]visit{}, large: make(chan struct{}, largeFramesMax)},
+		cfg:             cfg.withDefaults(),
+		draining:        make(chan struct{}),
+		conns:           map[*conn]struct{}{},
+		perIP:           map[string]int{},
+		unauthenticated: unauthenticatedConns{waiting: map[string]map[*conn]pendingLogin{}, largeFrameSlots: make(chan struct{}, largeFramesMax)},
 
 		perListener: map[string]int{},
 		limits:      config.EffectiveConnections(config.Layers{}, nil),
 	}
-	s.gate = wire.NewGate(cfg.Dirs, func() { s.cfg.Metrics.LimitHit(LimitColdReads) })
-	s.ctx, s.cut = context.WithCancel(context.Background())
+	s.gate = wire.NewDiskReadLimiter(cfg.Dirs, func() { s.cfg.Metrics.LimitHit(LimitColdReads) })
+	s.ctx, s.abort = context.WithCancel(context.Background())
 	s.room.L = &s.mu
 	return s
 }
 
-// Add makes the server accept from l, under a listener's name. Connections wait
+// AddListener makes the server accept from l, under a listener's name. Connections wait
 // in the listen queue until Serve.
-func (s *Server) Add(name string, l net.Listener) {
+func (s *Server) AddListener(name string, l net.Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listeners = append(s.listeners, &listener{name: name, Listener: l})
@@ -100,9 +100,9 @@ func (s *Server) Serve() error {
 	}
 	s.serving = true
 	for _, l := range s.listeners {
-		s.start("accept", func() { s.accept(l) })
+		s.spawn("accept", func() { s.accept(l) })
 	}
-	s.start("reaper", s.reap)
+	s.spawn("reaper", s.closeIdleLoop)
 	return nil
 }
 
@@ -139,23 +139,23 @@ func (s *Server) Close(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		s.cut()
+		s.abort()
 		for _, c := range conns {
 			_ = c.nc.Close()
 		}
 		<-done
 	}
-	s.cut()
+	s.abort()
 	return errors.Join(errs...)
 }
 
-// Disconnect closes all connections and goes on accepting. A client whose request waits
+// DisconnectAll closes all connections and goes on accepting. A client whose request waits
 // for a hung disk then looks for the new leader at once, and not after its timeout.
-func (s *Server) Disconnect() {
+func (s *Server) DisconnectAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		c.close(reasonDisk)
+		c.close(reasonHungDisk)
 		// Close waits for a sendfile that hangs, and tells the client nothing before that.
 		if tcp, ok := socketOf(c.nc).(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
@@ -163,8 +163,8 @@ func (s *Server) Disconnect() {
 	}
 }
 
-// start runs fn in a goroutine that Close waits for.
-func (s *Server) start(name string, fn func()) {
+// spawn runs fn in a goroutine that Close waits for.
+func (s *Server) spawn(name string, fn func()) {
 	s.wg.Add(1)
 	go func() {
 		defer s.wg.Done()
@@ -194,7 +194,7 @@ func (s *Server) accept(l *listener) {
 		}
 		failures = 0
 		s.cfg.Metrics.accepted.Inc()
-		s.throttle(l.name)
+		s.throttleAccept(l.name)
 		if !s.open(l.name, nc) {
 			_ = nc.Close()
 		}
@@ -207,22 +207,22 @@ func (s *Server) isClosed() bool {
 	return s.closed
 }
 
-// idleTicks is the number of checks without activity after which a connection is
+// idleChecksMax is the number of checks without activity after which a connection is
 // idle.
-const idleTicks = 8
+const idleChecksMax = 8
 
-// reap closes connections that had no activity for IdleMax.
-func (s *Server) reap() {
-	t := time.NewTicker(max(s.cfg.IdleMax/idleTicks, time.Millisecond))
+// closeIdleLoop closes connections that had no activity for IdleMax.
+func (s *Server) closeIdleLoop() {
+	t := time.NewTicker(max(s.cfg.IdleMax/idleChecksMax, time.Millisecond))
 	defer t.Stop()
-	share := time.NewTicker(shareEvery)
+	share := time.NewTicker(descriptorCheckInterval)
 	defer share.Stop()
 	for {
 		select {
 		case <-s.draining:
 			return
 		case <-share.C:
-			s.followShare()
+			s.enforceDescriptorLimit()
 			continue
 		case <-t.C:
 		}
@@ -252,7 +252,7 @@ func (s *Server) Listen(name, host string, port int) (int, error) {
 		if s.cfg.Share != nil {
 			l = s.cfg.Share(name, l)
 		}
-		s.Add(name, l)
+		s.AddListener(name, l)
 	}
 	return got, nil
 }

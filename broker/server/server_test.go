@@ -29,11 +29,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type script struct {
 	mu      sync.Mutex
 	started []int32
-	serve   func(q *wire.Request) (deferred api.Deferred, silent bool, err error)
+	serve   func(q *wire.Request) (deferred api.DeferredResponse, silent bool, err error)
 	waiting chan int32 // receives each started request, where set
 }
 
-func (s *script) Serve(_ context.Context, _ *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+func (s *script) Serve(_ context.Context, _ *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
 	s.mu.Lock()
 	s.started = append(s.started, q.CorrelationID)
 	s.mu.Unlock()
@@ -158,7 +158,7 @@ func (m *memory) dial() net.Conn {
 func startMemory(t testing.TB, cfg Config) (*Server, *memory) {
 	t.Helper()
 	s, m := New(cfg), newMemory()
-	s.Add("TEST", m)
+	s.AddListener("TEST", m)
 	require.NoError(t, s.Serve())
 	return s, m
 }
@@ -181,7 +181,7 @@ func valueOf(t testing.TB, m prometheus.Metric) float64 {
 func TestAnswersKeepTheOrderOfRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lates []*later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			if q.CorrelationID%2 == 0 {
 				lates = append(lates, newLater(q))
 				return lates[len(lates)-1], false, nil
@@ -211,7 +211,7 @@ func TestAnswersKeepTheOrderOfRequests(t *testing.T) {
 func TestOtherRequestsWaitForThoseBeforeThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lates := map[int32]*later{}
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			if q.Key == wire.KeyMetadata {
 				return nil, false, nil
 			}
@@ -275,7 +275,7 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		metrics := NewMetrics(reg)
 		var lates []*later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			lates = append(lates, newLater(q))
 			return lates[len(lates)-1], false, nil
 		}}
@@ -299,7 +299,7 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 
 func TestBytesInFlightAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) { return newLater(q), false, nil }}
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) { return newLater(q), false, nil }}
 		s, m := startMemory(t, Config{Handler: h, MaxInFlightBytes: 15})
 		c := m.dial()
 		go func() { _, _ = c.Write(requests(wire.KeyProduce, 1, 2, 3, 4, 5)) }()
@@ -328,7 +328,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 func TestAClientThatDoesNotReadIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, wait := range []bool{false, true} {
-			h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+			h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 				l := newLater(q)
 				close(l.ready)
 				if wait {
@@ -355,7 +355,7 @@ func TestAClientThatDoesNotReadIsClosed(t *testing.T) {
 func TestARequestThatIsWorkedOnIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			l = newLater(q)
 			return l, false, nil
 		}}
@@ -375,7 +375,7 @@ func TestARequestThatIsWorkedOnIsNotIdle(t *testing.T) {
 func TestAStopAnswersWhatIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			l = newLater(q)
 			return l, false, nil
 		}}
@@ -404,7 +404,7 @@ func TestAStopAnswersWhatIsInFlight(t *testing.T) {
 func TestAStopCutsWhatTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			l = newLater(q)
 			return l, false, nil
 		}}
@@ -425,7 +425,7 @@ func TestAStopCutsWhatTakesTooLong(t *testing.T) {
 func TestAClientThatLeavesEndsItsLongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *later
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			l = newLater(q)
 			return l, false, nil
 		}}
@@ -479,7 +479,7 @@ func TestConnectionsOfAnAddressAreBounded(t *testing.T) {
 func TestWhatCannotBeServedClosesItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := NewMetrics(prometheus.NewRegistry())
-		h := &script{serve: func(q *wire.Request) (api.Deferred, bool, error) {
+		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
 			switch q.CorrelationID {
 			case 66:
 				return nil, false, errors.New("refused")
@@ -540,7 +540,7 @@ func TestWarningsAreBounded(t *testing.T) {
 		ended(t, c)
 		synctest.Wait()
 		require.Equal(t, 1, strings.Count(log.String(), "reason=unsupported"), "another reason has its own")
-		time.Sleep(warnEvery)
+		time.Sleep(warnInterval)
 		malformed(3)
 		require.Equal(t, 2, strings.Count(log.String(), "reason=malformed"), log.String())
 		require.Equal(t, 1, strings.Count(log.String(), "suppressed=49"), log.String())

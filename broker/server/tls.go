@@ -7,9 +7,9 @@ import (
 	"strandline/internal/keystore"
 )
 
-// secured is a connection whose TLS handshake is complete. A listener that is shared
+// tlsConn is a connection whose TLS handshake is complete. A listener that is shared
 // with other nodes delivers such connections.
-type secured interface {
+type tlsConn interface {
 	net.Conn
 	Principal() string
 	NetConn() net.Conn
@@ -17,7 +17,7 @@ type secured interface {
 
 // socketOf returns the connection below TLS.
 func socketOf(nc net.Conn) net.Conn {
-	if s, ok := nc.(secured); ok {
+	if s, ok := nc.(tlsConn); ok {
 		return s.NetConn()
 	}
 	return nc
@@ -25,15 +25,15 @@ func socketOf(nc net.Conn) net.Conn {
 
 // handshake starts TLS if the listener has it, and takes the certificate's principal.
 func (c *conn) handshake() error {
-	if a, ok := c.nc.(adopted); ok {
+	if a, ok := c.nc.(adoptedConn); ok {
 		c.info.Principal, c.info.Console = a.principal, true
 		return nil
 	}
-	if s, ok := c.nc.(secured); ok {
+	if s, ok := c.nc.(tlsConn); ok {
 		c.info.Principal = s.Principal()
 		return nil
 	}
-	store := c.server.cfg.Keys.Of(c.info.Listener)
+	store := c.server.cfg.Keys.ForListener(c.info.Listener)
 	if store == nil {
 		return nil
 	}

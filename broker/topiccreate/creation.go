@@ -21,7 +21,7 @@ const (
 	// The controller stops waiting for a silent broker without changing the image.
 	recheckEvery = time.Second
 	// lastAttemptReserve is the least time that is left for the last attempt and its answer.
-	answerMin = 200 * time.Millisecond
+	lastAttemptReserve = 200 * time.Millisecond
 )
 
 // Metadata is the node's metadata plane; see node.Node.
@@ -55,7 +55,7 @@ type Submitter struct{ cfg Config }
 // New returns a Submitter, which answers other brokers on cfg.Mesh from now on.
 func New(cfg Config) *Submitter {
 	s := &Submitter{cfg}
-	peer.Handle(cfg.Mesh, settleMethod, peer.InterBroker, s.answerSettle)
+	peer.Handle(cfg.Mesh, awaitLeadersMethod, peer.InterBroker, s.handleAwaitLeaders)
 	return s
 }
 
@@ -87,7 +87,7 @@ func (s *Submitter) Submit(ctx context.Context, req request.Request) (request.Re
 		created, _ := result.(request.CreateTopicsResult)
 		s.awaitBrokers(ctx, create, created.Topics)
 	}
-	s.settle(ctx, grownTopics(req, result))
+	s.awaitAllLeaders(ctx, grownTopics(req, result))
 	return result, nil
 }
 
@@ -101,7 +101,7 @@ func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, 
 	if !bounded || !slices.ContainsFunc(outcomes, lacksBrokers) {
 		return
 	}
-	patience, cancel := context.WithDeadline(ctx, deadline.Add(-answerMin-min(time.Until(deadline)/10, time.Second)))
+	waitCtx, cancel := context.WithDeadline(ctx, deadline.Add(-lastAttemptReserve-min(time.Until(deadline)/10, time.Second)))
 	defer cancel()
 	changed := make(chan struct{}, 1)
 	defer s.cfg.Metadata.Subscribe(func(_ *image.Image, d *image.Delta) {
@@ -113,17 +113,17 @@ func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, 
 		select {
 		case <-changed:
 		case <-time.After(recheckEvery):
-		case <-patience.Done():
+		case <-waitCtx.Done():
 		}
-		if patience.Err() != nil {
+		if waitCtx.Err() != nil {
 			return
 		}
-		s.repeat(ctx, req, outcomes)
+		s.retryCreation(ctx, req, outcomes)
 	}
 }
 
-// repeat submits the topics that lack brokers once more.
-func (s *Submitter) repeat(ctx context.Context, req request.CreateTopics, outcomes []request.CreatedTopic) {
+// retryCreation submits the topics that lack brokers once more.
+func (s *Submitter) retryCreation(ctx context.Context, req request.CreateTopics, outcomes []request.CreatedTopic) {
 	var pending []int
 	again := req
 	again.Topics = nil

@@ -126,7 +126,7 @@ func TestCreationWaitsForBrokersPerTopic(t *testing.T) {
 
 func TestCreationWaitsForTheSlowestLeaderUpToALimit(t *testing.T) {
 	const short, long = 100 * time.Millisecond, 400 * time.Millisecond
-	for _, c := range []struct{ own, other, want time.Duration }{{short, long, long}, {long, short, long}, {0, time.Hour, settleMax}, {time.Hour, 0, settleMax}} {
+	for _, c := range []struct{ own, other, want time.Duration }{{short, long, long}, {long, short, long}, {0, time.Hour, awaitLeadersTimeout}, {time.Hour, 0, awaitLeadersTimeout}} {
 		synctest.Test(t, func(t *testing.T) {
 			w, net := newWorld(t), memnet.New()
 			s, _ := w.broker(t, net, 1, c.own), w.broker(t, net, 2, c.other)

@@ -25,8 +25,8 @@ func (f Filter) Matches(id string, m Metadata, now time.Time) bool {
 		(f.Pattern == nil || f.Pattern.MatchString(id))
 }
 
-// Listed is one transactional id as ListTransactions shows it.
-type Listed struct {
+// Listing is one transactional id as ListTransactions shows it.
+type Listing struct {
 	ID         string
 	ProducerID cluster.ProducerID
 	State      State

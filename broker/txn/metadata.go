@@ -41,8 +41,8 @@ func ParseState(name string) (State, bool) {
 // Completing reports whether the transaction is decided but may lack markers.
 func (s State) Completing() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// Open reports whether the transaction may hold back read_committed consumers.
-func (s State) Open() bool { return s == Ongoing || s.Completing() }
+// IsOpen reports whether the transaction may hold back read_committed consumers.
+func (s State) IsOpen() bool { return s == Ongoing || s.Completing() }
 
 // Version2 is the transaction version of KIP-890. Lower ones use the first protocol.
 const Version2 int16 = 2
@@ -88,8 +88,8 @@ type Metadata struct {
 	UpdateMs   int64
 }
 
-// Unknown returns the Metadata of an id that has no record.
-func Unknown() Metadata {
+// UnknownMetadata returns the Metadata of an id that has no record.
+func UnknownMetadata() Metadata {
 	return Metadata{
 		Producer: NoProducer, LastEpoch: cluster.NoProducerEpoch, PreviousID: cluster.NoProducerID, NextID: cluster.NoProducerID, StartMs: -1,
 	}
@@ -98,8 +98,8 @@ func Unknown() Metadata {
 // Known reports whether the id has a record.
 func (m Metadata) Known() bool { return m.Producer.ID != cluster.NoProducerID }
 
-// Client returns the id and epoch with which the producer continues.
-func (m Metadata) Client() Producer {
+// ClientProducer returns the id and epoch with which the producer continues.
+func (m Metadata) ClientProducer() Producer {
 	if m.NextID != cluster.NoProducerID {
 		return Producer{ID: m.NextID}
 	}
@@ -137,5 +137,5 @@ func (m Metadata) Age(now time.Time) time.Duration { return max(0, now.Sub(time.
 
 // Expired reports whether the id has been idle for the given time.
 func (m Metadata) Expired(now time.Time, after time.Duration) bool {
-	return !m.State.Open() && now.Sub(time.UnixMilli(m.UpdateMs)) >= after
+	return !m.State.IsOpen() && now.Sub(time.UnixMilli(m.UpdateMs)) >= after
 }

@@ -43,7 +43,7 @@ type model struct {
 }
 
 // apply runs a transition for a client, or with nil for the coordinator.
-func (w *model) apply(by *instance, f func(Metadata, Env) Step) Step {
+func (w *model) apply(by *instance, f func(Metadata, Env) Result) Result {
 	env := Env{Now: time.UnixMilli(w.rng.Int64N(1e12)), Version: int16(w.rng.IntN(3)), FreshID: cluster.NoProducerID}
 	step := f(w.m, env)
 	if errors.Is(step.Err, ErrNeedProducerID) {
@@ -74,20 +74,20 @@ func (w *model) apply(by *instance, f func(Metadata, Env) Step) Step {
 	require.NoError(w.t, err)
 	require.Equal(w.t, step.Next, stored, "T4")
 	if w.m.State == Ongoing && stored.State != Ongoing {
-		require.LessOrEqual(w.t, len(stored.Value()), len(w.m.Value())+GrowthMax)
+		require.LessOrEqual(w.t, len(stored.Value()), len(w.m.Value())+RecordGrowthBytesMax)
 	}
 	w.m = stored
 	return step
 }
 
-func (w *model) send(c *instance, f func(Metadata, Env) Step, succeeded func()) {
+func (w *model) send(c *instance, f func(Metadata, Env) Result, succeeded func()) {
 	c.pending = func() bool {
 		step := w.apply(c, f)
 		if errors.Is(step.Err, ErrConcurrent) || w.rng.IntN(4) == 0 {
 			return false
 		}
 		if step.Err == nil {
-			c.producer = step.Next.Client()
+			c.producer = step.Next.ClientProducer()
 			require.LessOrEqual(w.t, c.producer.Epoch, LastClientEpoch, "T2")
 			succeeded()
 		}
@@ -100,16 +100,16 @@ func (w *model) act(c *instance) {
 	switch n := w.rng.IntN(10); {
 	case c.pending != nil:
 	case c.producer == NoProducer || n == 0:
-		w.send(c, func(m Metadata, env Env) Step { return m.Init(env, c.producer, 1000) }, func() {
+		w.send(c, func(m Metadata, env Env) Result { return m.Init(env, c.producer, 1000) }, func() {
 			c.end(false)
 			w.timedOut = false
 		})
 	case n < 5 && len(c.writes) > 0, n == 5 && version == Version2:
 		commit := n < 4
-		w.send(c, func(m Metadata, env Env) Step { return m.End(env, c.producer, version, commit) }, func() { c.end(commit) })
+		w.send(c, func(m Metadata, env Env) Result { return m.End(env, c.producer, version, commit) }, func() { c.end(commit) })
 	default:
 		p := Partition{fmt.Sprint("t", w.rng.IntN(2)), w.rng.Int32N(3)}
-		w.send(c, func(m Metadata, env Env) Step { return m.Add(env, c.producer, version, []Partition{p}) }, func() {
+		w.send(c, func(m Metadata, env Env) Result { return m.Add(env, c.producer, version, []Partition{p}) }, func() {
 			require.NoError(w.t, w.m.Verify(c.producer).Err)
 			r := &write{producer: c.producer, partition: p, siblings: c.writes}
 			c.writes, w.writes = append(c.writes, r), append(w.writes, r)
@@ -166,7 +166,7 @@ func TestTransactionsAreAtomicInSeededHistories(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(400) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &model{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: Unknown(), seen: seen}
+			w := &model{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: UnknownMetadata(), seen: seen}
 			if seed%4 != 0 {
 				w.m.Producer = Producer{Epoch: LastClientEpoch - cluster.ProducerEpoch(w.rng.IntN(12))}
 			}
@@ -179,17 +179,17 @@ func TestTransactionsAreAtomicInSeededHistories(t *testing.T) {
 }
 
 func TestAProducerRecoversFromATimeoutInItsLastEpoch(t *testing.T) {
-	env, p, m := Env{Version: Version2, FreshID: 8}, Producer{7, LastClientEpoch}, Unknown()
+	env, p, m := Env{Version: Version2, FreshID: 8}, Producer{7, LastClientEpoch}, UnknownMetadata()
 	m.Producer = p
 	m = m.Add(env, p, Version2, []Partition{{"t", 0}}).Next.Fence(env).Next.Complete(env).Next
 	require.ErrorIs(t, m.Add(env, m.Producer, Version2, nil).Err, ErrProducerFenced, "no client has the marker's epoch")
-	for _, request := range []func(Metadata, Env) Step{
-		func(m Metadata, env Env) Step { return m.Init(env, p, 1) },
-		func(m Metadata, env Env) Step { return m.End(env, p, Version2, false) },
+	for _, request := range []func(Metadata, Env) Result{
+		func(m Metadata, env Env) Result { return m.Init(env, p, 1) },
+		func(m Metadata, env Env) Result { return m.End(env, p, Version2, false) },
 	} {
 		retried := request(request(m, env).Next, Env{FreshID: 9})
 		require.NoError(t, retried.Err)
-		require.Equal(t, Producer{8, 0}, retried.Next.Client())
+		require.Equal(t, Producer{8, 0}, retried.Next.ClientProducer())
 	}
 }
 
@@ -197,10 +197,10 @@ func TestRequestsAfterATimeoutAreFenced(t *testing.T) {
 	for _, version := range []int16{0, Version2} {
 		for _, epoch := range []cluster.ProducerEpoch{3, LastClientEpoch} {
 			t.Run(fmt.Sprint("version ", version, " epoch ", epoch), func(t *testing.T) {
-				env, p, m := Env{Version: version, FreshID: 8}, Producer{7, epoch}, Unknown()
+				env, p, m := Env{Version: version, FreshID: 8}, Producer{7, epoch}, UnknownMetadata()
 				m.Producer = p
 				m = m.Add(env, p, version, []Partition{{"t", 0}}).Next.Fence(env).Next.Complete(env).Next
-				fenced := Step{Next: m, Err: ErrProducerFenced}
+				fenced := Result{Next: m, Err: ErrProducerFenced}
 				require.Equal(t, fenced, m.End(env, p, 0, true))
 				require.Equal(t, fenced, m.End(env, p, Version2, true))
 				require.Equal(t, fenced, m.Add(env, p, version, []Partition{{"t", 1}}))
@@ -213,7 +213,7 @@ func TestRequestsAfterATimeoutAreFenced(t *testing.T) {
 				require.NoError(t, abort.Err)
 				m = abort.Next
 				require.ErrorIs(t, m.End(env, p, version, true).Err, ErrProducerFenced, "a delayed commit")
-				require.ErrorIs(t, m.End(env, m.Client(), version, true).Err, ErrInvalidState, "no transaction has begun")
+				require.ErrorIs(t, m.End(env, m.ClientProducer(), version, true).Err, ErrInvalidState, "no transaction has begun")
 			})
 		}
 	}

@@ -17,8 +17,8 @@ const (
 	lastEpochTag = 10000
 )
 
-// GrowthMax bounds the bytes that a record gains between Ongoing and Prepare*.
-const GrowthMax = 32
+// RecordGrowthBytesMax bounds the bytes that a record gains between Ongoing and Prepare*.
+const RecordGrowthBytesMax = 32
 
 // CheckID refuses a transactional id that is empty or does not fit a key.
 func CheckID(id string) error {

@@ -16,8 +16,8 @@ type Env struct {
 	FreshID cluster.ProducerID
 }
 
-// Step is the outcome of applying a request to a transactional id.
-type Step struct {
+// Result is the outcome of applying a request to a transactional id.
+type Result struct {
 	// Next is the id's state after the request.
 	Next Metadata
 	// Changed means that Next must be committed before the client gets an answer.
@@ -26,26 +26,26 @@ type Step struct {
 	Err error
 }
 
-func (m Metadata) unchanged(err error) Step { return Step{Next: m, Err: err} }
+func (m Metadata) unchangedResult(err error) Result { return Result{Next: m, Err: err} }
 
-func (m Metadata) changed(env Env) Step {
+func (m Metadata) changedResult(env Env) Result {
 	m.UpdateMs = env.Now.UnixMilli()
-	return Step{Next: m, Changed: true}
+	return Result{Next: m, Changed: true}
 }
 
 // Init starts a new instance of the producer, if p is NoProducer, or gives the current
 // instance a new epoch (KIP-360). An ongoing transaction is aborted first: the result then
 // has ErrConcurrent, and the request must run again.
-func (m Metadata) Init(env Env, p Producer, timeoutMs int32) Step {
+func (m Metadata) Init(env Env, p Producer, timeoutMs int32) Result {
 	if !m.Known() {
 		p = NoProducer // the transactional id has expired, so the producer starts afresh
 	}
-	retry := m.State != Ongoing && m.precededBy(p)
+	retry := m.State != Ongoing && m.isPreviousEpoch(p)
 	switch {
 	case m.State.Completing():
-		return m.unchanged(ErrConcurrent)
-	case p != NoProducer && !retry && m.check(p) != nil:
-		return m.unchanged(ErrProducerFenced)
+		return m.unchangedResult(ErrConcurrent)
+	case p != NoProducer && !retry && m.checkProducer(p) != nil:
+		return m.unchangedResult(ErrProducerFenced)
 	case m.State == Ongoing:
 		step := m.Fence(env)
 		step.Next.LastEpoch, step.Err = p.Epoch, ErrConcurrent
@@ -58,15 +58,15 @@ func (m Metadata) Init(env Env, p Producer, timeoutMs int32) Step {
 	case m.Known() && m.Producer.Epoch < LastClientEpoch:
 		next.Producer.Epoch++
 	case env.FreshID == cluster.NoProducerID:
-		return m.unchanged(ErrNeedProducerID)
+		return m.unchangedResult(ErrNeedProducerID)
 	default:
-		next = next.rotated(env.FreshID)
+		next = next.withNewProducerID(env.FreshID)
 	}
-	return next.changed(env)
+	return next.changedResult(env)
 }
 
-// precededBy reports whether p is the current producer as it was before its latest epoch bump.
-func (m Metadata) precededBy(p Producer) bool {
+// isPreviousEpoch reports whether p is the current producer as it was before its latest epoch bump.
+func (m Metadata) isPreviousEpoch(p Producer) bool {
 	if p.Epoch < 0 || p.Epoch != m.LastEpoch {
 		return false
 	}
@@ -76,14 +76,14 @@ func (m Metadata) precededBy(p Producer) bool {
 	return p.ID == m.Producer.ID
 }
 
-// rotated replaces a producer id that has run out of epochs.
-func (m Metadata) rotated(id cluster.ProducerID) Metadata {
+// withNewProducerID replaces a producer id that has run out of epochs.
+func (m Metadata) withNewProducerID(id cluster.ProducerID) Metadata {
 	m.PreviousID, m.Producer, m.NextID = m.Producer.ID, Producer{ID: id}, cluster.NoProducerID
 	return m
 }
 
-// check refuses every producer but the current instance.
-func (m Metadata) check(p Producer) error {
+// checkProducer refuses every producer but the current instance.
+func (m Metadata) checkProducer(p Producer) error {
 	switch {
 	case !m.Known() || p.ID != m.Producer.ID:
 		return ErrInvalidProducerIDMapping
@@ -94,20 +94,20 @@ func (m Metadata) check(p Producer) error {
 }
 
 // Add adds partitions to the transaction, and begins one if none is ongoing.
-func (m Metadata) Add(env Env, p Producer, version int16, partitions []Partition) Step {
+func (m Metadata) Add(env Env, p Producer, version int16, partitions []Partition) Result {
 	if m.State.Completing() { // checked first, because the producer may already use NextID
-		return m.unchanged(ErrConcurrent)
+		return m.unchangedResult(ErrConcurrent)
 	}
-	if err := m.check(p); err != nil {
-		return m.unchanged(err)
+	if err := m.checkProducer(p); err != nil {
+		return m.unchangedResult(err)
 	}
 	if m.State != Ongoing {
 		m.State, m.StartMs = Ongoing, env.Now.UnixMilli()
 	} else if !slices.ContainsFunc(partitions, func(p Partition) bool { return !m.Has(p) }) {
-		return m.unchanged(nil)
+		return m.unchangedResult(nil)
 	}
 	m.Partitions, m.Version = sorted(slices.Concat(m.Partitions, partitions)), version
-	return m.changed(env)
+	return m.changedResult(env)
 }
 
 func sorted(partitions []Partition) []Partition {
@@ -116,16 +116,16 @@ func sorted(partitions []Partition) []Partition {
 }
 
 // Verify succeeds if the producer may write to the transaction's partitions. The caller checks each with Has.
-func (m Metadata) Verify(p Producer) Step {
-	err := m.check(p)
+func (m Metadata) Verify(p Producer) Result {
+	err := m.checkProducer(p)
 	if err == nil && m.State.Completing() {
 		err = ErrConcurrent
 	}
-	return m.unchanged(err)
+	return m.unchangedResult(err)
 }
 
 // End commits or aborts the transaction. A retry succeeds without a change.
-func (m Metadata) End(env Env, p Producer, version int16, commit bool) Step {
+func (m Metadata) End(env Env, p Producer, version int16, commit bool) Result {
 	if version >= Version2 {
 		return m.endWithNewEpoch(env, p, commit)
 	}
@@ -133,16 +133,16 @@ func (m Metadata) End(env Env, p Producer, version int16, commit bool) Step {
 	case step.Err != nil, m.endedWith(commit):
 		return step
 	case m.State != Ongoing:
-		return m.unchanged(ErrInvalidState)
+		return m.unchangedResult(ErrInvalidState)
 	}
-	return m.prepared(version, commit).changed(env)
+	return m.withDecision(version, commit).changedResult(env)
 }
 
 func (m Metadata) endedWith(commit bool) bool {
 	return commit && m.State == CompleteCommit || !commit && m.State == CompleteAbort
 }
 
-func (m Metadata) prepared(version int16, commit bool) Metadata {
+func (m Metadata) withDecision(version int16, commit bool) Metadata {
 	m.State, m.Version = PrepareAbort, version
 	if commit {
 		m.State = PrepareCommit
@@ -152,18 +152,18 @@ func (m Metadata) prepared(version int16, commit bool) Metadata {
 
 // endWithNewEpoch is End in version 2. A client cannot know whether a failed
 // produce has begun a transaction, so it may abort when none is ongoing.
-func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Step {
-	switch err := m.check(p); {
+func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Result {
+	switch err := m.checkProducer(p); {
 	case m.State.Completing():
-		return m.unchanged(ErrConcurrent)
-	case m.State != Empty && m.State != Ongoing && m.precededBy(p):
-		return m.endAgain(env, commit)
+		return m.unchangedResult(ErrConcurrent)
+	case m.State != Empty && m.State != Ongoing && m.isPreviousEpoch(p):
+		return m.retryEnd(env, commit)
 	case err != nil:
-		return m.unchanged(err)
+		return m.unchangedResult(err)
 	case commit && m.State != Ongoing:
-		return m.unchanged(ErrInvalidState)
+		return m.unchangedResult(ErrInvalidState)
 	case p.Epoch == LastClientEpoch && env.FreshID == cluster.NoProducerID:
-		return m.unchanged(ErrNeedProducerID)
+		return m.unchangedResult(ErrNeedProducerID)
 	case p.Epoch == LastClientEpoch:
 		m.NextID = env.FreshID
 	}
@@ -172,32 +172,32 @@ func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Step {
 	}
 	m.LastEpoch = p.Epoch
 	m.Producer.Epoch++
-	return m.prepared(Version2, commit).changed(env)
+	return m.withDecision(Version2, commit).changedResult(env)
 }
 
-// endAgain handles End for a transaction that has already ended, by an earlier
+// retryEnd handles End for a transaction that has already ended, by an earlier
 // request or by a timeout.
-func (m Metadata) endAgain(env Env, commit bool) Step {
+func (m Metadata) retryEnd(env Env, commit bool) Result {
 	switch {
 	case commit && m.State == CompleteAbort:
 		// The coordinator has aborted the transaction. Clients recover from being fenced, but
 		// treat an invalid state as fatal (KAFKA-20785).
-		return m.unchanged(ErrProducerFenced)
+		return m.unchangedResult(ErrProducerFenced)
 	case !m.endedWith(commit):
-		return m.unchanged(ErrInvalidState)
+		return m.unchangedResult(ErrInvalidState)
 	case m.Producer.Epoch <= LastClientEpoch:
-		return m.unchanged(nil)
+		return m.unchangedResult(nil)
 	case env.FreshID == cluster.NoProducerID:
-		return m.unchanged(ErrNeedProducerID)
+		return m.unchangedResult(ErrNeedProducerID)
 	}
-	return m.rotated(env.FreshID).changed(env) // the timeout's abort used up the last epoch
+	return m.withNewProducerID(env.FreshID).changedResult(env) // the timeout's abort used up the last epoch
 }
 
 // Fence aborts an ongoing transaction under a new epoch, so that partitions refuse
 // its late writes. In version 2 the producer can then recover by End or Init.
-func (m Metadata) Fence(env Env) Step {
+func (m Metadata) Fence(env Env) Result {
 	if m.State != Ongoing {
-		return m.unchanged(nil)
+		return m.unchangedResult(nil)
 	}
 	version := int16(0)
 	m.LastEpoch = cluster.NoProducerEpoch
@@ -205,22 +205,22 @@ func (m Metadata) Fence(env Env) Step {
 		version, m.LastEpoch = Version2, m.Producer.Epoch
 	}
 	m.Producer.Epoch = min(m.Producer.Epoch, LastClientEpoch) + 1
-	return m.prepared(version, false).changed(env)
+	return m.withDecision(version, false).changedResult(env)
 }
 
 // Complete records that all markers of a decided transaction are committed.
-func (m Metadata) Complete(env Env) Step {
+func (m Metadata) Complete(env Env) Result {
 	switch m.State {
 	case PrepareCommit:
 		m.State = CompleteCommit
 	case PrepareAbort:
 		m.State = CompleteAbort
 	default:
-		return m.unchanged(nil)
+		return m.unchangedResult(nil)
 	}
 	m.Partitions = nil
 	if m.NextID != cluster.NoProducerID {
-		m = m.rotated(m.NextID)
+		m = m.withNewProducerID(m.NextID)
 	}
-	return m.changed(env)
+	return m.changedResult(env)
 }

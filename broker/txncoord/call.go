@@ -23,7 +23,7 @@ const (
 )
 
 // transition applies one request to an id's state.
-type transition func(txn.Metadata, txn.Env) txn.Step
+type transition func(txn.Metadata, txn.Env) txn.Result
 
 // Phases of a call.
 const (
@@ -38,69 +38,69 @@ type call struct {
 	apply   transition
 	freshID cluster.ProducerID
 	phase   atomic.Int32
-	done    chan txn.Step // capacity 1, so the shard never blocks
+	done    chan txn.Result // capacity 1, so the shard never blocks
 }
 
 func newCall(id string, apply transition) *call {
-	return &call{id: id, apply: apply, freshID: cluster.NoProducerID, done: make(chan txn.Step, 1)}
+	return &call{id: id, apply: apply, freshID: cluster.NoProducerID, done: make(chan txn.Result, 1)}
 }
 
-// ask runs a transition on the id's shard and returns the committed state. With an error,
+// runTransition runs a transition on the id's shard and returns the committed state. With an error,
 // it returns txn.UnknownMetadata.
-func (c *Coordinator) ask(ctx context.Context, id string, apply transition) (txn.Metadata, error) {
+func (c *Coordinator) runTransition(ctx context.Context, id string, apply transition) (txn.Metadata, error) {
 	step := c.submit(ctx, newCall(id, apply))
 	if errors.Is(step.Err, txn.ErrNeedProducerID) {
 		fresh, err := c.cfg.NewProducerID(ctx) // may ask the controller, so not on the shard
 		if err != nil {
-			return txn.Unknown(), fmt.Errorf("%w: no producer id: %s", txn.ErrCoordinatorLoading, err.Error())
+			return txn.UnknownMetadata(), fmt.Errorf("%w: no producer id: %s", txn.ErrCoordinatorLoading, err.Error())
 		}
 		again := newCall(id, apply)
 		again.freshID = fresh
 		step = c.submit(ctx, again)
 	}
 	if step.Err != nil {
-		return txn.Unknown(), step.Err
+		return txn.UnknownMetadata(), step.Err
 	}
 	return step.Next, nil
 }
 
-func (c *Coordinator) submit(ctx context.Context, call *call) txn.Step {
+func (c *Coordinator) submit(ctx context.Context, call *call) txn.Result {
 	tp, err := c.partitionOf(call.id)
 	if err == nil {
 		err = c.whenLoaded(ctx, tp, func() error {
 			return c.runtime.Do(tp.Partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
-				defer quota.Of(ctx).Work().End()
+				defer quota.FromContext(ctx).MeasureWork().End()
 				m.(*shard).run(now, tx, call)
 			})
 		})
 	}
 	if err != nil {
-		return txn.Step{Err: err}
+		return txn.Result{Err: err}
 	}
 	step := call.wait(ctx)
 	// A result without a change needs a leadership check (X1). A committed change proves the leadership.
 	if !step.Changed && !c.cfg.Leads(tp) {
-		return txn.Step{Err: txn.ErrNotCoordinator}
+		return txn.Result{Err: txn.ErrNotCoordinator}
 	}
 	return step
 }
 
 // wait returns the call's outcome, or gives the call up.
-func (c *call) wait(ctx context.Context) txn.Step {
+func (c *call) wait(ctx context.Context) txn.Result {
 	defer c.phase.Store(abandoned)
 	for range commitWait / markerWait {
 		select {
 		case step := <-c.done:
 			return step
 		case <-ctx.Done():
-			return txn.Step{Err: translate(ctx.Err())}
+			return txn.Result{Err: toTxnError(ctx.Err())}
 		case <-time.After(markerWait):
 			if c.phase.CompareAndSwap(parked, abandoned) { // an abandoned call never runs (X4)
-				return txn.Step{Err: txn.ErrConcurrent}
+				return txn.Result{Err: txn.ErrConcurrent}
 			}
 		}
 	}
-	return txn.Step{Err: fmt.Errorf("%w: no commit within %s", txn.ErrCoordinatorNotAvailable, commitWait)}
+	return txn.Result{Err: fmt.Errorf("%w: no commit within %s", txn.ErrCoordinatorNotAvailable, commitWait)}
 }
 
 // partitionOf returns the partition that stores an id.
@@ -122,18 +122,18 @@ func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition,
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()
 		if pause > loadWait || !errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator) {
-			return translate(err)
+			return toTxnError(err)
 		}
 		if !chans.Sleep(ctx, pause) {
-			return translate(err)
+			return toTxnError(err)
 		}
 	}
 	return txn.ErrNotCoordinator
 }
 
-// translate maps an error of the log or the view to one of package txn. It keeps
+// toTxnError maps an error of the log or the view to one of package txn. It keeps
 // only the cause's text, because the cause has a Kafka code of its own.
-func translate(err error) error {
+func toTxnError(err error) error {
 	kind := txn.ErrCoordinatorNotAvailable
 	switch {
 	case err == nil, errors.Is(err, coordruntime.ErrTooLarge), errors.Is(err, txn.ErrMalformedRecord):

@@ -25,7 +25,7 @@ func (s *shard) complete(id string, m txn.Metadata) {
 	if !s.retry(id, func() error { return cfg.Markers.WriteMarkers(s.ctx, marker, m.Partitions) }) {
 		return
 	}
-	cfg.Hook(StepMarked)
+	cfg.Hook(StepMarkersWritten)
 	if !s.retry(id, func() error { return s.storeComplete(id) }) {
 		return
 	}
@@ -61,12 +61,12 @@ func (s *shard) storeComplete(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
 	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 		if m != s { // the new shard writes its own markers
-			c.done <- txn.Step{Err: txn.ErrNotCoordinator}
+			c.done <- txn.Result{Err: txn.ErrNotCoordinator}
 			return
 		}
 		s.run(now, tx, c)
 		for _, waiting := range s.unpark(id) {
-			tx.Next(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.run(now, tx, waiting) })
+			tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.run(now, tx, waiting) })
 		}
 	})
 	if err != nil {

@@ -15,17 +15,17 @@ import (
 	"strandline/metadata/image"
 )
 
-// Markers writes a transaction's marker to its partitions; *txnroute.Router implements it.
-type Markers interface {
+// MarkerWriter writes a transaction's marker to its partitions; *txnroute.Router implements it.
+type MarkerWriter interface {
 	// WriteMarkers returns nil once all markers are committed.
 	WriteMarkers(ctx context.Context, m txnroute.Marker, partitions []txn.Partition) error
 }
 
 // Steps passed to Config.Hook, in their order.
 const (
-	StepPrepared  = "txn.prepared"  // the decision is committed
-	StepMarked    = "txn.marked"    // all markers are committed
-	StepCompleted = "txn.completed" // the CompleteCommit or CompleteAbort record is committed
+	StepPrepared       = "txn.prepared"  // the decision is committed
+	StepMarkersWritten = "txn.marked"    // all markers are committed
+	StepCompleted      = "txn.completed" // the CompleteCommit or CompleteAbort record is committed
 )
 
 // Config configures a Coordinator.
@@ -33,7 +33,7 @@ type Config struct {
 	Node         cluster.BrokerID
 	Transactions config.Transactions
 	Views        *coordruntime.Views
-	Markers      Markers
+	Markers      MarkerWriter
 	Image        func() *image.Image
 	// Leads reports whether this broker can be sure that it leads a partition.
 	Leads         func(cluster.TopicPartition) bool
@@ -53,7 +53,7 @@ type Coordinator struct {
 
 	open                                  [txn.PrepareAbort + 1]atomic.Int64 // by state
 	committed, aborted, timedOut, expired atomic.Int64
-	timeouts, stalls                      throttle
+	timeouts, stalls                      logThrottle
 }
 
 // New starts a coordinator. It serves the replicas that its Runtime is given.
@@ -98,7 +98,7 @@ func (c *Coordinator) Stats() Stats {
 	s := Stats{
 		Open: map[txn.State]int64{}, Committed: c.committed.Load(), Aborted: c.aborted.Load(), TimedOut: c.timedOut.Load(), Expired: c.expired.Load(),
 	}
-	for state := txn.Ongoing; state.Open(); state++ {
+	for state := txn.Ongoing; state.IsOpen(); state++ {
 		s.Open[state] = c.open[state].Load()
 	}
 	return s
@@ -110,10 +110,10 @@ type schema struct{}
 func (schema) AppendViewKey(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }
 func (schema) SetBytes([]byte) int                           { return 0 }
 
-// throttle limits how often one kind of line is logged.
-type throttle struct{ last atomic.Pointer[time.Time] }
+// logThrottle limits how often one kind of line is logged.
+type logThrottle struct{ last atomic.Pointer[time.Time] }
 
-func (t *throttle) allow(every time.Duration) bool {
+func (t *logThrottle) allow(every time.Duration) bool {
 	last := t.last.Load()
 	return (last == nil || time.Since(*last) >= every) && t.last.CompareAndSwap(last, new(time.Now()))
 }

@@ -48,7 +48,7 @@ func TestARequestThatGaveUpNeverRuns(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		release := k.holdMarkers()
 		p := k.commit("x", k.begin("x"))
-		for range parkedMax + 1 {
+		for range parkedCallsMax + 1 {
 			began := time.Now()
 			require.ErrorIs(t, k.add("x", p), txn.ErrConcurrent)
 			require.Equal(t, markerWait, time.Since(began))
@@ -168,14 +168,14 @@ func TestTimeouts(t *testing.T) {
 
 func TestOnlyOverdueTransactionsTimeOut(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
-		for i := range 3 * abortsMax {
+		for i := range 3 * abortsPerTickMax {
 			k.begin(fmt.Sprint(i))
 		}
 		p := k.begin("busy")
 		k.after(50*time.Second, "busy")
 		require.NoError(t, k.add("busy", k.commit("busy", p)))
 		require.Equal(t, txn.Ongoing, k.after(11*time.Second, "busy"))
-		require.EqualValues(t, 3*abortsMax, k.Stats().Aborted)
+		require.EqualValues(t, 3*abortsPerTickMax, k.Stats().Aborted)
 	})
 }
 

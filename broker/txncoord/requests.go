@@ -19,13 +19,13 @@ func (c *Coordinator) Init(ctx context.Context, id string, p txn.Producer, timeo
 	if longest := c.cfg.Transactions.MaxTimeout; timeoutMs <= 0 || time.Duration(timeoutMs)*time.Millisecond > longest {
 		return txn.NoProducer, fmt.Errorf("%w: %d ms, and transaction.max.timeout.ms is %d", txn.ErrInvalidTimeout, timeoutMs, longest.Milliseconds())
 	}
-	m, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.Init(env, p, timeoutMs) })
-	return m.Client(), err
+	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.Env) txn.Result { return m.Init(env, p, timeoutMs) })
+	return m.ClientProducer(), err
 }
 
 // Add adds partitions to the producer's transaction.
 func (c *Coordinator) Add(ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition) error {
-	_, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.Add(env, p, version, partitions) })
+	_, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.Env) txn.Result { return m.Add(env, p, version, partitions) })
 	return err
 }
 
@@ -33,7 +33,7 @@ func (c *Coordinator) Add(ctx context.Context, id string, p txn.Producer, versio
 // partition, or nil if the producer may write to all.
 func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []error {
 	p := txn.Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch}
-	m, err := c.ask(ctx, v.TransactionalID, func(m txn.Metadata, env txn.Env) txn.Step {
+	m, err := c.runTransition(ctx, v.TransactionalID, func(m txn.Metadata, env txn.Env) txn.Result {
 		if v.Add {
 			return m.Add(env, p, txn.Version2, v.Partitions)
 		}
@@ -58,8 +58,8 @@ func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []err
 // End commits or aborts the producer's transaction. It returns once the decision
 // is committed, and the markers follow.
 func (c *Coordinator) End(ctx context.Context, id string, p txn.Producer, version int16, commit bool) (txn.Producer, error) {
-	m, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.End(env, p, version, commit) })
-	return m.Client(), err
+	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.Env) txn.Result { return m.End(env, p, version, commit) })
+	return m.ClientProducer(), err
 }
 
 // Describe returns the committed state of an id, or txn.ErrIDNotFound.
@@ -68,7 +68,7 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (m txn.Metadata, 
 	if err != nil {
 		return m, err
 	}
-	err = c.view(ctx, tp, func(r coordruntime.Reader) (err error) {
+	err = c.readView(ctx, tp, func(r coordruntime.Reader) (err error) {
 		m, err = read(r, txn.Key(id))
 		return err
 	})
@@ -80,21 +80,21 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (m txn.Metadata, 
 
 // List returns the matching ids of all partitions that this broker leads. It
 // fails with txn.ErrCoordinatorLoading if the list would be incomplete.
-func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listed, error) {
+func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listing, error) {
 	topic, ok := c.cfg.Image().Topic(txn.Topic)
 	if !ok {
 		return nil, nil
 	}
-	var list []txn.Listed
+	var list []txn.Listing
 	now := c.cfg.Now()
 	for i, p := range topic.Partitions {
 		if p.Leader != c.cfg.Node {
 			continue
 		}
-		err := c.view(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordruntime.Reader) error {
+		err := c.readView(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordruntime.Reader) error {
 			return scan(r, nil, func(id string, m txn.Metadata) bool {
 				if filter.Matches(id, m, now) {
-					list = append(list, txn.Listed{ID: id, ProducerID: m.Producer.ID, State: m.State})
+					list = append(list, txn.Listing{ID: id, ProducerID: m.Producer.ID, State: m.State})
 				}
 				return ctx.Err() == nil
 			})
@@ -103,11 +103,11 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listed
 			return nil, fmt.Errorf("%w: %s", txn.ErrCoordinatorLoading, err.Error())
 		}
 	}
-	return list, translate(ctx.Err())
+	return list, toTxnError(ctx.Err())
 }
 
-// view calls fn with the committed records of a led partition.
-func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error) error {
+// readView calls fn with the committed records of a led partition.
+func (c *Coordinator) readView(ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error) error {
 	return c.whenLoaded(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
 }
 
@@ -115,7 +115,7 @@ func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn fu
 func read(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	e, ok, err := r.Get(key)
 	if err != nil || !ok {
-		return txn.Unknown(), err
+		return txn.UnknownMetadata(), err
 	}
 	return txn.ParseValue(e.Value)
 }

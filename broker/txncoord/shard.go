@@ -11,8 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// parkedMax bounds the requests that wait for one id's markers.
-const parkedMax = 256
+// parkedCallsMax bounds the requests that wait for one id's markers.
+const parkedCallsMax = 256
 
 // shard coordinates the ids of one partition during one leader epoch. It
 // implements coordruntime.Machine. Its times are monotonic.
@@ -49,8 +49,8 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.sweepAt = now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
 	err := scan(r, nil, func(id string, m txn.Metadata) bool {
 		switch {
-		case m.State.Open():
-			s.track(now.Add(-m.Age(wall)), id, m)
+		case m.State.IsOpen():
+			s.trackTransaction(now.Add(-m.Age(wall)), id, m)
 			s.checkAt = now
 		case m.Expired(wall, s.c.cfg.Transactions.IDExpiration):
 			s.sweepAt = now
@@ -67,39 +67,39 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 func (s *shard) Unload(err error) {
 	s.cancel()
 	for id := range s.parked {
-		s.failParked(id, translate(err))
+		s.failParked(id, toTxnError(err))
 	}
 	for _, o := range s.open {
-		s.count(o.state, -1)
+		s.countOpen(o.state, -1)
 	}
 }
 
 // run applies a call to the id's latest record, which may not be committed yet.
-func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Step {
+func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 	if c.phase.Load() == abandoned {
-		return txn.Step{}
+		return txn.Result{}
 	}
 	key := txn.Key(c.id)
 	m, err := read(tx.Reader(), key)
 	if err != nil {
-		c.done <- txn.Step{Err: translate(err)}
-		return txn.Step{}
+		c.done <- txn.Result{Err: toTxnError(err)}
+		return txn.Result{}
 	}
 	version, _ := s.c.cfg.Image().Transactions()
 	step := c.apply(m, txn.Env{Now: s.c.cfg.Now(), Version: int16(version), FreshID: c.freshID})
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {
-			tx.Reserve(txn.GrowthMax) // the larger Prepare* record must fit too, or the transaction could never end
+			tx.Reserve(txn.RecordGrowthBytesMax) // the larger Prepare* record must fit too, or the transaction could never end
 		}
 	}
 	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.park(c)
-	tx.Then(func(err error) {
+	tx.AfterCommit(func(err error) {
 		if err != nil {
-			step = txn.Step{Err: translate(err)}
+			step = txn.Result{Err: toTxnError(err)}
 			s.failParked(c.id, step.Err) // parked calls may wait for a decision that was not stored
 		} else if step.Changed {
-			s.track(now, c.id, step.Next)
+			s.trackTransaction(now, c.id, step.Next)
 		}
 		if !waits {
 			c.done <- step
@@ -108,22 +108,22 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Step {
 	return step
 }
 
-// track updates the open transactions from a committed record. If that begins a
+// trackTransaction updates the open transactions from a committed record. If that begins a
 // transaction, its timeout counts from began.
-func (s *shard) track(began time.Time, id string, m txn.Metadata) {
+func (s *shard) trackTransaction(began time.Time, id string, m txn.Metadata) {
 	o, wasOpen := s.open[id]
 	if wasOpen {
-		s.count(o.state, -1)
+		s.countOpen(o.state, -1)
 	} else {
 		o = openTxn{deadline: began.Add(time.Duration(m.TimeoutMs) * time.Millisecond)}
 	}
-	if !m.State.Open() {
+	if !m.State.IsOpen() {
 		delete(s.open, id)
 		return
 	}
 	o.state = m.State
 	s.open[id] = o
-	s.count(o.state, 1)
+	s.countOpen(o.state, 1)
 	if m.State.Completing() {
 		s.c.completers.Go(func() { s.complete(id, m) }) // markers are sent only once the decision is committed (X2)
 	} else if s.checkAt.IsZero() {
@@ -131,7 +131,7 @@ func (s *shard) track(began time.Time, id string, m txn.Metadata) {
 	}
 }
 
-func (s *shard) count(state txn.State, n int) {
+func (s *shard) countOpen(state txn.State, n int) {
 	s.c.open[state].Add(int64(n))
 	if state.Completing() {
 		s.completing += n
@@ -142,7 +142,7 @@ func (s *shard) count(state txn.State, n int) {
 // the call cannot wait.
 func (s *shard) park(c *call) bool {
 	calls := slices.DeleteFunc(s.parked[c.id], func(c *call) bool { return c.phase.Load() == abandoned })
-	ok := len(calls) < parkedMax && c.phase.CompareAndSwap(running, parked)
+	ok := len(calls) < parkedCallsMax && c.phase.CompareAndSwap(running, parked)
 	if ok {
 		calls = append(calls, c)
 	}
@@ -159,6 +159,6 @@ func (s *shard) unpark(id string) []*call {
 
 func (s *shard) failParked(id string, err error) {
 	for _, c := range s.unpark(id) {
-		c.done <- txn.Step{Err: err}
+		c.done <- txn.Result{Err: err}
 	}
 }

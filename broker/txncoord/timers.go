@@ -9,8 +9,8 @@ import (
 
 // Limits on the work of one tick, so that requests run in between.
 const (
-	abortsMax  = 64
-	abortPause = 100 * time.Millisecond
+	abortsPerTickMax = 64
+	abortPause       = 100 * time.Millisecond
 	// With completingMax transactions waiting for markers, further aborts wait for
 	// the next regular check.
 	completingMax = 256
@@ -32,7 +32,7 @@ func (s *shard) Tick(now time.Time, tx *coordruntime.Tx) {
 		s.checkTimeouts(now, tx)
 	}
 	if !now.Before(s.sweepAt) {
-		s.sweep(now, tx)
+		s.deleteExpiredIDs(now, tx)
 	}
 }
 
@@ -49,8 +49,8 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 		if now.Before(o.deadline) {
 			continue
 		}
-		tx.Next(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.timeOut(now, tx, id, o) })
-		if aborts++; aborts == abortsMax {
+		tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.timeOut(now, tx, id, o) })
+		if aborts++; aborts == abortsPerTickMax {
 			if s.completing < completingMax {
 				s.checkAt = now.Add(abortPause)
 			}
@@ -67,7 +67,7 @@ func (s *shard) timeOut(now time.Time, tx *coordruntime.Tx, id string, o openTxn
 	if !step.Changed {
 		return
 	}
-	tx.Then(func(err error) {
+	tx.AfterCommit(func(err error) {
 		if err != nil {
 			return
 		}
@@ -78,8 +78,8 @@ func (s *shard) timeOut(now time.Time, tx *coordruntime.Tx, id string, o openTxn
 	})
 }
 
-// sweep deletes the expired ids in the next part of the view.
-func (s *shard) sweep(now time.Time, tx *coordruntime.Tx) {
+// deleteExpiredIDs deletes the expired ids in the next part of the view.
+func (s *shard) deleteExpiredIDs(now time.Time, tx *coordruntime.Tx) {
 	wall, from := s.c.cfg.Now(), s.sweepFrom
 	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
 	var tombstones []coordruntime.Record
@@ -99,7 +99,7 @@ func (s *shard) sweep(now time.Time, tx *coordruntime.Tx) {
 		return // the runtime replaces a damaged view
 	}
 	tx.Append(tombstones...)
-	tx.Then(func(err error) {
+	tx.AfterCommit(func(err error) {
 		if err == nil {
 			s.c.expired.Add(int64(len(tombstones)))
 		}

@@ -19,16 +19,16 @@ const (
 var (
 	errFailed = errors.New("the broker could not carry out the call")
 	// errPending is an interim result: another reply to the call follows.
-	errPending     = errors.New("the marker is not committed yet")
-	errBusy        = errors.New("the broker is busy with earlier calls")
-	errUnreachable = errors.New("the broker cannot be reached")
-	errNoLeader    = errors.New("the partition has no leader")
-	errUnknown     = errors.New("the topic is missing, and no controller confirms that it was deleted")
+	errPending      = errors.New("the marker is not committed yet")
+	errBusy         = errors.New("the broker is busy with earlier calls")
+	errUnreachable  = errors.New("the broker cannot be reached")
+	errNoLeader     = errors.New("the partition has no leader")
+	errUnknownTopic = errors.New("the topic is missing, and no controller confirms that it was deleted")
 )
 
-// outcomes lists the results for one partition. The index is the code in a reply, so
+// replyErrors lists the results for one partition. The index is the code in a reply, so
 // new ones go at the end. Any other error or code counts as errFailed.
-var outcomes = []error{
+var replyErrors = []error{
 	nil, errFailed, errPending, errBusy,
 	partition.ErrNotLeader, partition.ErrFencedLeaderEpoch, partition.ErrUnknownLeaderEpoch,
 	partition.ErrNotEnoughReplicas, partition.ErrNotEnoughReplicasAfterAppend, partition.ErrStorage, partition.ErrDiskFull,
@@ -39,14 +39,14 @@ var outcomes = []error{
 
 const codeFailed = 1
 
-// body is the content of a frame.
-type body interface{ appendTo(b []byte) []byte }
+// frameBody is the content of a frame.
+type frameBody interface{ appendTo(b []byte) []byte }
 
 // reply has an outcome for each partition of a call.
 type reply []error
 
-// all returns a reply with the same outcome for n partitions.
-func all(n int, err error) reply { return slices.Repeat(reply{err}, n) }
+// uniformReply returns a reply with the same outcome for n partitions.
+func uniformReply(n int, err error) reply { return slices.Repeat(reply{err}, n) }
 
 // has reports whether a partition has that outcome.
 func (r reply) has(outcome error) bool {
@@ -56,7 +56,7 @@ func (r reply) has(outcome error) bool {
 func (r reply) appendTo(b []byte) []byte {
 	b = varint.Uint(b, uint64(len(r)))
 	for _, err := range r {
-		code := slices.IndexFunc(outcomes, func(o error) bool { return errors.Is(err, o) })
+		code := slices.IndexFunc(replyErrors, func(o error) bool { return errors.Is(err, o) })
 		if code < 0 {
 			code = codeFailed
 		}
@@ -66,10 +66,10 @@ func (r reply) appendTo(b []byte) []byte {
 }
 
 func readReply(in *varint.Reader) reply {
-	r := all(in.Count(1), errFailed)
+	r := uniformReply(in.Count(1), errFailed)
 	for i := range r {
-		if code := int(in.Byte()); code < len(outcomes) {
-			r[i] = outcomes[code]
+		if code := int(in.Byte()); code < len(replyErrors) {
+			r[i] = replyErrors[code]
 		}
 	}
 	return r
@@ -78,7 +78,7 @@ func readReply(in *varint.Reader) reply {
 // markerCall asks a broker to write a marker to partitions that it leads.
 type markerCall struct {
 	Marker
-	to []tenure
+	to []partitionEpoch
 }
 
 func (c markerCall) appendTo(b []byte) []byte {
@@ -105,9 +105,9 @@ func readMarkerCall(in *varint.Reader) markerCall {
 		TransactionalID: in.String(), ProducerID: cluster.ProducerID(in.Int()), ProducerEpoch: cluster.ProducerEpoch(in.Int16()),
 		CoordinatorEpoch: in.Int32(), Commit: in.Bool(), Version: in.Int16(),
 	}}
-	c.to = make([]tenure, in.Count(partitionBytesMin))
+	c.to = make([]partitionEpoch, in.Count(partitionBytesMin))
 	for i := range c.to {
-		c.to[i] = tenure{cluster.TopicPartition{Topic: in.ID(), Partition: in.Int32()}, cluster.LeaderEpoch(in.Int32())}
+		c.to[i] = partitionEpoch{cluster.TopicPartition{Topic: in.ID(), Partition: in.Int32()}, cluster.LeaderEpoch(in.Int32())}
 	}
 	return c
 }

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// slowAfter is how long a marker may take before it is worth a warning.
-	slowAfter = 15 * time.Second
-	// catchUpMax bounds one attempt to confirm that a topic was deleted.
-	catchUpMax = 2 * time.Second
+	// slowMarkerThreshold is how long a marker may take before it is worth a warning.
+	slowMarkerThreshold = 15 * time.Second
+	// catchUpTimeout bounds one attempt to confirm that a topic was deleted.
+	catchUpTimeout = 2 * time.Second
 )
 
 // WriteMarkers returns nil once a marker is committed on all of the partitions that
@@ -34,7 +34,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		partitions = partitions[:1]
 	}
 	d := newDelivery(r, m, partitions)
-	slow := time.NewTimer(slowAfter)
+	slow := time.NewTimer(slowMarkerThreshold)
 	defer slow.Stop()
 	var retry <-chan time.Time
 	for refusals, due := 0, true; ; {
@@ -51,7 +51,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case p.unknown && due && d.catchUp(ctx):
 			continue
 		case p.refused && retry == nil:
-			retry, refusals = time.After(backoff.Pause(refusals, pauseMin, pauseMax)), refusals+1
+			retry, refusals = time.After(backoff.Pause(refusals, backoffMin, backoffMax)), refusals+1
 		}
 		if due {
 			d.outdated, due = changed, false
@@ -63,7 +63,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case <-d.outdated:
 			retry, due, refusals = nil, true, 0
 		case <-slow.C:
-			slow.Reset(warnEvery)
+			slow.Reset(warnInterval)
 			r.warn("a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",
 				"transactional_id", m.TransactionalID, "partitions", p.left,
 				"topic", p.example.name.Topic, "partition", p.example.name.Partition, "reason", p.example.state)
@@ -75,8 +75,8 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 	}
 }
 
-// delivery is the state of one WriteMarkers.
-type delivery struct {
+// markerDelivery is the state of one WriteMarkers.
+type markerDelivery struct {
 	r        *Router
 	marker   Marker
 	answered chan struct{}   // capacity 1; signals a reply
@@ -84,74 +84,74 @@ type delivery struct {
 	caughtUp bool            // the image has caught up, so a topic missing from it was deleted
 
 	mu      sync.Mutex
-	targets []target
+	targets []markerTarget
 	fenced  bool
 }
 
-// target is one partition that must get the marker.
-type target struct {
+// markerTarget is one partition that must get the marker.
+type markerTarget struct {
 	name txn.Partition
 	// partitionEpoch is where the marker was last sent. The topic id is looked up once, so a
 	// new topic of the same name ends the wait too.
-	tenure
-	last  *parcel // the latest call, or nil; only its reply counts (R2)
-	state error   // why the marker is still missing, or nil
+	partitionEpoch
+	last  *brokerCall // the latest call, or nil; only its reply counts (R2)
+	state error       // why the marker is still missing, or nil
 }
 
-// parcel is one call that carries a marker to the partitions that one broker leads.
-type parcel struct {
-	to      []tenure
-	targets []*target // targets[i] belongs to to[i]
+// brokerCall is one call that carries a marker to the partitions that one broker leads.
+type brokerCall struct {
+	to      []partitionEpoch
+	targets []*markerTarget // targets[i] belongs to to[i]
 }
 
-func newDelivery(r *Router, m Marker, partitions []txn.Partition) *delivery {
-	d := &delivery{r: r, marker: m, answered: make(chan struct{}, 1), targets: make([]target, len(partitions))}
+func newDelivery(r *Router, m Marker, partitions []txn.Partition) *markerDelivery {
+	d := &markerDelivery{r: r, marker: m, answered: make(chan struct{}, 1), targets: make([]markerTarget, len(partitions))}
 	for i, p := range partitions {
-		d.targets[i] = target{name: p, state: errUnknown}
+		d.targets[i] = markerTarget{name: p, state: errUnknownTopic}
 	}
 	return d
 }
 
 // send makes one call to each broker that has markers to write.
-func (d *delivery) send(ctx context.Context, img *image.Image) {
-	for broker, p := range d.plan(img) {
-		c, answer := markerCall{d.marker, p.to}, func(outcome reply) { d.take(p, outcome) }
+func (d *markerDelivery) send(ctx context.Context, img *image.Image) {
+	for broker, p := range d.groupByLeader(img) {
+		c, answer := markerCall{d.marker, p.to}, func(outcome reply) { d.recordReply(p, outcome) }
 		if broker == d.r.cfg.Self {
 			d.r.serveMarkers(ctx, c, answer)
 		} else {
-			d.r.call(ctx, broker, c, caller{len(p.to), answer})
+			d.r.call(ctx, broker, c, replyHandler{len(p.to), answer})
 		}
 	}
 }
 
-// plan groups the partitions to which the marker must be sent by their leaders.
-func (d *delivery) plan(img *image.Image) map[cluster.BrokerID]*parcel {
+// groupByLeader groups the partitions to which the marker must be sent by their leaders.
+func (d *markerDelivery) groupByLeader(img *image.Image) map[cluster.BrokerID]*brokerCall {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, current := coordinatorOf(img, d.marker.TransactionalID); int32(current.epoch) > d.marker.CoordinatorEpoch {
 		d.fenced = true
 		return nil
 	}
-	parcels := map[cluster.BrokerID]*parcel{}
+	calls := map[cluster.BrokerID]*brokerCall{}
 	for i := range d.targets {
 		t := &d.targets[i]
-		leader := t.aim(img, d.caughtUp)
+		leader := t.resolveLeader(img, d.caughtUp)
 		if leader == cluster.NoBroker {
 			continue
 		}
-		p := parcels[leader]
+		p := calls[leader]
 		if p == nil {
-			p = &parcel{}
-			parcels[leader] = p
+			p = &brokerCall{}
+			calls[leader] = p
 		}
-		p.to, p.targets = append(p.to, t.tenure), append(p.targets, t)
+		p.to, p.targets = append(p.to, t.partitionEpoch), append(p.targets, t)
 		t.last, t.state = p, errPending
 	}
-	return parcels
+	return calls
 }
 
-// aim updates a target from the image. It returns the broker to send the marker to, or NoBroker.
-func (t *target) aim(img *image.Image, caughtUp bool) cluster.BrokerID {
+// resolveLeader updates a target from the image. It returns the broker to send the marker to, or NoBroker.
+func (t *markerTarget) resolveLeader(img *image.Image, caughtUp bool) cluster.BrokerID {
 	if t.state == nil {
 		return cluster.NoBroker
 	}
@@ -174,8 +174,8 @@ func (t *target) aim(img *image.Image, caughtUp bool) cluster.BrokerID {
 	return cluster.NoBroker
 }
 
-// take updates a call's targets from the broker's reply.
-func (d *delivery) take(p *parcel, outcome reply) {
+// recordReply updates a call's targets from the broker's reply.
+func (d *markerDelivery) recordReply(p *brokerCall, outcome reply) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i, t := range p.targets {
@@ -196,19 +196,19 @@ func (d *delivery) take(p *parcel, outcome reply) {
 	chans.Signal(d.answered)
 }
 
-// progress sums up the targets that still lack the marker.
-type progress struct {
+// deliveryProgress sums up the targets that still lack the marker.
+type deliveryProgress struct {
 	left    int
-	example target
+	example markerTarget
 	fenced  bool
 	unknown bool // some target is missing from the metadata image
 	refused bool // some target needs a retry even without a metadata change
 }
 
-func (d *delivery) progress() progress {
+func (d *markerDelivery) progress() deliveryProgress {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	p := progress{fenced: d.fenced}
+	p := deliveryProgress{fenced: d.fenced}
 	for _, t := range d.targets {
 		if t.state != nil {
 			p.left, p.example = p.left+1, t
@@ -220,8 +220,8 @@ func (d *delivery) progress() progress {
 }
 
 // catchUp rules out that a missing topic is merely newer than the image.
-func (d *delivery) catchUp(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
+func (d *markerDelivery) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	d.caughtUp = d.r.cfg.Watch.CatchUp(ctx) == nil
 	return d.caughtUp

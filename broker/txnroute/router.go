@@ -19,16 +19,16 @@ import (
 
 const (
 	streamKind = "transactions"
-	// bytesMax bounds a frame, and the frames that wait to be written.
-	bytesMax = 64 << 20
+	// frameBytesMax bounds a frame, and the frames that wait to be written.
+	frameBytesMax = 64 << 20
 	// callsMax bounds the unanswered calls of one stream, and those that a broker
 	// serves. A call above it is refused and tried again.
 	callsMax = 1 << 16
 	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
-	pauseMin = 2 * time.Millisecond
-	pauseMax = 500 * time.Millisecond
-	// warnEvery is the shortest time between two warnings.
-	warnEvery = time.Minute
+	backoffMin = 2 * time.Millisecond
+	backoffMax = 500 * time.Millisecond
+	// warnInterval is the shortest time between two warnings.
+	warnInterval = time.Minute
 )
 
 // LimitCalls is the name that LimitHit gets for too many calls.
@@ -60,9 +60,9 @@ type Router struct {
 
 	mu        sync.Mutex
 	appending map[cluster.ProducerID]bool
-	// newest holds the highest coordinator epoch of the markers seen so far, by
+	// newestEpochs holds the highest coordinator epoch of the markers seen so far, by
 	// partition of txn.Topic. It can be ahead of the image.
-	newest map[cluster.TopicPartition]cluster.LeaderEpoch
+	newestEpochs map[cluster.TopicPartition]cluster.LeaderEpoch
 }
 
 // New returns a router that serves calls from other brokers.
@@ -74,20 +74,20 @@ func New(cfg Config) *Router {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Router{
-		cfg: cfg, appending: map[cluster.ProducerID]bool{}, newest: map[cluster.TopicPartition]cluster.LeaderEpoch{},
+		cfg: cfg, appending: map[cluster.ProducerID]bool{}, newestEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.changed.Store(new(make(chan struct{})))
 	r.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: bytesMax, CallsMax: callsMax, Accept: r.accept, Logger: cfg.Logger,
+		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: frameBytesMax, CallsMax: callsMax, Accept: r.acceptStream, Logger: cfg.Logger,
 	})
-	r.unsubscribe = cfg.Watch.Subscribe(r.follow)
+	r.unsubscribe = cfg.Watch.Subscribe(r.onImageChange)
 	r.streams.Listen()
 	return r
 }
 
-// Serve passes verifications to c. Until then they get txn.ErrCoordinatorLoading.
-func (r *Router) Serve(c Coordinator) { r.coordinator.Store(&c) }
+// SetCoordinator passes verifications to c. Until then they get txn.ErrCoordinatorLoading.
+func (r *Router) SetCoordinator(c Coordinator) { r.coordinator.Store(&c) }
 
 // Close ends all calls. It may be called more than once.
 func (r *Router) Close() error {
@@ -103,8 +103,8 @@ func (r *Router) Close() error {
 	return nil
 }
 
-// follow wakes the calls that wait, and drops the streams to processes that are gone.
-func (r *Router) follow(_ *image.Image, d *image.Delta) {
+// onImageChange wakes the calls that wait, and drops the streams to processes that are gone.
+func (r *Router) onImageChange(_ *image.Image, d *image.Delta) {
 	if len(d.Topics)+len(d.Brokers) == 0 {
 		return
 	}
@@ -116,19 +116,19 @@ func (r *Router) follow(_ *image.Image, d *image.Delta) {
 	close(*r.changed.Swap(new(make(chan struct{}))))
 }
 
-// caller waits for the reply to a call.
-type caller struct {
+// replyHandler waits for the reply to a call.
+type replyHandler struct {
 	partitions int
 	answer     func(reply) // does not block
 }
 
 // call sends a call to another broker, at most once. It does not block.
-func (r *Router) call(ctx context.Context, to cluster.BrokerID, b body, c caller) {
-	fail := func() { c.answer(all(c.partitions, errUnreachable)) }
-	err := r.streams.Call(ctx, to, b.appendTo, ordered.Caller{Fail: fail, Reply: func(in *varint.Reader) bool {
+func (r *Router) call(ctx context.Context, to cluster.BrokerID, b frameBody, c replyHandler) {
+	fail := func() { c.answer(uniformReply(c.partitions, errUnreachable)) }
+	err := r.streams.Call(ctx, to, b.appendTo, ordered.Callbacks{Fail: fail, Reply: func(in *varint.Reader) bool {
 		answer := readReply(in)
 		if len(answer) != c.partitions {
-			answer = all(c.partitions, errFailed)
+			answer = uniformReply(c.partitions, errFailed)
 		}
 		last := !answer.has(errPending)
 		c.answer(answer)
@@ -136,7 +136,7 @@ func (r *Router) call(ctx context.Context, to cluster.BrokerID, b body, c caller
 	}})
 	if errors.Is(err, ordered.ErrBusy) {
 		r.cfg.LimitHit(LimitCalls)
-		c.answer(all(c.partitions, errBusy))
+		c.answer(uniformReply(c.partitions, errBusy))
 	} else if err != nil {
 		fail()
 	}
@@ -148,25 +148,25 @@ func (r *Router) image() (*image.Image, <-chan struct{}) {
 	return r.cfg.Watch.Image(), changed
 }
 
-// tenure is one leader epoch of a partition.
-type tenure struct {
+// partitionEpoch is one leader epoch of a partition.
+type partitionEpoch struct {
 	tp    cluster.TopicPartition
 	epoch cluster.LeaderEpoch
 }
 
 // coordinatorOf returns the coordinator of a transactional id, or NoBroker.
-func coordinatorOf(img *image.Image, id string) (cluster.BrokerID, tenure) {
+func coordinatorOf(img *image.Image, id string) (cluster.BrokerID, partitionEpoch) {
 	t, ok := img.Topic(txn.Topic)
 	if !ok || len(t.Partitions) == 0 {
-		return cluster.NoBroker, tenure{epoch: cluster.NoLeaderEpoch}
+		return cluster.NoBroker, partitionEpoch{epoch: cluster.NoLeaderEpoch}
 	}
 	n := cluster.CoordinatorPartition(id, int32(len(t.Partitions)))
-	return t.Partitions[n].Leader, tenure{cluster.TopicPartition{Topic: t.ID, Partition: n}, t.Partitions[n].LeaderEpoch}
+	return t.Partitions[n].Leader, partitionEpoch{cluster.TopicPartition{Topic: t.ID, Partition: n}, t.Partitions[n].LeaderEpoch}
 }
 
 // warn logs a warning unless there was one lately.
 func (r *Router) warn(msg string, args ...any) {
-	if r.warnings.Allow("", warnEvery) {
+	if r.warnings.Allow("", warnInterval) {
 		r.cfg.Logger.Warn(msg, args...)
 	}
 }

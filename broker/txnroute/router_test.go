@@ -26,7 +26,7 @@ func TestMarkersTakeOneCallPerBrokerAndOneRoundTrip(t *testing.T) {
 		require.NoError(t, r.WriteMarkers(t.Context(), m, partitions))
 		w.expect("7>t-0@1", "7>t-1@2", "7>t-2@3", "7>t-3@1", "7>t-4@2", "7>t-5@3")
 		require.Equal(t, []Marker{m, m, m, m, m, m}, w.markers)
-		require.Len(t, newDelivery(r.Router, m, partitions).plan(w.img.Load()), 3)
+		require.Len(t, newDelivery(r.Router, m, partitions).groupByLeader(w.img.Load()), 3)
 
 		w.net.SetLatency(time.Millisecond)
 		began := time.Now()
@@ -84,7 +84,7 @@ func TestOnlyTheLastCopyCounts(t *testing.T) {
 		require.Empty(t, done, "a copy is on its way to the new leader")
 		w.elect("t", 1, 1)
 		w.finished(done)
-		w.net.MendAll()
+		w.net.RepairAll()
 		time.Sleep(time.Minute)
 		w.expect("7>t-1@1")
 	})
@@ -154,7 +154,7 @@ func TestStaleCoordinatorIsFenced(t *testing.T) {
 	for name, lagging := range map[string][]cluster.BrokerID{"by its image": {2}, "by the leader's image": {1}, "by a marker": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
-				w.brokers[1].Serve(verifier(func(context.Context, Verification) []error { return nil }))
+				w.brokers[1].SetCoordinator(verifier(func(context.Context, Verification) []error { return nil }))
 				for _, id := range lagging {
 					w.brokers[id].lagging.Store(true)
 				}
@@ -187,7 +187,7 @@ func TestVerdictsArriveWhileAnotherIDWaits(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		asked := Verification{TransactionalID: "id", ProducerID: 7, ProducerEpoch: 8, Add: true, Partitions: named("t", 0, 1, 2, 3, 4)}
 		verdict := []error{nil, txn.ErrAbortable, txn.ErrProducerFenced, txn.ErrConcurrent, txn.ErrInvalidProducerIDMapping}
-		w.brokers[1].Serve(verifier(func(ctx context.Context, v Verification) []error {
+		w.brokers[1].SetCoordinator(verifier(func(ctx context.Context, v Verification) []error {
 			if v.TransactionalID == "waits" {
 				<-ctx.Done()
 				return []error{ctx.Err()}
@@ -211,7 +211,7 @@ func TestVerdictsArriveWhileAnotherIDWaits(t *testing.T) {
 func TestVerifyNeedsACoordinatorThatKnowsTheTopic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		for _, b := range w.brokers {
-			b.Serve(verifier(func(context.Context, Verification) []error { return nil }))
+			b.SetCoordinator(verifier(func(context.Context, Verification) []error { return nil }))
 		}
 		w.brokers[1].lagging.Store(true)
 		w.apply(append(w.deletion("t"), creation("t", 2)...)...)
@@ -231,7 +231,7 @@ func TestVerifyNeedsACoordinatorThatKnowsTheTopic(t *testing.T) {
 func TestMalformedCallEndsTheStream(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		topic, _ := w.img.Load().Topic("t")
-		whole := markerCall{to: []tenure{{tp: cluster.TopicPartition{Topic: topic.ID, Partition: 1}}}}.appendTo(nil)
+		whole := markerCall{to: []partitionEpoch{{tp: cluster.TopicPartition{Topic: topic.ID, Partition: 1}}}}.appendTo(nil)
 		to, _ := w.brokers[1].cfg.Mesh.Broker(2)
 		for size := range whole {
 			c, _, err := w.brokers[1].cfg.Mesh.Open(t.Context(), to, streamKind)
@@ -247,8 +247,8 @@ func TestMalformedCallEndsTheStream(t *testing.T) {
 // TestBytes pins what other releases read.
 func TestBytes(t *testing.T) {
 	const id = "09000000000000000000000000000000"
-	for want, b := range map[string]body{
-		"010161020406010401" + id + "080a": markerCall{Marker{"a", 1, 2, 3, true, 2}, []tenure{{cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: 4}, 5}}},
+	for want, b := range map[string]frameBody{
+		"010161020406010401" + id + "080a": markerCall{Marker{"a", 1, 2, 3, true, 2}, []partitionEpoch{{cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: 4}, 5}}},
 		"0201610204010601" + id + "017408": verifyCall{Verification{"a", 1, 2, true, named("t", 4)}, 3, []cluster.TopicID{{9}}},
 		"060001020c1115":                   reply{nil, io.EOF, errPending, partition.ErrCoordinatorFenced, txn.ErrAbortable, txn.ErrCoordinatorNotAvailable},
 	} {

@@ -11,8 +11,8 @@ import (
 	"strandline/internal/varint"
 )
 
-// accept serves the calls of another broker's stream, without blocking (R5).
-func (r *Router) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
+// acceptStream serves the calls of another broker's stream, without blocking (R5).
+func (r *Router) acceptStream(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
 	return func(in *varint.Reader, send func(ordered.Body)) {
 		answer := func(outcome reply) { send(outcome.appendTo) }
 		switch in.Byte() {
@@ -22,7 +22,7 @@ func (r *Router) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
 			}
 		case kindVerify:
 			if c := readVerifyCall(in); !in.Failed() && !r.spawn(func() { answer(r.serveVerify(ctx, c)) }) {
-				answer(all(len(c.Partitions), errBusy))
+				answer(uniformReply(len(c.Partitions), errBusy))
 			}
 		default:
 			answer(nil)
@@ -46,13 +46,13 @@ func (r *Router) spawn(serve func()) bool {
 
 // serveMarkers starts to write markers on this broker. It does not block.
 func (r *Router) serveMarkers(ctx context.Context, c markerCall, answer func(reply)) {
-	if err := r.admit(ctx, c, answer); err != nil {
-		answer(all(len(c.to), err))
+	if err := r.admitMarkers(ctx, c, answer); err != nil {
+		answer(uniformReply(len(c.to), err))
 	}
 }
 
-// admit starts a call's appends, unless they would be out of order (R3) or its coordinator is fenced (R4).
-func (r *Router) admit(ctx context.Context, c markerCall, answer func(reply)) error {
+// admitMarkers starts a call's appends, unless they would be out of order (R3) or its coordinator is fenced (R4).
+func (r *Router) admitMarkers(ctx context.Context, c markerCall, answer func(reply)) error {
 	_, current := coordinatorOf(r.cfg.Watch.Image(), c.TransactionalID)
 	epoch := cluster.LeaderEpoch(c.CoordinatorEpoch)
 	r.mu.Lock()
@@ -60,14 +60,14 @@ func (r *Router) admit(ctx context.Context, c markerCall, answer func(reply)) er
 	switch {
 	case ctx.Err() != nil || r.ctx.Err() != nil:
 		return errUnreachable
-	case epoch < max(current.epoch, r.newest[current.tp]):
+	case epoch < max(current.epoch, r.newestEpochs[current.tp]):
 		return partition.ErrCoordinatorFenced
 	case r.appending[c.ProducerID] || !r.spawn(func() { r.appendMarkers(ctx, c, answer) }):
 		return errBusy
 	}
 	r.appending[c.ProducerID] = true
 	if !current.tp.Topic.IsZero() {
-		r.newest[current.tp] = epoch
+		r.newestEpochs[current.tp] = epoch
 	}
 	return nil
 }
@@ -111,18 +111,18 @@ func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(re
 func (r *Router) serveVerify(ctx context.Context, c verifyCall) reply {
 	n, img := len(c.Partitions), r.cfg.Watch.Image()
 	if broker, current := coordinatorOf(img, c.TransactionalID); broker != r.cfg.Self || current.epoch < c.epoch {
-		return all(n, txn.ErrNotCoordinator)
+		return uniformReply(n, txn.ErrNotCoordinator)
 	}
 	for i, id := range c.topics {
 		if _, _, ok := img.Partition(cluster.TopicPartition{Topic: id, Partition: c.Partitions[i].Partition}); !ok && !id.IsZero() {
-			return all(n, txn.ErrCoordinatorLoading)
+			return uniformReply(n, txn.ErrCoordinatorLoading)
 		}
 	}
 	coordinator := r.coordinator.Load()
 	if coordinator == nil {
-		return all(n, txn.ErrCoordinatorLoading)
+		return uniformReply(n, txn.ErrCoordinatorLoading)
 	}
-	ctx, cancel := context.WithTimeout(ctx, verifyMax)
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	if outcome := (*coordinator).Verify(ctx, c.Verification); outcome != nil {
 		return outcome

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// verifyMax bounds the wait for a coordinator's reply to a verification.
-	verifyMax = 5 * time.Second
-	// searchMax bounds the retries while a coordinator moves. They spare the client
+	// verifyTimeout bounds the wait for a coordinator's reply to a verification.
+	verifyTimeout = 5 * time.Second
+	// coordinatorSearchTimeout bounds the retries while a coordinator moves. They spare the client
 	// an error and its back-off.
-	searchMax = 500 * time.Millisecond
+	coordinatorSearchTimeout = 500 * time.Millisecond
 )
 
 // Verify asks the coordinator of a transactional id. It returns nil if all partitions
@@ -24,16 +24,16 @@ const (
 // Without a verdict, the error is txn.ErrCoordinatorNotAvailable.
 func (r *Router) Verify(ctx context.Context, v Verification) []error {
 	began := time.Now()
-	for pause := pauseMin; ctx.Err() == nil && r.ctx.Err() == nil; pause *= 2 {
+	for pause := backoffMin; ctx.Err() == nil && r.ctx.Err() == nil; pause *= 2 {
 		img, changed := r.image()
 		outcome := r.verifyOnce(ctx, img, v)
 		if !slices.ContainsFunc(outcome, func(err error) bool { return err != nil }) {
 			return nil
 		}
-		if !slices.ContainsFunc(outcome, noVerdict) {
+		if !slices.ContainsFunc(outcome, isInconclusive) {
 			return outcome
 		}
-		if time.Since(began)+pause > searchMax {
+		if time.Since(began)+pause > coordinatorSearchTimeout {
 			break
 		}
 		select {
@@ -42,11 +42,11 @@ func (r *Router) Verify(ctx context.Context, v Verification) []error {
 		case <-ctx.Done():
 		}
 	}
-	return all(len(v.Partitions), txn.ErrCoordinatorNotAvailable)
+	return uniformReply(len(v.Partitions), txn.ErrCoordinatorNotAvailable)
 }
 
-// noVerdict reports whether an outcome says nothing about the transaction.
-func noVerdict(err error) bool {
+// isInconclusive reports whether an outcome says nothing about the transaction.
+func isInconclusive(err error) bool {
 	return slices.ContainsFunc([]error{
 		txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, errUnreachable, errBusy, errFailed, errPending, context.Canceled, context.DeadlineExceeded,
 	}, func(cause error) bool { return errors.Is(err, cause) })
@@ -57,7 +57,7 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 	c := verifyCall{Verification: v, epoch: asked.epoch}
 	switch broker {
 	case cluster.NoBroker:
-		return all(len(v.Partitions), txn.ErrNotCoordinator)
+		return uniformReply(len(v.Partitions), txn.ErrNotCoordinator)
 	case r.cfg.Self:
 		outcome = r.serveVerify(ctx, c)
 	default:
@@ -71,8 +71,8 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.newest[asked.tp] > asked.epoch { // a newer coordinator may have ended the transaction (R4)
-		return all(len(v.Partitions), txn.ErrNotCoordinator)
+	if r.newestEpochs[asked.tp] > asked.epoch { // a newer coordinator may have ended the transaction (R4)
+		return uniformReply(len(v.Partitions), txn.ErrNotCoordinator)
 	}
 	return outcome
 }
@@ -80,7 +80,7 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 // verifyAt calls another broker, and waits while that broker is the coordinator.
 func (r *Router) verifyAt(ctx context.Context, broker cluster.BrokerID, c verifyCall) reply {
 	replies := make(chan reply, 1)
-	r.call(ctx, broker, c, caller{len(c.Partitions), func(outcome reply) {
+	r.call(ctx, broker, c, replyHandler{len(c.Partitions), func(outcome reply) {
 		select {
 		case replies <- outcome:
 		default:
@@ -89,7 +89,7 @@ func (r *Router) verifyAt(ctx context.Context, broker cluster.BrokerID, c verify
 	for {
 		img, changed := r.image()
 		if now, _ := coordinatorOf(img, c.TransactionalID); now != broker || ctx.Err() != nil {
-			return all(len(c.Partitions), txn.ErrNotCoordinator)
+			return uniformReply(len(c.Partitions), txn.ErrNotCoordinator)
 		}
 		select {
 		case outcome := <-replies:

@@ -15,12 +15,12 @@ var (
 )
 
 const (
-	sizeBytes   = 4
-	headerBytes = 8 // key, version, correlation id
+	lengthPrefixBytes = 4
+	headerBytes       = 8 // key, version, correlation id
 
-	startAhead = 4 << 10  // read-ahead of a new connection
-	mostAhead  = 68 << 10 // largest frame that is read through the read-ahead buffer
-	trustBytes = 2<<20 + 64<<10
+	readAheadInitial    = 4 << 10  // read-ahead of a new connection
+	readAheadMax        = 68 << 10 // largest frame that is read through the read-ahead buffer
+	preallocateBytesMax = 2<<20 + 64<<10
 )
 
 // RequestBytesMin is the size of the smallest frame that can hold a request.
@@ -45,7 +45,7 @@ type Reader struct {
 
 // NewReader returns a Reader that refuses frames of more than maxBytes.
 func NewReader(src io.Reader, maxBytes int) *Reader {
-	return &Reader{src: src, minBytes: RequestBytesMin, maxBytes: maxBytes, ahead: startAhead}
+	return &Reader{src: src, minBytes: RequestBytesMin, maxBytes: maxBytes, ahead: readAheadInitial}
 }
 
 // SetBounds replaces the smallest and the largest size of a frame.
@@ -56,9 +56,9 @@ func (f *Reader) SetBounds(minBytes, maxBytes int) { f.minBytes, f.maxBytes = mi
 func (f *Reader) NextSize() (int, error) {
 	f.freeLarge()
 	if f.buf == nil {
-		f.setBuffer(startAhead)
+		f.setBuffer(readAheadInitial)
 	}
-	if err := f.fill(sizeBytes); err != nil {
+	if err := f.fill(lengthPrefixBytes); err != nil {
 		return 0, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(f.buf.B[f.r:])))
@@ -76,12 +76,12 @@ func (f *Reader) Next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.r += sizeBytes
-	if size > mostAhead-sizeBytes {
+	f.r += lengthPrefixBytes
+	if size > readAheadMax-lengthPrefixBytes {
 		return f.readLarge(size)
 	}
 	if err := f.fill(size); err != nil {
-		return nil, noEOF(err)
+		return nil, unexpectedEOF(err)
 	}
 	f.ahead = cap(f.buf.B)
 	frame := f.buf.B[f.r : f.r+size : f.r+size]
@@ -91,11 +91,11 @@ func (f *Reader) Next() ([]byte, error) {
 
 // Buffered reports whether Next would return a whole frame without reading.
 func (f *Reader) Buffered() bool {
-	if f.w-f.r < sizeBytes {
+	if f.w-f.r < lengthPrefixBytes {
 		return false
 	}
 	size := int32(binary.BigEndian.Uint32(f.buf.B[f.r:]))
-	return size >= 0 && f.w-f.r-sizeBytes >= int(size)
+	return size >= 0 && f.w-f.r-lengthPrefixBytes >= int(size)
 }
 
 // Close returns the buffers to their pools.
@@ -122,9 +122,9 @@ func (f *Reader) fill(n int) error {
 	}
 	if cap(f.buf.B) < n {
 		f.setBuffer(n)
-	} else if f.w == len(f.buf.B) && f.w > startAhead && f.w < mostAhead {
+	} else if f.w == len(f.buf.B) && f.w > readAheadInitial && f.w < readAheadMax {
 		// The last read filled the buffer, so the client has several requests in flight.
-		f.setBuffer(mostAhead)
+		f.setBuffer(readAheadMax)
 	}
 	if f.r > 0 {
 		f.w = copy(f.buf.B, f.buf.B[f.r:f.w])
@@ -136,7 +136,7 @@ func (f *Reader) fill(n int) error {
 		f.w += m
 		if err != nil && f.w < n {
 			if f.w > 0 {
-				err = noEOF(err)
+				err = unexpectedEOF(err)
 			}
 			return err
 		}
@@ -157,11 +157,11 @@ func (f *Reader) setBuffer(n int) {
 }
 
 func (f *Reader) readLarge(size int) ([]byte, error) {
-	b := GetBuffer(min(size, trustBytes))
+	b := GetBuffer(min(size, preallocateBytesMax))
 	n := copy(b.B[:cap(b.B)], f.buf.B[f.r:f.w])
 	b.B = b.B[:n]
 	f.r, f.w = 0, 0
-	f.ahead = startAhead
+	f.ahead = readAheadInitial
 	f.large = b
 	for len(b.B) < size {
 		if len(b.B) == cap(b.B) {
@@ -173,13 +173,13 @@ func (f *Reader) readLarge(size int) ([]byte, error) {
 		n, err := io.ReadFull(f.src, b.B[len(b.B):min(size, cap(b.B))])
 		b.B = b.B[:len(b.B)+n]
 		if err != nil {
-			return nil, noEOF(err)
+			return nil, unexpectedEOF(err)
 		}
 	}
 	return b.B[:size:size], nil
 }
 
-func noEOF(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

@@ -10,21 +10,21 @@ import (
 // ColdReadsPerDir bounds the threads that wait for one directory's disk.
 const ColdReadsPerDir = 8
 
-// Gate bounds, per directory, the reads that may block on a disk: each of them
+// DiskReadLimiter bounds, per directory, the reads that may block on a disk: each of them
 // holds a thread while it does. Further reads wait for a slot.
-type Gate struct {
+type DiskReadLimiter struct {
 	dirs  []string
 	slots []chan struct{} // a semaphore per directory, and one for files outside all of them
 	full  func()
 }
 
-// NewGate returns a limiter with one set of slots per directory. full, if not nil, is
+// NewDiskReadLimiter returns a limiter with one set of slots per directory. full, if not nil, is
 // called whenever a read has to wait.
-func NewGate(dirs []string, full func()) *Gate {
+func NewDiskReadLimiter(dirs []string, full func()) *DiskReadLimiter {
 	if full == nil {
 		full = func() {}
 	}
-	g := &Gate{slots: make([]chan struct{}, len(dirs)+1), full: full}
+	g := &DiskReadLimiter{slots: make([]chan struct{}, len(dirs)+1), full: full}
 	for _, d := range dirs {
 		g.dirs = append(g.dirs, filepath.ToSlash(filepath.Clean(d))+"/")
 	}
@@ -34,9 +34,9 @@ func NewGate(dirs []string, full func()) *Gate {
 	return g
 }
 
-// enter takes a slot and returns the function that releases it.
-func (g *Gate) enter(r disk.Region) (leave func()) {
-	slot := g.slots[g.index(r.Handle.File().Name())]
+// acquire takes a slot and returns the function that releases it.
+func (g *DiskReadLimiter) acquire(r disk.Region) (leave func()) {
+	slot := g.slots[g.dirIndex(r.Handle.File().Name())]
 	select {
 	case slot <- struct{}{}:
 	default:
@@ -46,7 +46,7 @@ func (g *Gate) enter(r disk.Region) (leave func()) {
 	return func() { <-slot }
 }
 
-func (g *Gate) index(name string) int {
+func (g *DiskReadLimiter) dirIndex(name string) int {
 	name = filepath.ToSlash(filepath.Clean(name))
 	for i, d := range g.dirs {
 		if strings.HasPrefix(name, d) {

@@ -32,7 +32,7 @@ func ParseRequest(frame []byte, served func(key int16) (*API, bool)) (Request, e
 		Bytes:         len(frame),
 	}
 	api, ok := served(q.Key)
-	if !ok || q.Version < api.Lowest() || q.Version > api.Max+api.Unstable {
+	if !ok || q.Version < api.LowestDecoded() || q.Version > api.Max+api.Unstable {
 		return q, fmt.Errorf("%w: key %d version %d", ErrUnsupported, q.Key, q.Version)
 	}
 	c := cursor{b: frame[headerBytes:]}

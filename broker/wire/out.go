@@ -14,10 +14,10 @@ import (
 // more at 32 KiB.
 const CopyBelowBytes = 20 << 10
 
-// copyMostBytes bounds the bytes copied into a response's buffer. Beyond it, even
+// copiedBytesMax bounds the bytes copied into a response's buffer. Beyond it, even
 // small regions are sent from their files, so that a fetch of thousands of small
 // partitions does not hold its records in memory.
-const copyMostBytes = 256 << 10
+const copiedBytesMax = 256 << 10
 
 // Tier labels where the bytes of a region came from, for Stats.
 type Tier uint8
@@ -36,47 +36,47 @@ type Out struct {
 	Buf []byte
 
 	sender  *Sender
-	regions []placed
+	regions []placedRegion
 	// frame is where the open frame starts in Buf, -1 where none is open;
 	// before is the size of regions placed before it.
 	frame, before int
 	regionBytes   int // total size of regions
 }
 
-// placed is a file region to be sent after Out.Buf[:at].
-type placed struct {
+// placedRegion is a file region to be sent after Out.Buf[:at].
+type placedRegion struct {
 	at     int
 	region disk.Region
 	tier   Tier
 }
 
-var outs = sync.Pool{New: func() any { return &Out{frame: -1} }}
+var outPool = sync.Pool{New: func() any { return &Out{frame: -1} }}
 
 // NewOut returns an empty Out for responses of this connection.
 func (s *Sender) NewOut() *Out {
-	o := outs.Get().(*Out)
+	o := outPool.Get().(*Out)
 	o.sender = s
 	return o
 }
 
-// keepBytes is the largest buffer that an Out keeps for its next use.
-const keepBytes = 64 << 10
+// pooledBytesMax is the largest buffer that an Out keeps for its next use.
+const pooledBytesMax = 64 << 10
 
 // Free releases unsent regions and returns the Out to its pool.
 func (o *Out) Free() {
 	o.reset()
-	if cap(o.Buf) > keepBytes {
+	if cap(o.Buf) > pooledBytesMax {
 		o.Buf = nil
 	}
 	o.sender = nil
-	outs.Put(o)
+	outPool.Put(o)
 }
 
 // reset empties the Out and releases its regions (W1).
 func (o *Out) reset() {
 	for i := range o.regions {
 		o.regions[i].region.Release()
-		o.regions[i] = placed{}
+		o.regions[i] = placedRegion{}
 	}
 	o.regions = o.regions[:0]
 	o.Buf = o.Buf[:0]
@@ -95,13 +95,13 @@ func (o *Out) Begin(correlationID int32, flexible bool) {
 
 // End completes the frame.
 func (o *Out) End() {
-	size := len(o.Buf) - o.frame - sizeBytes + o.regionBytes - o.before
+	size := len(o.Buf) - o.frame - lengthPrefixBytes + o.regionBytes - o.before
 	binary.BigEndian.PutUint32(o.Buf[o.frame:], uint32(size))
 	o.frame = -1
 }
 
-// Bare adds a frame without a response header, as tokens have after SaslHandshake v0.
-func (o *Out) Bare(body []byte) {
+// AddRawFrame adds a frame without a response header, as tokens have after SaslHandshake v0.
+func (o *Out) AddRawFrame(body []byte) {
 	o.Buf = append(binary.BigEndian.AppendUint32(o.Buf, uint32(len(body))), body...)
 }
 
@@ -115,7 +115,7 @@ func (o *Out) Mark() Mark { return Mark{len(o.Buf), len(o.regions), o.regionByte
 func (o *Out) Rollback(m Mark) {
 	for i := m.regions; i < len(o.regions); i++ {
 		o.regions[i].region.Release()
-		o.regions[i] = placed{}
+		o.regions[i] = placedRegion{}
 	}
 	o.regions, o.Buf, o.regionBytes = o.regions[:m.regions], o.Buf[:m.buf], m.bytes
 }
@@ -126,17 +126,17 @@ func (o *Out) Bytes() int { return len(o.Buf) + o.regionBytes }
 // HasRegions reports whether files are still to be read for this Out.
 func (o *Out) HasRegions() bool { return len(o.regions) > 0 }
 
-// Place puts the bytes of a region at the end of Buf and takes over the
+// AddRegion puts the bytes of a region at the end of Buf and takes over the
 // reference: a small one is read at once, a larger one is sent from its file.
 // An error means that the small region could not be read: it has been released,
 // and Buf is as it was.
-func (o *Out) Place(r disk.Region, tier Tier) error {
+func (o *Out) AddRegion(r disk.Region, tier Tier) error {
 	if r.Bytes == 0 {
 		r.Release()
 		return nil
 	}
-	if r.Bytes >= CopyBelowBytes || len(o.Buf) >= copyMostBytes {
-		o.regions = append(o.regions, placed{at: len(o.Buf), region: r, tier: tier})
+	if r.Bytes >= CopyBelowBytes || len(o.Buf) >= copiedBytesMax {
+		o.regions = append(o.regions, placedRegion{at: len(o.Buf), region: r, tier: tier})
 		o.regionBytes += int(r.Bytes)
 		return nil
 	}

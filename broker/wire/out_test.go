@@ -69,7 +69,7 @@ func tcpPair(t testing.TB) (server, client *net.TCPConn) {
 
 func newSender(c net.Conn) (*Sender, *Stats) {
 	stats := &Stats{}
-	return NewSender(c, NewGate(nil, nil), stats, &atomic.Uint64{}), stats
+	return NewSender(c, NewDiskReadLimiter(nil, nil), stats, &atomic.Uint64{}), stats
 }
 
 // frames writes responses with regions of many sizes and returns the bytes that
@@ -88,7 +88,7 @@ func frames(t testing.TB, o *Out, file *sharedFile) []byte {
 			text := fmt.Sprintf("<%d.%d>", i, k)
 			o.Buf = append(o.Buf, text...)
 			body = append(body, text...)
-			require.NoError(t, o.Place(file.region(k*1001, n), Tier(k%2)))
+			require.NoError(t, o.AddRegion(file.region(k*1001, n), Tier(k%2)))
 			body = append(body, file.bytes[k*1001:k*1001+n]...)
 		}
 		o.Buf = append(o.Buf, "end"...)
@@ -164,9 +164,9 @@ func TestAFileThatEndsEarlyEndsTheConnection(t *testing.T) {
 			sender, _ := newSender(server)
 			o := sender.NewOut()
 			o.Begin(1, false)
-			require.ErrorIs(t, o.Place(file.region(99999, 10), LocalTier), ErrShortRegion, "a small one is found out in time")
-			require.NoError(t, o.Place(file.region(0, 50000), LocalTier))
-			require.NoError(t, o.Place(file.region(50000, 60000), LocalTier))
+			require.ErrorIs(t, o.AddRegion(file.region(99999, 10), LocalTier), ErrShortRegion, "a small one is found out in time")
+			require.NoError(t, o.AddRegion(file.region(0, 50000), LocalTier))
+			require.NoError(t, o.AddRegion(file.region(50000, 60000), LocalTier))
 			o.End()
 			require.ErrorIs(t, sender.Send(o), ErrShortRegion)
 			o.Free()
@@ -188,7 +188,7 @@ func TestADiskThatFailsIsRemembered(t *testing.T) {
 			fs.SetInjector(func(disktest.Op) error { return syscall.EIO })
 			o := sender.NewOut()
 			o.Begin(1, false)
-			err := o.Place(file.region(0, bytes), LocalTier)
+			err := o.AddRegion(file.region(0, bytes), LocalTier)
 			o.End()
 			if err == nil {
 				err = sender.Send(o)
@@ -209,7 +209,7 @@ func TestAClientThatGoesAwayReleasesRegions(t *testing.T) {
 	sender, _ := newSender(server)
 	o := sender.NewOut()
 	o.Begin(1, false)
-	require.NoError(t, o.Place(file.region(0, 8<<20), LocalTier))
+	require.NoError(t, o.AddRegion(file.region(0, 8<<20), LocalTier))
 	o.End()
 	sent := make(chan error, 1)
 	go func() { sent <- sender.Send(o) }()
@@ -227,13 +227,13 @@ func TestRollbackReleasesWhatCameAfter(t *testing.T) {
 	sender, _ := newSender(nil)
 	o := sender.NewOut()
 	o.Begin(1, false)
-	require.NoError(t, o.Place(file.region(0, 40000), LocalTier))
+	require.NoError(t, o.AddRegion(file.region(0, 40000), LocalTier))
 	o.End()
 	before := o.Bytes()
 	o.Begin(2, true)
-	require.NoError(t, o.Place(file.region(0, 40000), LocalTier))
+	require.NoError(t, o.AddRegion(file.region(0, 40000), LocalTier))
 	mark := o.Mark()
-	require.NoError(t, o.Place(file.region(0, 40000), LocalTier))
+	require.NoError(t, o.AddRegion(file.region(0, 40000), LocalTier))
 	o.Buf = append(o.Buf, "gone"...)
 	o.Rollback(mark)
 	require.Equal(t, before+9+40000, o.Bytes())
@@ -245,18 +245,18 @@ func TestRollbackReleasesWhatCameAfter(t *testing.T) {
 
 func TestTheGateKnowsDirectories(t *testing.T) {
 	full := make(chan struct{}, 1)
-	g := NewGate([]string{"/data/a", "/data/b/"}, func() { full <- struct{}{} })
-	require.Equal(t, 0, g.index("/data/a/t-0/0.log"))
-	require.Equal(t, 1, g.index("/data/b/x"))
-	require.Equal(t, 2, g.index("/data/ab/x"))
+	g := NewDiskReadLimiter([]string{"/data/a", "/data/b/"}, func() { full <- struct{}{} })
+	require.Equal(t, 0, g.dirIndex("/data/a/t-0/0.log"))
+	require.Equal(t, 1, g.dirIndex("/data/b/x"))
+	require.Equal(t, 2, g.dirIndex("/data/ab/x"))
 	file := newSharedFile(t, disktest.NewCrash(1), "/f", 10)
 	r := file.region(0, 10)
 	var leave []func()
 	for range ColdReadsPerDir {
-		leave = append(leave, g.enter(r))
+		leave = append(leave, g.acquire(r))
 	}
 	entered := make(chan func())
-	go func() { entered <- g.enter(r) }()
+	go func() { entered <- g.acquire(r) }()
 	<-full
 	leave[0]()
 	(<-entered)()
@@ -273,11 +273,11 @@ func TestWhatWasJustWrittenIsResident(t *testing.T) {
 	}
 	file := newSharedFile(t, disk.OS(), folder(t, disk.OS())+"/f", 1<<20)
 	r := file.region(1, 1<<20-1)
-	require.True(t, isResident(r, 0, 1<<20-1))
+	require.True(t, inPageCache(r, 0, 1<<20-1))
 	fd, _ := r.Handle.File().Fd()
-	require.True(t, readsAtOnce(int(fd), 5))
-	require.False(t, readsAtOnce(int(fd), 2<<20))
-	require.False(t, isResident(r, 0, 2<<20), "not past the file's end")
+	require.True(t, readableWithoutBlocking(int(fd), 5))
+	require.False(t, readableWithoutBlocking(int(fd), 2<<20))
+	require.False(t, inPageCache(r, 0, 2<<20), "not past the file's end")
 	r.Release()
 	file.done(t)
 }
@@ -304,7 +304,7 @@ func BenchmarkRegion(b *testing.B) {
 						}
 						r.Release()
 					} else {
-						o.regions = append(o.regions, placed{at: len(o.Buf), region: r})
+						o.regions = append(o.regions, placedRegion{at: len(o.Buf), region: r})
 						o.regionBytes += size
 					}
 					o.End()
@@ -325,11 +325,11 @@ func TestManySmallRegionsAreNotHeldInMemory(t *testing.T) {
 	o.Begin(1, false)
 	want := make([]byte, 8)
 	for i := range 500 {
-		require.NoError(t, o.Place(file.region(i, 4000), LocalTier))
+		require.NoError(t, o.AddRegion(file.region(i, 4000), LocalTier))
 		want = append(want, file.bytes[i:i+4000]...)
 	}
 	o.End()
-	require.Less(t, len(o.Buf), copyMostBytes+4000)
+	require.Less(t, len(o.Buf), copiedBytesMax+4000)
 	sent := make(chan error, 1)
 	go func() { sent <- sender.Send(o) }()
 	got := make([]byte, len(want))

@@ -15,27 +15,27 @@ import (
 // The length of the frame is already on the wire, so the connection must end.
 var ErrShortRegion = errors.New("file ended before the region being sent")
 
-// Path labels how the bytes of a region reached the socket, for Stats.
-type Path uint8
+// SendPath labels how the bytes of a region reached the socket, for Stats.
+type SendPath uint8
 
 // The ways in which a region can reach the socket.
 const (
-	SendfilePath Path = iota
+	SendfilePath SendPath = iota
 	CopyPath
 )
 
 // Stats counts the bytes of regions sent, by tier and path.
 type Stats struct{ bytes [2][2]atomic.Int64 }
 
-func (s *Stats) add(tier Tier, path Path, n int64) { s.bytes[tier][path].Add(n) }
+func (s *Stats) add(tier Tier, path SendPath, n int64) { s.bytes[tier][path].Add(n) }
 
 // Bytes returns the bytes sent so far.
-func (s *Stats) Bytes(tier Tier, path Path) int64 { return s.bytes[tier][path].Load() }
+func (s *Stats) Bytes(tier Tier, path SendPath) int64 { return s.bytes[tier][path].Load() }
 
 const (
-	residentBytes = 1 << 20   // bytes per sendfile call from the page cache
-	coldBytes     = 256 << 10 // bytes per sendfile call from disk
-	copyBytes     = 256 << 10 // buffer size without sendfile
+	cachedChunkBytes = 1 << 20   // bytes per sendfile call from the page cache
+	diskChunkBytes   = 256 << 10 // bytes per sendfile call from disk
+	copyBufferBytes  = 256 << 10 // buffer size without sendfile
 )
 
 // Sender writes Outs to one connection: by sendfile where the system and the
@@ -43,7 +43,7 @@ const (
 type Sender struct {
 	conn     net.Conn
 	raw      syscall.RawConn // nil if sendfile cannot be used
-	gate     *Gate
+	gate     *DiskReadLimiter
 	stats    *Stats
 	progress *atomic.Uint64
 	corkOne  bool // set TCP_CORK even for a response with a single region
@@ -62,7 +62,7 @@ type Sender struct {
 // NewSender returns a Sender. gate bounds the reads that may block on a disk;
 // stats counts; progress rises whenever the connection accepts bytes, which lets
 // the server tell a slow client from a dead one.
-func NewSender(conn net.Conn, gate *Gate, stats *Stats, progress *atomic.Uint64) *Sender {
+func NewSender(conn net.Conn, gate *DiskReadLimiter, stats *Stats, progress *atomic.Uint64) *Sender {
 	s := &Sender{conn: conn, gate: gate, stats: stats, progress: progress}
 	if canSendfile {
 		if tcp, ok := conn.(*net.TCPConn); ok {
@@ -71,7 +71,7 @@ func NewSender(conn net.Conn, gate *Gate, stats *Stats, progress *atomic.Uint64)
 			}
 		}
 	}
-	s.stepFn = s.step
+	s.stepFn = s.sendUntilBlocked
 	return s
 }
 
@@ -106,7 +106,7 @@ func (s *Sender) Send(o *Out) error {
 
 func (s *Sender) write(b []byte) error {
 	for len(b) > 0 {
-		n, err := s.conn.Write(b[:min(len(b), residentBytes)])
+		n, err := s.conn.Write(b[:min(len(b), cachedChunkBytes)])
 		if n > 0 {
 			s.progress.Add(1)
 		}
@@ -121,9 +121,9 @@ func (s *Sender) write(b []byte) error {
 // copyAll sends the bytes and the regions through one buffer. It writes only when that is
 // full, so that TLS makes few records of many small regions.
 func (s *Sender) copyAll(o *Out) error {
-	buffer := GetBuffer(min(o.Bytes(), copyBytes))
+	buffer := GetBuffer(min(o.Bytes(), copyBufferBytes))
 	defer buffer.Free()
-	b := buffer.B[:min(o.Bytes(), copyBytes)]
+	b := buffer.B[:min(o.Bytes(), copyBufferBytes)]
 	used, from := 0, 0
 	// add passes n bytes through the buffer. fill supplies those from an offset on.
 	add := func(n int64, fill func(chunk []byte, off int64) error) error {
@@ -166,8 +166,8 @@ func (s *Sender) copyAll(o *Out) error {
 // readRegion fills b from offset off of the region. A read that may block on the disk
 // takes a DiskReadLimiter slot.
 func (s *Sender) readRegion(r disk.Region, b []byte, off int64) error {
-	if !r.Resident && !isResident(r, off, int64(len(b))) {
-		defer s.gate.enter(r)()
+	if !r.Resident && !inPageCache(r, off, int64(len(b))) {
+		defer s.gate.acquire(r)()
 	}
 	n, err := r.ReadAt(b, off)
 	if n == len(b) {

@@ -12,9 +12,9 @@ import (
 
 const canSendfile = true
 
-// step runs inside RawConn.Write: it sends as much as the socket takes, and returns false
+// sendUntilBlocked runs inside RawConn.Write: it sends as much as the socket takes, and returns false
 // if it has to become writable first.
-func (s *Sender) step(fd uintptr) bool {
+func (s *Sender) sendUntilBlocked(fd uintptr) bool {
 	o := s.out
 	if (len(o.regions) > 1 || s.corkOne) && !s.corked {
 		s.corked = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, 1) == nil
@@ -62,15 +62,15 @@ func (s *Sender) sendBytes(fd, end, flags int) bool {
 }
 
 // sendRegion sends the rest of a region from its file, at explicit positions.
-func (s *Sender) sendRegion(fd int, p *placed) bool {
+func (s *Sender) sendRegion(fd int, p *placedRegion) bool {
 	r := p.region
 	file, ok := r.Handle.File().Fd()
 	if !ok {
 		return s.sendCopied(fd, p)
 	}
 	for s.sentRegion < r.Bytes {
-		n := min(r.Bytes-s.sentRegion, residentBytes)
-		cold := !r.Resident && !s.resident(r, n)
+		n := min(r.Bytes-s.sentRegion, cachedChunkBytes)
+		cold := !r.Resident && !s.nextInPageCache(r, n)
 		n, err := s.sendfile(fd, int(file), r, n, cold)
 		switch {
 		case err == nil && n == 0:
@@ -99,21 +99,21 @@ func (s *Sender) sendRegion(fd int, p *placed) bool {
 
 func (s *Sender) sendfile(fd, file int, r disk.Region, n int64, cold bool) (int64, error) {
 	if cold {
-		n = min(n, coldBytes)
-		defer s.gate.enter(r)()
+		n = min(n, diskChunkBytes)
+		defer s.gate.acquire(r)()
 	}
 	position := r.Position + s.sentRegion
 	m, err := unix.Sendfile(fd, file, &position, int(n))
 	return int64(m), err
 }
 
-// resident reports whether the next n bytes of the region are in the page cache.
+// nextInPageCache reports whether the next n bytes of the region are in the page cache.
 // A positive result is reused after a wait for the socket.
-func (s *Sender) resident(r disk.Region, n int64) bool {
+func (s *Sender) nextInPageCache(r disk.Region, n int64) bool {
 	if s.sentRegion+n <= s.checked {
 		return true
 	}
-	if !isResident(r, s.sentRegion, n) {
+	if !inPageCache(r, s.sentRegion, n) {
 		return false
 	}
 	s.checked = s.sentRegion + n
@@ -121,11 +121,11 @@ func (s *Sender) resident(r disk.Region, n int64) bool {
 }
 
 // sendCopied sends the rest of a region whose file has no descriptor.
-func (s *Sender) sendCopied(fd int, p *placed) bool {
-	b := GetBuffer(copyBytes)
+func (s *Sender) sendCopied(fd int, p *placedRegion) bool {
+	b := GetBuffer(copyBufferBytes)
 	defer b.Free()
 	for s.sentRegion < p.region.Bytes {
-		chunk := b.B[:min(p.region.Bytes-s.sentRegion, copyBytes)]
+		chunk := b.B[:min(p.region.Bytes-s.sentRegion, copyBufferBytes)]
 		if s.err = s.readRegion(p.region, chunk, s.sentRegion); s.err != nil {
 			return false
 		}
@@ -149,9 +149,9 @@ func (s *Sender) sendCopied(fd int, p *placed) bool {
 // noCachestat is set once the kernel has said that it has no cachestat(2).
 var noCachestat atomic.Bool
 
-// isResident reports whether n bytes of the region, from off on, lie in the page cache. It
+// inPageCache reports whether n bytes of the region, from off on, lie in the page cache. It
 // returns false if neither cachestat nor preadv2 can tell.
-func isResident(r disk.Region, off, n int64) bool {
+func inPageCache(r disk.Region, off, n int64) bool {
 	fd, ok := r.Handle.File().Fd()
 	if !ok {
 		return true
@@ -166,10 +166,10 @@ func isResident(r disk.Region, off, n int64) bool {
 		}
 		noCachestat.Store(true)
 	}
-	return readsAtOnce(int(fd), from) && readsAtOnce(int(fd), from+n-1)
+	return readableWithoutBlocking(int(fd), from) && readableWithoutBlocking(int(fd), from+n-1)
 }
 
-func readsAtOnce(fd int, position int64) bool {
+func readableWithoutBlocking(fd int, position int64) bool {
 	var b [1]byte
 	n, err := unix.Preadv2(fd, [][]byte{b[:]}, position, unix.RWF_NOWAIT)
 	return err == nil && n == 1

@@ -27,12 +27,12 @@ type field struct {
 type fieldKind uint8
 
 const (
-	fixed fieldKind = iota
-	text
-	blob
-	structs // in flexible versions, each struct ends in tagged fields
-	scalars
-	one
+	fixedField fieldKind = iota
+	stringField
+	bytesField
+	structArrayField // in flexible versions, each struct ends in tagged fields
+	scalarArrayField
+	nullableStructField
 )
 
 // Shape lists a request's fields, so that CheckShape can bound it before decoding.
@@ -61,7 +61,7 @@ func shapeFields(words []string, until string) ([]field, []string) {
 		f := field{}
 		switch word {
 		case "[", "(", "{":
-			f.kind = map[string]fieldKind{"[": structs, "(": scalars, "{": one}[word]
+			f.kind = map[string]fieldKind{"[": structArrayField, "(": scalarArrayField, "{": nullableStructField}[word]
 			f.fields, words = shapeFields(words, map[string]string{"[": "]", "(": ")", "{": "}"}[word])
 			versions, words = words[0][1:], words[1:]
 		default:
@@ -77,19 +77,19 @@ func scalarShape(word string) (kind fieldKind, bytes int, nullable bool) {
 	word, nullable = strings.CutSuffix(word, "?")
 	switch word {
 	case "i8":
-		return fixed, 1, nullable
+		return fixedField, 1, nullable
 	case "i16":
-		return fixed, 2, nullable
+		return fixedField, 2, nullable
 	case "i32":
-		return fixed, 4, nullable
+		return fixedField, 4, nullable
 	case "i64":
-		return fixed, 8, nullable
+		return fixedField, 8, nullable
 	case "uuid":
-		return fixed, 16, nullable
+		return fixedField, 16, nullable
 	case "str":
-		return text, 0, nullable
+		return stringField, 0, nullable
 	case "bytes":
-		return blob, 0, nullable
+		return bytesField, 0, nullable
 	}
 	panic("wire: unknown shape " + word)
 }
@@ -110,7 +110,7 @@ func versionBounds(s string) (lowest, highest int16) {
 // ends early or announces more elements or tags than are allowed. It allocates
 // nothing. A body that passes can be decoded at a cost in proportion to it.
 func (a *API) CheckShape(q *Request) error {
-	w := walker{cursor: cursor{b: q.Body}, version: q.Version, flexible: a.IsFlexible(q.Version), left: MaxElements}
+	w := shapeWalker{cursor: cursor{b: q.Body}, version: q.Version, flexible: a.IsFlexible(q.Version), left: MaxElements}
 	w.fields(a.Shape, true)
 	if w.bad {
 		return fmt.Errorf("%w: body of %s version %d", ErrMalformed, a.Name, q.Version)
@@ -118,14 +118,14 @@ func (a *API) CheckShape(q *Request) error {
 	return nil
 }
 
-type walker struct {
+type shapeWalker struct {
 	cursor
 	version  int16
 	flexible bool
 	left     int // array elements left before MaxElements
 }
 
-func (w *walker) fields(fields []field, tagged bool) {
+func (w *shapeWalker) fields(fields []field, tagged bool) {
 	for i := range fields {
 		if w.bad {
 			return
@@ -135,15 +135,15 @@ func (w *walker) fields(fields []field, tagged bool) {
 			continue
 		}
 		switch f.kind {
-		case fixed:
+		case fixedField:
 			w.take(f.bytes)
-		case text:
+		case stringField:
 			w.take(w.length(true))
-		case blob:
+		case bytesField:
 			w.take(w.length(false))
-		case structs, scalars:
+		case structArrayField, scalarArrayField:
 			w.array(f)
-		case one:
+		case nullableStructField:
 			if v := w.take(1); v != nil && int8(v[0]) >= 0 {
 				w.fields(f.fields, true)
 			}
@@ -154,19 +154,19 @@ func (w *walker) fields(fields []field, tagged bool) {
 	}
 }
 
-func (w *walker) array(f *field) {
+func (w *shapeWalker) array(f *field) {
 	n := w.length(false)
 	if w.left -= n; w.left < 0 || n > len(w.b) {
 		w.bad, w.b = true, nil
 		return
 	}
 	for ; n > 0 && !w.bad; n-- {
-		w.fields(f.fields, f.kind == structs)
+		w.fields(f.fields, f.kind == structArrayField)
 	}
 }
 
 // length reads a classic or compact length. It returns 0 for null.
-func (w *walker) length(short bool) int {
+func (w *shapeWalker) length(short bool) int {
 	n := 0
 	switch {
 	case w.flexible:

@@ -37,14 +37,14 @@ type API struct {
 	Shape    Shape
 }
 
-// Lowest is the lowest version that is decoded.
-func (a *API) Lowest() int16 { return a.Min - a.Older }
+// LowestDecoded is the lowest version that is decoded.
+func (a *API) LowestDecoded() int16 { return a.Min - a.Older }
 
-// Advertised returns the minimum version for ApiVersions. older includes the versions of
+// LowestAdvertised returns the minimum version for ApiVersions. older includes the versions of
 // compat.legacy.clients.
-func (a *API) Advertised(older bool) int16 {
+func (a *API) LowestAdvertised(older bool) int16 {
 	if older {
-		return min(a.AdvertisedMin, a.Lowest())
+		return min(a.AdvertisedMin, a.LowestDecoded())
 	}
 	return a.AdvertisedMin
 }

@@ -68,7 +68,7 @@ func TestCommandsThatDiscardData(t *testing.T) {
 	var got []string
 	for _, parent := range newRoot().Commands() {
 		for _, cmd := range parent.Commands() {
-			if client.Discards(cmd) {
+			if client.IsDestructive(cmd) {
 				got = append(got, parent.Name()+" "+cmd.Name())
 			}
 		}

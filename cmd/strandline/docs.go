@@ -22,7 +22,7 @@ type docsPage struct {
 // they are current.
 func docsPages() []docsPage {
 	return []docsPage{
-		{"apis", "docs/apis.md", func() (string, error) { return api.Reference(), nil }},
+		{"apis", "docs/apis.md", func() (string, error) { return api.ReferenceMarkdown(), nil }},
 		{"config", "docs/configuration.md", func() (string, error) { return config.Reference(), nil }},
 		{"metrics", "docs/metrics.md", metrics.Reference},
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	defaultAdmin = "http://127.0.0.1:9644"
-	healthEvery  = 200 * time.Millisecond
+	defaultAdmin       = "http://127.0.0.1:9644"
+	healthPollInterval = 200 * time.Millisecond
 )
 
 func newHealth() *cobra.Command {
@@ -50,7 +50,7 @@ func newHealth() *cobra.Command {
 				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, client.BootstrapEnv)
 			}
 			if !client.IsAdminURL(address) {
-				return usage.Errorf("admin listener %s: want http://host:port or https://host:port", output.ShellWord(address))
+				return usage.Errorf("admin listener %s: want http://host:port or https://host:port", output.ShellQuote(address))
 			}
 			address = strings.TrimSuffix(address, "/readyz")
 			if timeout <= 0 {
@@ -69,7 +69,7 @@ func newHealth() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+client.AdminEnv)
 	c.AddCommandConfig(cmd)
-	usage.OneValue(f, "admin")
+	usage.RejectConflictingRepeats(f, "admin")
 	f.BoolVar(&wait, "wait", false, "keep asking until the node is ready")
 	f.DurationVar(&timeout, "timeout", 30*time.Second, "fail after this long")
 	return cmd
@@ -79,7 +79,7 @@ func newHealth() *cobra.Command {
 func awaitReady(ctx context.Context, c *client.Flags, address string, wait bool) (admin.Readiness, error) {
 	var last error
 	for {
-		state, err := askReady(ctx, c, address)
+		state, err := fetchReadiness(ctx, c, address)
 		switch {
 		case err == nil || !wait || errors.As(err, new(*client.ExplainedError)):
 			return state, err
@@ -87,26 +87,26 @@ func awaitReady(ctx context.Context, c *client.Flags, address string, wait bool)
 			return state, cmp.Or(last, err)
 		}
 		last = err
-		chans.Sleep(ctx, healthEvery)
+		chans.Sleep(ctx, healthPollInterval)
 	}
 }
 
-func askReady(ctx context.Context, c *client.Flags, address string) (state admin.Readiness, err error) {
+func fetchReadiness(ctx context.Context, c *client.Flags, address string) (state admin.Readiness, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(address, "/")+"/readyz", nil)
 	if err != nil {
 		return state, err
 	}
-	resp, err := c.AskAdmin(req)
+	resp, err := c.DoAdminRequest(req)
 	if errors.As(err, new(*client.ExplainedError)) {
 		return state, err
 	}
 	if err != nil {
-		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, client.AdminRemedy, err)
+		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, client.AdminURLHint, err)
 	}
 	defer resp.Body.Close()
 	switch {
 	case json.NewDecoder(io.LimitReader(resp.Body, 16<<20)).Decode(&state) != nil || state.Tier == "":
-		return state, fmt.Errorf("%s is not a node's admin listener (%s); %s", address, resp.Status, client.AdminRemedy)
+		return state, fmt.Errorf("%s is not a node's admin listener (%s); %s", address, resp.Status, client.AdminURLHint)
 	case !state.Ready:
 		return state, fmt.Errorf("not ready: %s", strings.Join(state.Reasons, "; "))
 	}

@@ -43,9 +43,9 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
-	crash.SetExit()
+	crash.AbortOnCrash()
 	root := newRoot()
-	err := root.ExecuteContext(untilSignal())
+	err := root.ExecuteContext(signalContext())
 	if err == nil {
 		return
 	}
@@ -63,7 +63,7 @@ func main() {
 // signalContext returns a context that the first SIGINT or SIGTERM cancels. A second
 // signal ends the process at once. This is the only signal handler, so an early
 // signal cannot get lost.
-func untilSignal() context.Context {
+func signalContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -82,7 +82,7 @@ const rootExample = `  strandline server
   source <(strandline completion bash)`
 
 func newRoot() *cobra.Command {
-	root := usage.ParentOf(&cobra.Command{
+	root := usage.AsCommandGroup(&cobra.Command{
 		Use:           "strandline",
 		Short:         "A Kafka-protocol log service with a tier on object storage",
 		Example:       rootExample,
@@ -93,7 +93,7 @@ func newRoot() *cobra.Command {
 	root.SetVersionTemplate("strandline {{.Version}}\n")
 	root.SetOut(output.Stdout)
 	root.SetErr(output.Stderr)
-	root.SetFlagErrorFunc(usage.ExplainFlag)
+	root.SetFlagErrorFunc(usage.ExplainFlagError)
 	c := &client.Flags{Version: version}
 	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c))
 	root.AddCommand(server.Command(version, commit, console.Pages), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
@@ -101,7 +101,7 @@ func newRoot() *cobra.Command {
 	usage.UseDecimals(root)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		usage.ParentOf(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
+		usage.AsCommandGroup(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
 	}
 	return root
 }

@@ -40,6 +40,6 @@ func TestVersionWithoutLinkerFlags(t *testing.T) {
 }
 
 func TestKafkaFlagsGetAHint(t *testing.T) {
-	require.Contains(t, usage.UnknownFlag(consume.Command(&client.Flags{}), "from-beginning"), "--offset beginning")
-	require.Empty(t, usage.UnknownFlag(produce.Command(&client.Flags{}), "from-beginning"))
+	require.Contains(t, usage.UnknownFlagHint(consume.Command(&client.Flags{}), "from-beginning"), "--offset beginning")
+	require.Empty(t, usage.UnknownFlagHint(produce.Command(&client.Flags{}), "from-beginning"))
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func newSegment() *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory, and objects of the tier"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory, and objects of the tier"})
 	var deep bool
 	var form string
 	dump := &cobra.Command{
@@ -54,7 +54,7 @@ func newSegment() *cobra.Command {
 
 func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
 	out := json.NewEncoder(output.Stdout)
-	emit := func(i segment.Item) error {
+	emit := func(i segment.DumpItem) error {
 		if !asJSON {
 			_, err := fmt.Fprintln(output.Stdout, i)
 			return err
@@ -64,7 +64,7 @@ func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
 			fields[f.Name] = f.Value
 		}
 		if i.Record != nil {
-			fields["key"], fields["payload"] = nullable(i.Record.Key), nullable(i.Record.Value)
+			fields["key"], fields["payload"] = printableOrNil(i.Record.Key), printableOrNil(i.Record.Value)
 		}
 		return out.Encode(fields)
 	}
@@ -78,8 +78,8 @@ func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
 	return err
 }
 
-// nullable is like printable, but keeps nil so that JSON shows null.
-func nullable(b []byte) any {
+// printableOrNil is like printable, but keeps nil so that JSON shows null.
+func printableOrNil(b []byte) any {
 	if b == nil {
 		return nil
 	}

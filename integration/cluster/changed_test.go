@@ -29,14 +29,14 @@ func TestFilesChangeWhileTheyAreClosed(t *testing.T) {
 	require.NoError(t, os.RemoveAll(c.folder(1, "only-copy")))
 
 	c.Client().Produce(t.Context(), &kgo.Record{Topic: "only-copy"}, nil)
-	kit.Eventually(t, kit.ClusterPatience, "the only copy is opened again", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the only copy is opened again", func() bool {
 		return strings.Contains(c.Node(1).Log(), "replica is online again")
 	})
 	c.Write("cut", 0, "after")
 	c.Write("gone", 0, "after")
 	c.AwaitInSync("cut", "gone")
 	for _, topic := range []string{"cut", "gone"} {
-		kit.Eventually(t, kit.ClusterPatience, "the records are copied", func() bool { return c.stores(1, topic, "before") && c.stores(1, topic, "after") })
+		kit.Eventually(t, kit.ClusterTimeout, "the records are copied", func() bool { return c.stores(1, topic, "before") && c.stores(1, topic, "after") })
 	}
 	c.Start(3)
 	require.EqualValues(t, -1, kit.PartitionsOf(c.Metadata(2), "only-copy")[0].Leader)
@@ -72,7 +72,7 @@ func TestDamagedReplicaKeepsWhatTheNextLeaderHasLost(t *testing.T) {
 	}
 	for i, value := range []string{"first", "second", "third"} {
 		c.Write("t", 0, value)
-		kit.Eventually(t, kit.ClusterPatience, "the segment is sealed", func() bool { return len(sealed(1)) > i && len(sealed(2)) > i })
+		kit.Eventually(t, kit.ClusterTimeout, "the segment is sealed", func() bool { return len(sealed(1)) > i && len(sealed(2)) > i })
 	}
 	require.Zero(t, c.Node(1).Stop())
 	require.NoError(t, os.Remove(sealed(1)[1]))
@@ -80,7 +80,7 @@ func TestDamagedReplicaKeepsWhatTheNextLeaderHasLost(t *testing.T) {
 	c.Start(2)
 	require.NoError(t, os.Remove(sealed(2)[2]))
 	c.Start(1)
-	kit.Eventually(t, kit.ClusterPatience, "an election names the hole", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "an election names the hole", func() bool {
 		stdout, _, _ := c.Node(3).CLI("", "cluster", "elect", "t", "--dry-run")
 		return strings.Contains(stdout, "lacks one or more segments from offset")
 	})

@@ -46,7 +46,7 @@ func (c console) says(code int, line, want string) {
 
 func (c console) awaitStatus(what string, ok func(report.Cluster) bool) (s report.Cluster) {
 	c.t.Helper()
-	kit.Eventually(c.t, kit.ClusterPatience, what, func() bool {
+	kit.Eventually(c.t, kit.ClusterTimeout, what, func() bool {
 		s = report.Cluster{}
 		require.NoError(c.t, json.Unmarshal([]byte(c.does("cluster status -o json")), &s))
 		return ok(s)
@@ -75,7 +75,7 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	for i := range int32(6) {
 		c.Write("t", i%3, strings.Repeat("x", 1500))
 	}
-	kit.Eventually(t, kit.ClusterPatience, "each partition has an object", func() bool { return strings.Count(c.does("tier ls t -o json"), `"live"`) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "each partition has an object", func() bool { return strings.Count(c.does("tier ls t -o json"), `"live"`) == 3 })
 	require.Equal(t, 3, strings.Count(c.does("topic describe t -o json"), `"highWatermark":2`))
 
 	c.says(1, "topic alter t --replication-factor 4", "INVALID_REPLICATION_FACTOR")
@@ -118,7 +118,7 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	// A voter on an empty disk answers, but does not count.
 	c.Wipe(1)
 	c.Node(1).Spawn()
-	kit.Eventually(t, kit.ClusterPatience, "node 1 listens", func() bool { return strings.Contains(c.Node(1).Log(), "waiting for the cluster") })
+	kit.Eventually(t, kit.ClusterTimeout, "node 1 listens", func() bool { return strings.Contains(c.Node(1).Log(), "waiting for the cluster") })
 	status := c.does("cluster status")
 	require.Contains(t, status, "node 1: it cannot vote yet")
 	require.Contains(t, status, "no quorum: node 3 reaches no controller (1 of 3 voters reachable")

@@ -35,7 +35,7 @@ func TestGroupsBelowMinISRGetACoordinatorsCode(t *testing.T) {
 		Version: 1, Group: "h", MemberID: "m", RebalanceTimeoutMillis: 60_000,
 		SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-	kit.Eventually(t, kit.ClusterPatience, "the coordinator refuses both requests", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the coordinator refuses both requests", func() bool {
 		refused := true
 		for _, code := range []int16{
 			conn.Call(commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode,

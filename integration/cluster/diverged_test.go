@@ -49,7 +49,7 @@ func TestNewestBackupStartsLast(t *testing.T) {
 	exitsSaying(t, s, 3, "touch "+rejoin)
 	require.NoError(t, os.WriteFile(rejoin, nil, 0o600))
 	c.Start(3)
-	awaitSeats(t, c, 3, "[1 2 3] []")
+	awaitQuorumMembers(t, c, 3, "[1 2 3] []")
 	c.AwaitInSync("shared", "single")
 	segment, err := os.ReadFile(filepath.Join(s.Dir, "logs", "shared-0", "00000000000000000000.log"))
 	require.NoError(t, err)

@@ -65,7 +65,7 @@ func TestAllKilledReturnInEveryOrder(t *testing.T) {
 		l.KillAll()
 		l.Node(order[0]).Spawn()
 		l.Start(order[1])
-		require.NoError(t, l.Node(order[0]).AwaitReady(kit.ClusterPatience))
+		require.NoError(t, l.Node(order[0]).AwaitReady(kit.ClusterTimeout))
 		l.Start(order[2])
 		l.extend()
 	}

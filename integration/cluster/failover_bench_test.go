@@ -85,7 +85,7 @@ func failoverGap(b *testing.B, c *kit.Cluster, topic string, victim int32, signa
 		})
 	}
 	await := func(what string, at *time.Time) {
-		kit.Eventually(b, kit.ClusterPatience, what, func() bool {
+		kit.Eventually(b, kit.ClusterTimeout, what, func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return !at.IsZero()

@@ -72,7 +72,7 @@ func soleErrorCode(resp kmsg.Response) int16 {
 }
 
 func awaitReadyz(t testing.TB, s *kit.Server) {
-	kit.Eventually(t, kit.ClusterPatience, "/readyz answers 200", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "/readyz answers 200", func() bool {
 		code, _ := s.Get("/readyz")
 		return code == http.StatusOK
 	})
@@ -114,12 +114,12 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 	}
 	socket := kit.Dial(t, c.Node(old).Addr)
 	for _, read := range probes[2:] {
-		kit.Eventually(t, kit.ClusterPatience, "the leader answers", func() bool { return soleErrorCode(socket.Call(read.req)) == 0 })
+		kit.Eventually(t, kit.ClusterTimeout, "the leader answers", func() bool { return soleErrorCode(socket.Call(read.req)) == 0 })
 	}
 
 	c.Node(old).Freeze()
 	successor := kit.Dial(t, c.Node(c.Leader("t", 0)).Addr)
-	kit.Eventually(t, kit.ClusterPatience, "the successor accepts", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the successor accepts", func() bool {
 		return soleErrorCode(successor.Call(produceOfValue("t", -1, "after"))) == 0
 	})
 	for _, s := range c.Nodes {
@@ -191,7 +191,7 @@ func TestReadyzWaitsForISRsThatHaveALeader(t *testing.T) {
 	c.Write("t", 0, "b")
 	c.Node(1).Freeze()
 	c.Start(3)
-	kit.Eventually(t, kit.ClusterPatience, "/readyz names the replica", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "/readyz names the replica", func() bool {
 		code, body := c.Node(3).Get("/readyz")
 		require.Equal(t, http.StatusServiceUnavailable, code)
 		return strings.Contains(body, "t-0")
@@ -242,7 +242,7 @@ func TestBrokersServeWithoutTheirController(t *testing.T) {
 	socket := kit.Dial(t, c.Node(c.Leader("t", 0)).Addr)
 	c.Node(1).Freeze()
 	frozen := time.Now()
-	kit.Eventually(t, kit.ClusterPatience, "the leader accepts after its session", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the leader accepts after its session", func() bool {
 		return time.Since(frozen) > 2*time.Second && soleErrorCode(socket.Call(produceOfValue("t", -1, "v"))) == 0
 	})
 	c.Node(1).Signal(syscall.SIGCONT)
@@ -262,7 +262,7 @@ func TestLastNodeServesAndStopsWithoutAQuorum(t *testing.T) {
 	for began := time.Now(); time.Since(began) < 2*time.Second; {
 		require.Equal(t, kerr.RequestTimedOut.Code, socket.Call(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	}
-	kit.Eventually(t, kit.ClusterPatience, "the leader accepts", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the leader accepts", func() bool {
 		return soleErrorCode(socket.Call(produceOfValue("t", 1, "v"))) == 0
 	})
 	create.TimeoutMillis = 60000

@@ -25,8 +25,8 @@ func askSeed[R kmsg.Response](t *testing.T, c *kit.Cluster, id int32, req kmsg.R
 	return resp.(R)
 }
 
-// awaitSeats waits until a broker reports these voters and observers, all with a log.
-func awaitSeats(t *testing.T, c *kit.Cluster, id int32, want string) {
+// awaitQuorumMembers waits until a broker reports these voters and observers, all with a log.
+func awaitQuorumMembers(t *testing.T, c *kit.Cluster, id int32, want string) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
@@ -38,7 +38,7 @@ func awaitSeats(t *testing.T, c *kit.Cluster, id int32, want string) {
 		}
 		return ids
 	}
-	kit.Eventually(t, kit.ClusterPatience, "the quorum is "+want, func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the quorum is "+want, func() bool {
 		resp := askSeed[*kmsg.DescribeQuorumResponse](t, c, id, req)
 		for _, n := range resp.Nodes {
 			require.Equal(t, c.Site(n.NodeID).Controller, fmt.Sprintf("%s:%d", n.Listeners[0].Host, n.Listeners[0].Port))
@@ -51,7 +51,7 @@ func awaitSeats(t *testing.T, c *kit.Cluster, id int32, want string) {
 func exitsSaying(t *testing.T, s *kit.Server, code int, text string) {
 	t.Helper()
 	s.Spawn()
-	require.Equal(t, code, s.Wait(kit.ClusterPatience))
+	require.Equal(t, code, s.Wait(kit.ClusterTimeout))
 	require.Contains(t, s.Log(), text)
 }
 
@@ -66,20 +66,20 @@ func TestOrderOfStartAndRoles(t *testing.T) {
 
 	broker.Spawn()
 	c.Node(3).Spawn()
-	kit.Eventually(t, kit.ClusterPatience, "node 3 says what it waits for", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "node 3 says what it waits for", func() bool {
 		return strings.Contains(c.Node(3).Log(), "node 1 at "+c.Site(1).Controller+" does not answer")
 	})
 	require.Zero(t, c.Node(3).Stop())
 	c.Start()
-	require.NoError(t, broker.AwaitReady(kit.ClusterPatience))
+	require.NoError(t, broker.AwaitReady(kit.ClusterTimeout))
 	require.Equal(t, c.Site(4).Client, broker.Addr)
-	awaitSeats(t, c, 4, "[1 2 3] [4]")
+	awaitQuorumMembers(t, c, 4, "[1 2 3] [4]")
 	c.CreateTopic("t", 1, 3)
 	c.Write("t", 0, "one")
 
 	require.NoDirExists(t, filepath.Join(controller.Dir, "logs"))
 	for _, page := range []string{"/readyz", "/metrics", "/cluster/status", "/tier/status"} {
-		kit.Eventually(t, kit.ClusterPatience, "the controller serves "+page, func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the controller serves "+page, func() bool {
 			status, _ := controller.Get(page)
 			return status == http.StatusOK
 		})
@@ -91,14 +91,14 @@ func TestOrderOfStartAndRoles(t *testing.T) {
 	}
 
 	remove, add := &kmsg.RemoveRaftVoterRequest{VoterID: 3}, &kmsg.AddRaftVoterRequest{VoterID: 3, TimeoutMillis: 30_000}
-	kit.Eventually(t, kit.ClusterPatience, "node 3 is no voter", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "node 3 is no voter", func() bool {
 		return askSeed[*kmsg.RemoveRaftVoterResponse](t, c, 4, remove).ErrorCode == kerr.VoterNotFound.Code
 	})
-	awaitSeats(t, c, 2, "[1 2] [3 4]")
-	kit.Eventually(t, kit.ClusterPatience, "node 3 is a voter", func() bool {
+	awaitQuorumMembers(t, c, 2, "[1 2] [3 4]")
+	kit.Eventually(t, kit.ClusterTimeout, "node 3 is a voter", func() bool {
 		return askSeed[*kmsg.AddRaftVoterResponse](t, c, 4, add).ErrorCode == kerr.DuplicateVoter.Code
 	})
-	awaitSeats(t, c, 3, "[1 2 3] [4]")
+	awaitQuorumMembers(t, c, 3, "[1 2 3] [4]")
 	require.Zero(t, controller.Stop())
 	c.Write("t", 0, "two")
 	for _, s := range c.Nodes {
@@ -130,7 +130,7 @@ func TestBadConfiguration(t *testing.T) {
 	c.Start(3)
 	exitsSaying(t, clone, 2, "node.id=3 is already in use")
 
-	awaitSeats(t, c, 1, "[1 2 3] []")
+	awaitQuorumMembers(t, c, 1, "[1 2 3] []")
 	c.Write("t", 0, "after")
 	require.Equal(t, []string{"before", "after"}, c.Read("t", 0, 2))
 }
@@ -159,7 +159,7 @@ func TestOneOfTwoDisksIsLost(t *testing.T) {
 		exitsSaying(t, s, 3, "touch "+filepath.Join(metadata, "rejoin"))
 		require.NoError(t, os.WriteFile(filepath.Join(metadata, "rejoin"), nil, 0o600))
 		c.Start(3)
-		awaitSeats(t, c, 3, "[1 2 3] []")
+		awaitQuorumMembers(t, c, 3, "[1 2 3] []")
 		c.AwaitInSync("replicated", "single")
 		for p := range int32(3) {
 			require.Equal(t, []string{"only copy"}, c.Read("single", p, 1))
@@ -196,7 +196,7 @@ func TestWriteAheadLogsAreLost(t *testing.T) {
 	exitsSaying(t, s, 3, "touch "+filepath.Join(metadata, "rejoin"))
 	require.NoError(t, os.WriteFile(filepath.Join(metadata, "rejoin"), nil, 0o600))
 	c.Start(3)
-	awaitSeats(t, c, 3, "[1 2 3] []")
+	awaitQuorumMembers(t, c, 3, "[1 2 3] []")
 	c.AwaitInSync("t")
 	require.Equal(t, []string{"precious"}, c.Read("t", 0, 1))
 }

@@ -25,7 +25,7 @@ func TestCoordinatorsMove(t *testing.T) {
 		for _, g := range groups {
 			commitPatiently(t, admin, g, offsets)
 		}
-		kit.Eventually(t, kit.ClusterPatience, "followers keep their views current", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "followers keep their views current", func() bool {
 			return c.Node(id%3+1).Metric("strandline_coordinator_view_lag_offsets") == 0
 		})
 		if id == 2 {
@@ -35,7 +35,7 @@ func TestCoordinatorsMove(t *testing.T) {
 		c.Await("the broker is fenced", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
 		admin = kadm.NewClient(c.Client()) // FetchOffsets never forgets a dead coordinator
 		for _, g := range groups {
-			kit.Eventually(t, kit.ClusterPatience, "a coordinator answers", func() bool {
+			kit.Eventually(t, kit.ClusterTimeout, "a coordinator answers", func() bool {
 				got, err := admin.FetchOffsets(t.Context(), g)
 				if err == nil { // the first answer counts
 					require.EqualValues(t, id, got["t"][0].At, g)
@@ -46,14 +46,14 @@ func TestCoordinatorsMove(t *testing.T) {
 		require.Zero(t, c.Node(id%3+1).Metric("strandline_coordinator_views_rebuilt_total"))
 		c.Start(id)
 		c.AwaitInSync("__consumer_offsets")
-		kit.Eventually(t, kit.ClusterPatience, "the brokers agree on coordinators", func() bool { return coordinatorsAgree(t, c, groups) })
+		kit.Eventually(t, kit.ClusterTimeout, "the brokers agree on coordinators", func() bool { return coordinatorsAgree(t, c, groups) })
 	}
 	require.Len(t, kit.PartitionsOf(c.Metadata(1), "__consumer_offsets")[0].Replicas, 3)
 }
 
 // commitPatiently repeats a commit, since kadm gives up on a refused connection.
 func commitPatiently(t *testing.T, admin *kadm.Client, group string, offsets kadm.Offsets) {
-	kit.Eventually(t, kit.ClusterPatience, "the commit is acknowledged", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the commit is acknowledged", func() bool {
 		return admin.CommitAllOffsets(t.Context(), group, offsets) == nil
 	})
 }

@@ -47,7 +47,7 @@ func TestDefaultPolicyStartsNoCompactionInTheTier(t *testing.T) {
 // purge deletes a key, and waits until local compaction has removed its tombstone too.
 func (k *keyedTopic) purge(key string) {
 	k.put(key, "")
-	kit.Eventually(k.t, kit.ClusterPatience, "the tombstone is gone", func() bool {
+	kit.Eventually(k.t, kit.ClusterTimeout, "the tombstone is gone", func() bool {
 		k.overwrite(1)
 		return k.records()[key] == 0
 	})
@@ -93,7 +93,7 @@ func TestTieringAgainRevivesNoKey(t *testing.T) {
 			require.Empty(t, k.alter("remote.storage.enable=true", "local.retention.bytes=1"))
 			k.overwrite(3)
 			require.False(t, slices.Contains(k.awaitUploaded(), earlier[0]))
-			kit.Eventually(t, kit.ClusterPatience, "the earlier objects have left the store", func() bool {
+			kit.Eventually(t, kit.ClusterTimeout, "the earlier objects have left the store", func() bool {
 				require.Zero(t, k.records()["deleted"])
 				return !slices.ContainsFunc(earlier, fileExists)
 			})
@@ -127,14 +127,14 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	k.overwrite(5)
 	tombstone := k.end
 	k.put("doomed", "")
-	kit.Eventually(t, kit.ClusterPatience, "the followers have removed the tombstone", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the followers have removed the tombstone", func() bool {
 		k.overwrite(1)
 		return !slices.ContainsFunc(c.Nodes, func(n *kit.Server) bool { return n != c.Node(first) && logsHold(t, n, "doomed") })
 	})
 
 	require.Empty(t, k.alter("cleanup.policy=delete"))
 	c.Node(first).Restart(false)
-	kit.Eventually(t, kit.ClusterPatience, "the first leader is back", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the first leader is back", func() bool {
 		_, err := admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
 		return err == nil && c.Leader("t", 0) == first
 	})
@@ -142,14 +142,14 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	const recordBytes = 420
 	require.Empty(t, k.alter("remote.storage.enable=true", "remote.copy.lag.ms=-1",
 		fmt.Sprint("remote.copy.lag.bytes=", (k.end-tombstone+keyedKeys)*recordBytes)))
-	kit.Eventually(t, kit.ClusterPatience, "the tier has records that supersede others", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the tier has records that supersede others", func() bool {
 		_, end := k.objects()
 		require.LessOrEqual(t, end, tombstone)
 		return end > 2*keyedKeys
 	})
 	uploaded, _ := k.objects()
 	require.Empty(t, k.alter("cleanup.policy=compact"))
-	kit.Eventually(t, kit.ClusterPatience, "the first object is rewritten", func() bool { return !fileExists(uploaded[0]) })
+	kit.Eventually(t, kit.ClusterTimeout, "the first object is rewritten", func() bool { return !fileExists(uploaded[0]) })
 
 	c.Node(first).Restart(false)
 	require.NotEqual(t, first, c.Leader("t", 0))

@@ -76,7 +76,7 @@ func (k *keyedTopic) records() map[string]int {
 	k.t.Helper()
 	client := k.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{k.name: {0: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(k.t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(k.t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	counts, values := map[string]int{}, map[string]string{}
 	for next := int64(0); next < k.end; {
@@ -94,7 +94,7 @@ func (k *keyedTopic) records() map[string]int {
 // awaitCompacted waits until a key has at most a value in the active segment and one before it.
 func (k *keyedTopic) awaitCompacted() {
 	k.t.Helper()
-	kit.Eventually(k.t, kit.ClusterPatience, k.name+" is compacted", func() bool { return k.records()["key-0"] <= 2 })
+	kit.Eventually(k.t, kit.ClusterTimeout, k.name+" is compacted", func() bool { return k.records()["key-0"] <= 2 })
 }
 
 // alter returns the refusal, or "".
@@ -130,7 +130,7 @@ func (k *keyedTopic) objects() (files []string, end int64) {
 // awaitUploaded waits until the tier has all sealed segments, and returns their files.
 func (k *keyedTopic) awaitUploaded() (files []string) {
 	k.t.Helper()
-	kit.Eventually(k.t, kit.ClusterPatience, k.name+" is uploaded", func() bool {
+	kit.Eventually(k.t, kit.ClusterTimeout, k.name+" is uploaded", func() bool {
 		var end int64
 		files, end = k.objects()
 		return end >= k.end-keyedKeys
@@ -142,7 +142,7 @@ func (k *keyedTopic) awaitUploaded() (files []string) {
 func (k *keyedTopic) formats() map[string]bool {
 	k.t.Helper()
 	found := map[string]bool{}
-	kit.Eventually(k.t, kit.ClusterPatience, k.name+" has a manifest", func() bool {
+	kit.Eventually(k.t, kit.ClusterTimeout, k.name+" has a manifest", func() bool {
 		files := k.awaitUploaded()
 		manifests, err := filepath.Glob(filepath.Join(filepath.Dir(files[0]), "manifest-*"))
 		require.NoError(k.t, err)

@@ -67,7 +67,7 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	// The controller cannot know that this log was compacted. Its leader waits for the level.
 	require.Zero(t, c.Node(3).Stop())
 	require.Empty(t, tieredDuring.alter("remote.storage.enable=true"))
-	kit.Eventually(t, kit.ClusterPatience, "the status names the remedy", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the status names the remedy", func() bool {
 		out, _, _ := c.Node(1).CLI("", "tier", "status", "during")
 		return strings.Contains(out, remedy)
 	})
@@ -84,7 +84,7 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	for _, k := range []*keyedTopic{table, changelog} {
 		k.overwrite(4)
 		k.awaitCompacted()
-		kit.Eventually(t, kit.ClusterPatience, fmt.Sprint(k.name, " has the new formats"), func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, fmt.Sprint(k.name, " has the new formats"), func() bool {
 			formats := k.formats()
 			return formats["object 2"] && formats["manifest 2"]
 		})
@@ -103,6 +103,6 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	late.Kill()
 	late.Build = previous
 	late.Spawn()
-	require.Equal(t, 3, late.Wait(kit.ClusterPatience), late.Log())
+	require.Equal(t, 3, late.Wait(kit.ClusterTimeout), late.Log())
 	require.Contains(t, late.Log(), "level 4 of strandline.version")
 }

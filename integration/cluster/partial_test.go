@@ -54,7 +54,7 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 			c := &halfBroken{t: t, net: memnet.New()}
 			c.net.SetLatency(time.Millisecond)
 			c.nodes = startInBubble(t, c.net, c.onDisk)
-			defer c.mend()
+			defer c.repair()
 			for id := int32(1); id <= 3; id++ {
 				for _, req := range []kmsg.Request{creationOn(fmt.Sprint("t", id), id, id%3+1, (id+1)%3+1), creationOn(fmt.Sprint("sole", id), id)} {
 					require.Zero(t, c.call(1, req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
@@ -89,8 +89,8 @@ func (c *halfBroken) delaySyncs(dir string, each time.Duration, ids ...int32) {
 	}
 }
 
-func (c *halfBroken) mend() {
-	c.net.MendAll()
+func (c *halfBroken) repair() {
+	c.net.RepairAll()
 	for i := range c.delays {
 		if d := c.delays[i].Swap(nil); d != nil {
 			close(d.ended)
@@ -163,7 +163,7 @@ func (c *halfBroken) longestPause(fault func()) time.Duration {
 }
 
 func (c *halfBroken) requireWhole() {
-	c.mend()
+	c.repair()
 	time.Sleep(10 * time.Second)
 	for id := int32(1); id <= 3; id++ {
 		require.Contains(c.t, c.shape(id), "9 in sync")
@@ -225,7 +225,7 @@ func TestDisksThatMoveNothing(t *testing.T) {
 		"all logs hung":   func(c *halfBroken) { c.delaySyncs("/logs", hang, 1, 2, 3) },
 		"a short pause": func(c *halfBroken) {
 			c.delaySyncs("/", hang, 1)
-			time.AfterFunc(6*time.Second, c.mend)
+			time.AfterFunc(6*time.Second, c.repair)
 		},
 	} {
 		withHalfBroken(t, name, func(t *testing.T, c *halfBroken) {

@@ -55,7 +55,7 @@ func (c placed) deleteBelow(topic string, offset int64) {
 func (c placed) offsets(topic string) (both [2]int64) {
 	admin := kadm.NewClient(c.Client())
 	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){admin.ListStartOffsets, admin.ListEndOffsets} {
-		kit.Eventually(c.t, kit.ClusterPatience, "offsets are listed", func() bool {
+		kit.Eventually(c.t, kit.ClusterTimeout, "offsets are listed", func() bool {
 			listed, err := list(c.t.Context(), topic)
 			both[i] = listed[topic][0].Offset
 			return err == nil && listed.Error() == nil
@@ -104,7 +104,7 @@ func TestDeletionsHoldOnTheNextLeader(t *testing.T) {
 	c.deleteBelow("emptied", 20) // RP-05
 	c.deleteBelow("inside-a-batch", 15)
 	put("deleted-key", nil)
-	kit.Eventually(t, kit.ClusterPatience, "the leader and its follower remove the tombstone", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the leader and its follower remove the tombstone", func() bool {
 		put("filler", []byte("filler"))
 		return !c.stores(1, "keys", "deleted-key") && !c.stores(3, "keys", "deleted-key")
 	})
@@ -133,7 +133,7 @@ func (c placed) moveLeader(topic string, replicas ...int32) {
 	admin := kadm.NewClient(c.Client())
 	_, err := admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{topic: {0: replicas}})
 	require.NoError(c.t, err)
-	kit.Eventually(c.t, kit.ClusterPatience, "the first replica leads", func() bool {
+	kit.Eventually(c.t, kit.ClusterTimeout, "the first replica leads", func() bool {
 		_, err := admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {0: {}}})
 		return err == nil && c.Leader(topic, 0) == replicas[0]
 	})
@@ -148,7 +148,7 @@ func TestBelowMinISRAndAVanishedFolder(t *testing.T) {
 	c.create("pair", two, 1, 2)
 	c.Write("pair", 0, "committed")
 	require.Zero(t, c.Node(2).Stop())
-	kit.Eventually(t, kit.ClusterPatience, "the ISR shrinks", func() bool { return c.Node(1).Metric("strandline_under_min_isr_partitions") == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "the ISR shrinks", func() bool { return c.Node(1).Metric("strandline_under_min_isr_partitions") == 1 })
 
 	produce := func(acks kgo.Acks) error {
 		client := c.Client(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.RecordRetries(3))

@@ -101,7 +101,7 @@ func TestRequestsToEachRole(t *testing.T) {
 			return c.Node(serving).Metric("strandline_fetch_bytes_total", `path="copy"`, `tier="local"`)
 		}
 		before, consumer := served(), c.Client(kgo.Rack(rack), kgo.ConsumeTopics("t"))
-		stop := time.AfterFunc(kit.ClusterPatience, consumer.Close)
+		stop := time.AfterFunc(kit.ClusterTimeout, consumer.Close)
 		require.Equal(t, 1, consumer.PollFetches(t.Context()).NumRecords())
 		stop.Stop()
 		require.Greater(t, served(), before, rack)
@@ -124,7 +124,7 @@ func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	for range inFlight {
 		conn.Send(req)
 	}
-	kit.Eventually(t, kit.ClusterPatience, "all are appended", func() bool { return latestOffsetFor(observer, "t", 2).Offset == 2+inFlight })
+	kit.Eventually(t, kit.ClusterTimeout, "all are appended", func() bool { return latestOffsetFor(observer, "t", 2).Offset == 2+inFlight })
 	require.EqualValues(t, 1, latestOffsetFor(observer, "t", -1).Offset)
 	follower.Signal(syscall.SIGCONT)
 	for i := range inFlight {
@@ -144,5 +144,5 @@ func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	follower.Restart(false)
 	require.Zero(t, conn.Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 	observer = kit.Dial(t, follower.Addr)
-	kit.Eventually(t, kit.ClusterPatience, "the follower has the record", func() bool { return latestOffsetFor(observer, "t", -2).Offset == 3+inFlight })
+	kit.Eventually(t, kit.ClusterTimeout, "the follower has the record", func() bool { return latestOffsetFor(observer, "t", -2).Offset == 3+inFlight })
 }

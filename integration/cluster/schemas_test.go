@@ -42,7 +42,7 @@ func TestConcurrentRegistrationsUnderKills(t *testing.T) {
 	t.Parallel()
 	const total, subjects = 1000, 50
 	c, registries := startRegistries(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*kit.ClusterTimeout)
 	defer cancel()
 	ids := make([]int, total)
 	var done atomic.Int32
@@ -60,7 +60,7 @@ func TestConcurrentRegistrationsUnderKills(t *testing.T) {
 		})
 	}
 	for kill := range 3 {
-		kit.Eventually(t, kit.ClusterPatience, "registrations go on", func() bool { return int(done.Load()) > kill*total/4 })
+		kit.Eventually(t, kit.ClusterTimeout, "registrations go on", func() bool { return int(done.Load()) > kill*total/4 })
 		leader := c.Leader(schemasTopic, 0)
 		c.Node(leader).Kill()
 		c.Start(leader)
@@ -72,7 +72,7 @@ func TestConcurrentRegistrationsUnderKills(t *testing.T) {
 
 	for _, registry := range registries {
 		var all []sr.SubjectSchema
-		kit.Eventually(t, kit.ClusterPatience, "the registry answers", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the registry answers", func() bool {
 			var err error
 			all, err = registry.AllSchemas(ctx)
 			return err == nil
@@ -97,7 +97,7 @@ func TestTheRegistryIsCurrentAndItsTopicIsProtected(t *testing.T) {
 	require.ErrorIs(t, err, kerr.InvalidTopicException)
 	var id int
 	for n := range 30 {
-		kit.Eventually(t, kit.ClusterPatience, "a registration succeeds", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "a registration succeeds", func() bool {
 			id, err = registries[n%3].RegisterSchema(ctx, "a", numberedSchema(n), -1, -1)
 			return err == nil
 		})

@@ -33,7 +33,7 @@ func makeCluster(t *testing.T, secure string) {
 	defer log.Close()
 	printed := func(pattern string) (match []string) {
 		t.Helper()
-		kit.Eventually(t, kit.ClusterPatience, "the script prints "+pattern, func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the script prints "+pattern, func() bool {
 			text, _ := os.ReadFile(log.Name())
 			match = regexp.MustCompile(pattern).FindStringSubmatch(string(text))
 			return match != nil
@@ -68,7 +68,7 @@ func makeCluster(t *testing.T, secure string) {
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "999999\n1000000\n")
 	printed(`broker 2 has ended with status 137`)
-	kit.Eventually(t, kit.ClusterPatience, "the tier is at work", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the tier is at work", func() bool {
 		objects, _ := filepath.Glob(filepath.Join(dir, "tier/*/*/*/*/*.seg"))
 		return len(objects) > 0
 	})

@@ -16,7 +16,7 @@ func (c *tiered) requireRefused(node int32, url string, code int) {
 	s := c.Node(node)
 	s.Set("remote.store.url", url)
 	s.Spawn()
-	require.Equal(c.t, code, s.Wait(kit.ClusterPatience))
+	require.Equal(c.t, code, s.Wait(kit.ClusterTimeout))
 	require.Contains(c.t, s.Log(), "tier move")
 }
 
@@ -111,7 +111,7 @@ func TestDirectoryTierIsRefusedUnlessShared(t *testing.T) {
 	for _, s := range c.Nodes {
 		s.Spawn()
 	}
-	kit.Eventually(t, kit.ClusterPatience, "a broker refuses the empty folder", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "a broker refuses the empty folder", func() bool {
 		return strings.Contains(first.Log()+c.Node(2).Log()+c.Node(3).Log(), "mount the shared folder")
 	})
 }
@@ -130,7 +130,7 @@ func TestDeletingTheTieredTopicsLetsALoneBrokerGrow(t *testing.T) {
 	require.Zero(t, lone.Stop())
 	lone.Set("controller.quorum.voters", c.Voters)
 	c.Start()
-	kit.Eventually(t, kit.ClusterPatience, "the lone broker's objects are gone", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the lone broker's objects are gone", func() bool {
 		return len(kit.Files(t, filepath.Join(lone.Dir, "data", "tier"), ".seg")) == 0
 	})
 	for _, s := range c.Nodes {
@@ -146,7 +146,7 @@ func TestStoreOfABrokerWithoutControllerListenerNames(t *testing.T) {
 	s.Set("controller.listener.names", "-")
 	s.Set("listeners", "PLAINTEXT://"+c.Site(2).Client)
 	s.Spawn()
-	require.Equal(t, 2, s.Wait(kit.ClusterPatience))
+	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
 	require.Contains(t, s.Log(), "tier move")
 
 	s.Set("remote.store.url", shared)

@@ -99,7 +99,7 @@ func (c *tiered) localBases(node, partition int32) (bases []int64) {
 func (c *tiered) awaitTrimmed(nodes ...int32) {
 	c.t.Helper()
 	for partition := range c.values {
-		kit.Eventually(c.t, kit.ClusterPatience, "every replica has dropped what the tier holds", func() bool {
+		kit.Eventually(c.t, kit.ClusterTimeout, "every replica has dropped what the tier holds", func() bool {
 			return !slices.ContainsFunc(nodes, func(node int32) bool {
 				bases := c.localBases(node, partition)
 				return len(bases) == 0 || len(bases) > 2 || bases[0] == 0
@@ -142,7 +142,7 @@ func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
 		epochEnds[kit.PartitionsOf(c.Metadata(1), tierTopic)[0].LeaderEpoch] = int64(len(c.values[0]))
 	}
 	active := slices.Max(c.localBases(2, 0))
-	kit.Eventually(t, kit.ClusterPatience, "all sealed segments are tiered", func() bool { return c.remoteEnds(2)[0] >= active })
+	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool { return c.remoteEnds(2)[0] >= active })
 	total := float64(kit.FileBytes(t, filepath.Join(c.Node(2).Dir, "logs", tierTopic+"-0"), ".log"))
 
 	fourth := c.Add(nil)
@@ -172,7 +172,7 @@ func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
 
 	// It serves remote records as a follower.
 	fetched := kit.Dial(t, c.Node(1).Addr)
-	kit.Eventually(t, kit.ClusterPatience, "a follower serves offset 0", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "a follower serves offset 0", func() bool {
 		p := fetched.Call(kit.Fetch(11, tierTopic, 0, 0, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		require.Zero(t, p.ErrorCode)
 		return strings.Contains(string(p.RecordBatches), c.values[0][0])
@@ -242,7 +242,7 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	_, err := c.admin.DeleteTopic(t.Context(), tierTopic)
 	require.NoError(t, err)
 	down.Store(false)
-	kit.Eventually(t, kit.ClusterPatience, "the topic's objects are gone", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the topic's objects are gone", func() bool {
 		return !slices.ContainsFunc(store.Keys("c/"), func(key string) bool {
 			return !strings.HasPrefix(key, "c/owner/") && !strings.Contains(key, "/backup/")
 		})
@@ -266,7 +266,7 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 		result, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{tierTopic: {0: {Topic: tierTopic, At: int64(deleted)}}})
 		require.NoError(t, err)
 		require.NoError(t, result.Error())
-		kit.Eventually(t, kit.ClusterPatience, "the expired objects are gone", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the expired objects are gone", func() bool {
 			left := slices.Collect(maps.Keys(kit.Files(t, dir, ".seg"))) // the trim has sealed the last batch
 			return len(left) == 1 && strings.Contains(left[0], fmt.Sprintf("%020d", deleted/tierBatch*tierBatch))
 		})
@@ -283,7 +283,7 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 
 	require.Zero(t, c.Node(3).Stop())
 	c.write(0, 9)
-	kit.Eventually(t, kit.ClusterPatience, "all sealed segments are tiered", func() bool { return len(c.localBases(2, 0)) == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool { return len(c.localBases(2, 0)) == 1 })
 	c.values[0] = c.values[0][:int(c.localBases(2, 0)[0])-deleted]
 	c.Node(2).Kill()
 	c.Start(3)

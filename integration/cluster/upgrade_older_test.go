@@ -50,7 +50,7 @@ func TestUpgradeFromLevel2(t *testing.T) {
 	})
 	awaitWrites := func() {
 		goal := written.Load() + 30
-		kit.Eventually(t, kit.ClusterPatience, "writes go on", func() bool { return written.Load() >= goal })
+		kit.Eventually(t, kit.ClusterTimeout, "writes go on", func() bool { return written.Load() >= goal })
 	}
 	swap := func(s *kit.Server, build string) {
 		awaitWrites()
@@ -107,14 +107,14 @@ func transactionsAreRefused(t *testing.T, c *kit.Cluster) {
 	require.Zero(t, c.Node(3).Stop())
 	// If franz-go tries the stopped node first, it reports that and drops the refusal.
 	var err error
-	kit.Eventually(t, kit.ClusterPatience, "the client asks a node that runs", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the client asks a node that runs", func() bool {
 		_, _, err = c.Client(kgo.TransactionalID("early"), kgo.SeedBrokers(s.Addr)).ProducerID(t.Context())
 		return !errors.As(err, new(*net.OpError))
 	})
 	require.ErrorIs(t, err, kerr.UnsupportedVersion)
 	require.Contains(t, c.Node(1).Log()+s.Log(), cause)
 	t.Run("Java", func(t *testing.T) {
-		require.Contains(t, kit.JavaClient(t, "testdata/InitTransactions.java", s.Addr).Hear(kit.ClusterPatience), cause)
+		require.Contains(t, kit.JavaClient(t, "testdata/InitTransactions.java", s.Addr).Hear(kit.ClusterTimeout), cause)
 	})
 	t.Run("librdkafka", func(t *testing.T) {
 		_, stderr, _ := kit.Run(kit.PythonClients(t), "-c", initWithLibrdkafka, s.Addr)
@@ -154,7 +154,7 @@ func bucketTopicsAreRefused(t *testing.T, c *kit.Cluster) {
 func bucketTopicsStart(t *testing.T, c *kit.Cluster, producer *kgo.Client) {
 	_, stderr, code := c.Node(1).CLI("", toBucket...)
 	require.Zero(t, code, stderr)
-	kit.Eventually(t, kit.ClusterPatience, "the producer's zone writes bundles", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the producer's zone writes bundles", func() bool {
 		producer.ForceMetadataRefresh() // the true leader goes on taking its writes
 		return c.Node(2).Metric("strandline_bucket_bundled_bytes_total") > 0
 	})
@@ -167,7 +167,7 @@ func buildIsRefused(t *testing.T, c *kit.Cluster, build string, level int) {
 		s.Kill()
 		s.Build = build
 		s.Spawn()
-		require.Equal(t, code, s.Wait(kit.ClusterPatience), s.Log())
+		require.Equal(t, code, s.Wait(kit.ClusterTimeout), s.Log())
 		require.Contains(t, s.Log(), fmt.Sprintf("level %d of strandline.version", level))
 		s.Build = ""
 	}

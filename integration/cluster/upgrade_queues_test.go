@@ -35,10 +35,10 @@ func groupKindsAreRefused(t *testing.T, c *kit.Cluster) {
 
 // shareGroupsStart accepts the first records of topic t, which the earlier release wrote.
 func shareGroupsStart(t *testing.T, c *kit.Cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	admin := kadm.NewClient(c.Client())
-	kit.Eventually(t, kit.ClusterPatience, "the queue starts at 0", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the queue starts at 0", func() bool {
 		resets, err := admin.AlterShareGroupOffsets(ctx, "workers", kadm.OffsetsList{{Topic: "t"}}.Offsets())
 		return err == nil && resets.Error() == nil
 	})
@@ -50,7 +50,7 @@ func shareGroupsStart(t *testing.T, c *kit.Cluster) {
 	require.Equal(t, "v-0", string(first.Value))
 	first.Ack(kgo.AckAccept)
 	require.NoError(t, worker.FlushAcks(ctx))
-	kit.Eventually(t, kit.ClusterPatience, "the acceptance is stored", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the acceptance is stored", func() bool {
 		described, err := admin.DescribeShareGroupOffsets(ctx, "workers")
 		return err == nil && described["workers"].Offsets["t"][0].StartOffset > 0
 	})

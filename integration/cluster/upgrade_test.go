@@ -51,7 +51,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	stop := func(id int32) {
 		c.Node(id).Signal(syscall.SIGTERM)
-		require.Zero(t, c.Node(id).Wait(kit.ClusterPatience))
+		require.Zero(t, c.Node(id).Wait(kit.ClusterTimeout))
 	}
 	start := func(id int32, build string) {
 		useBuild(c.Node(id), build)
@@ -74,13 +74,13 @@ func TestRollingUpgrade(t *testing.T) {
 		return code == 0
 	}
 	if ok {
-		kit.Eventually(t, kit.ClusterPatience, "the repair waits for node 3", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the repair waits for node 3", func() bool {
 			require.False(t, verifies())
 			return strings.Contains(c.Node(1).Log()+c.Node(2).Log(), "level 6 of strandline.version on every node: upgrade node 3")
 		})
 	}
 	start(3, "")
-	kit.Eventually(t, 2*kit.ClusterPatience, "the object is repaired, and every node knows the new level", func() bool {
+	kit.Eventually(t, 2*kit.ClusterTimeout, "the object is repaired, and every node knows the new level", func() bool {
 		return verifies() && !slices.ContainsFunc(c.Nodes, func(s *kit.Server) bool { return s.Feature(levelFeature) != level+1 })
 	})
 	damaged.records()
@@ -122,7 +122,7 @@ func startUpgradeClients(t *testing.T, c *kit.Cluster) *upgradeClients {
 		producer:      c.Client(kgo.DefaultProduceTopic("t"), kgo.ClientID("zone=zone-1")),
 		transactional: c.Client(kgo.DefaultProduceTopic("once"), kgo.TransactionalID("app"), kgo.TransactionTimeout(10*time.Minute)),
 	}
-	kit.Eventually(t, kit.ClusterPatience, "the share group starts at 0", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the share group starts at 0", func() bool {
 		resets, err := u.admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.OffsetsList{{Topic: "t"}}.Offsets())
 		return err == nil && resets.Error() == nil
 	})
@@ -151,17 +151,17 @@ func (u *upgradeClients) advance() {
 	u.steps++
 	bundled := func() float64 { return u.cluster.Node(2).Metric("strandline_bucket_bundled_bytes_total") }
 	before := bundled()
-	kit.Eventually(t, kit.ClusterPatience, "a topic is created", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "a topic is created", func() bool {
 		_, err := u.admin.CreateTopic(t.Context(), 1, -1, nil, name)
 		return err == nil || errors.Is(err, kerr.TopicAlreadyExists)
 	})
 	kit.Transact(t, u.transactional, kgo.TryAbort, "aborted")
 	kit.Transact(t, u.transactional, kgo.TryCommit, name)
-	kit.Eventually(t, 2*kit.ClusterPatience, "the producer's zone writes bundles", func() bool {
+	kit.Eventually(t, 2*kit.ClusterTimeout, "the producer's zone writes bundles", func() bool {
 		u.producer.ForceMetadataRefresh() // otherwise it stays with the partition's leader
 		return bundled() > before
 	})
-	kit.Eventually(t, kit.ClusterPatience, "new records reach the share group", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "new records reach the share group", func() bool {
 		_, ok := u.delivered.Load(next)
 		return ok
 	})
@@ -178,7 +178,7 @@ func (u *upgradeClients) stopAndCheck() {
 	require.NoError(t, err)
 	require.Equal(t, count, committed["t"][0].At)
 
-	kit.Eventually(t, kit.ClusterPatience, "the share group has accepted every record", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the share group has accepted every record", func() bool {
 		described, err := u.admin.DescribeShareGroupOffsets(t.Context(), "workers")
 		return err == nil && described["workers"].Offsets["t"][0].StartOffset == count
 	})

@@ -19,7 +19,7 @@ import (
 	"strandline/integration/kit"
 )
 
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // bucket is an object store of a test.
 type bucket struct {
@@ -103,7 +103,7 @@ func liveObjects(t testing.TB, s *kit.Server) []string {
 }
 
 func (b *bucket) awaitNoOrphan(s *kit.Server) {
-	kit.Eventually(b.t, patience, "the store has the live objects and no other", func() bool {
+	kit.Eventually(b.t, waitTimeout, "the store has the live objects and no other", func() bool {
 		return slices.Equal(liveObjects(b.t, s), baseNames(b.objects()))
 	})
 }
@@ -117,10 +117,10 @@ type tierRow struct {
 }
 
 func rowOf(t testing.TB, s *kit.Server) tierRow {
-	var page struct{ Partitions []tierRow }
+	var response struct{ Partitions []tierRow }
 	_, body := s.Get("/tier/status")
-	require.NoError(t, json.Unmarshal([]byte(body), &page), body)
-	for _, row := range page.Partitions {
+	require.NoError(t, json.Unmarshal([]byte(body), &response), body)
+	for _, row := range response.Partitions {
 		if row.Topic == "t" {
 			return row
 		}
@@ -128,8 +128,8 @@ func rowOf(t testing.TB, s *kit.Server) tierRow {
 	return tierRow{}
 }
 
-// awaitRest waits until all records are uploaded and indexed, and no rewrite is due.
-func awaitRest(t testing.TB, s *kit.Server, limit time.Duration) (row tierRow) {
+// awaitTierIdle waits until all records are uploaded and indexed, and no rewrite is due.
+func awaitTierIdle(t testing.TB, s *kit.Server, limit time.Duration) (row tierRow) {
 	kit.Eventually(t, limit, "compaction in the tier comes to rest", func() bool {
 		row = rowOf(t, s)
 		c := row.TierCompaction

@@ -72,7 +72,7 @@ func TestTableLargerThanTheDisks(t *testing.T) {
 	began := time.Now()
 	latest := fillThrough(t, c, keys, 10*keys)
 	loaded := time.Since(began)
-	row := awaitRest(t, c.Node(1), settleMax)
+	row := awaitTierIdle(t, c.Node(1), settleMax)
 	id := c.Leader("t", 0)
 	leader := c.Node(id)
 	t.Logf("loaded in %v, at rest after %v: %d MB live, %.2f times that stored, %.2f bytes uploaded per byte removed, leader resident at most %d MB",
@@ -100,7 +100,7 @@ func BenchmarkRewritesInTheTier(b *testing.B) {
 			c := kit.StartCluster(b, 1, newBucket(b, "aws").set)
 			c.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.bytes=2097152", "segment.ms=1000", "min.cleanable.dirty.ratio="+ratio)
 			fillThrough(b, c, keys, 10*keys)
-			b.ReportMetric(storedBytes(awaitRest(b, c.Node(1), settleMax))/(keys*recordBytes), "stored/live")
+			b.ReportMetric(storedBytes(awaitTierIdle(b, c.Node(1), settleMax))/(keys*recordBytes), "stored/live")
 			b.ReportMetric(uploadedPerRemoved(c.Node(1)), "uploaded/removed")
 		})
 	}
@@ -137,6 +137,6 @@ func probeBesideRewrites(b *testing.B, store *bucket) {
 		}
 	})
 	during := o.probe(rested)
-	awaitRest(b, s, settleMax)
+	awaitTierIdle(b, s, settleMax)
 	b.ReportMetric(float64(2*during)/float64(alone+o.probe(time.After(5*time.Second))), "p99/alone")
 }

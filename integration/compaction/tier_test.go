@@ -43,13 +43,13 @@ func TestKilledAfterEachStepOfARewriteInTheTier(t *testing.T) {
 			a.produce(c, "t", batch)
 			maps.Copy(last, wrote)
 		}
-		kit.Eventually(t, patience, "all is uploaded", func() bool {
+		kit.Eventually(t, waitTimeout, "all is uploaded", func() bool {
 			row := rowOf(t, s)
 			return row.RemoteEndOffset == row.LogEndOffset
 		})
 		old, paused := liveObjects(t, s), filepath.Join(s.Dir, "paused-"+step)
 		restart(true, "STRANDLINE_STEP="+step+":1", "STRANDLINE_STEP_FILE="+paused)
-		kit.Eventually(t, patience, "the server reaches "+step, func() bool {
+		kit.Eventually(t, waitTimeout, "the server reaches "+step, func() bool {
 			_, err := os.Stat(paused)
 			return err == nil
 		})
@@ -61,7 +61,7 @@ func TestKilledAfterEachStepOfARewriteInTheTier(t *testing.T) {
 		store.awaitNoOrphan(s)
 	}
 	restart(true, "STRANDLINE_STEP=")
-	awaitRest(t, s, patience)
+	awaitTierIdle(t, s, waitTimeout)
 	compare(t, a, "t", last, nil, len(steps))
 	require.Less(t, len(lines(t, a.batches("t", 0))), 2*len(last))
 	store.awaitNoOrphan(s)
@@ -84,7 +84,7 @@ func TestErasure(t *testing.T) {
 			leader := c.Node(c.Leader("t", 0))
 			readable := func(s *kit.Server) string { return strings.Join(lines(t, at{t, s.Addr}.batches("t", 0)), "\n") }
 			for _, s := range c.Nodes {
-				kit.Eventually(t, patience, "only the store has the values", func() bool {
+				kit.Eventually(t, waitTimeout, "only the store has the values", func() bool {
 					return store.holds("secret-1") && !filesHold(t, filepath.Join(s.Dir, "logs"), "secret")
 				})
 				require.Contains(t, readable(s), "secret-1")
@@ -93,9 +93,9 @@ func TestErasure(t *testing.T) {
 
 			require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("deleted")}, kgo.KeyStringRecord("overwritten", "new")).FirstErr())
 			began := time.Now()
-			kit.Eventually(t, patience, "the values are unreadable", func() bool { return !strings.Contains(readable(leader), "secret") })
+			kit.Eventually(t, waitTimeout, "the values are unreadable", func() bool { return !strings.Contains(readable(leader), "secret") })
 			t.Logf("unreadable after %v, with a lag of 2 s", time.Since(began).Round(10*time.Millisecond))
-			kit.Eventually(t, patience, "the values have left the store and all disks", func() bool {
+			kit.Eventually(t, waitTimeout, "the values have left the store and all disks", func() bool {
 				return !store.holds("secret") && !slices.ContainsFunc(c.Nodes, func(s *kit.Server) bool { return filesHold(t, s.Dir, "secret") })
 			})
 			t.Logf("gone after %v", time.Since(began).Round(10*time.Millisecond))
@@ -149,7 +149,7 @@ func TestLeadersChangeWhileTheTierIsCompacted(t *testing.T) {
 		c.Start(old)
 		c.AwaitInSync("t")
 	}
-	end := awaitRest(t, c.Node(1), patience).LogEndOffset
+	end := awaitTierIdle(t, c.Node(1), waitTimeout).LogEndOffset
 	store.awaitNoOrphan(c.Node(1))
 	_, errOut, code := c.Node(1).CLI("", "topic", "alter", "t", "--config", "cleanup.policy=delete")
 	require.Zero(t, code, errOut)

@@ -24,7 +24,7 @@ var bundleRows = map[string]func(*testing.T){
 		z := twoZones(t, "bucket.write.adaptive.enable=true")
 		z.bundled(100)
 		conn := kit.Dial(t, z.receiver.Addr)
-		kit.Eventually(t, patience, "a producer that waits for each record is named", func() bool {
+		kit.Eventually(t, waitTimeout, "a producer that waits for each record is named", func() bool {
 			for range 20 {
 				conn.Call(kit.Produce(9, "t", 0, batch(100, time.Now())))
 			}
@@ -63,7 +63,7 @@ var bundleRows = map[string]func(*testing.T){
 			}
 			return f
 		})
-		kit.Eventually(t, patience, "a PUT is given up", func() bool {
+		kit.Eventually(t, waitTimeout, "a PUT is given up", func() bool {
 			z.send(100)
 			return z.receiver.Metric(bundlesMetric, `verb="put"`, `result="canceled"`) > 0
 		})
@@ -77,7 +77,7 @@ var bundleRows = map[string]func(*testing.T){
 	"bucket.write.retention.ms": func(t *testing.T) {
 		z := twoZones(t, "bucket.write.retention.ms=1000")
 		z.bundled(100)
-		kit.Eventually(t, patience, "the bundle is deleted", func() bool { return len(z.objects.List("tier/bundles/")) == 0 })
+		kit.Eventually(t, waitTimeout, "the bundle is deleted", func() bool { return len(z.objects.List("tier/bundles/")) == 0 })
 	},
 }
 
@@ -85,7 +85,7 @@ func writePath(w way) {
 	z := twoZones(w.t)
 	z.bundled(100)
 	z.setPath("direct")
-	kit.Eventually(w.t, patience, "only the leader takes writes", func() bool { return z.try(100) != 0 })
+	kit.Eventually(w.t, waitTimeout, "only the leader takes writes", func() bool { return z.try(100) != 0 })
 }
 
 // zones is two brokers in two zones with the bucket topic t.
@@ -119,7 +119,7 @@ func (z *zones) try(size int) int16 {
 
 // send writes one batch through the follower, which may not know of the switch yet.
 func (z *zones) send(size int) {
-	kit.Eventually(z.t, patience, "the follower takes a write", func() bool { return z.try(size) == 0 })
+	kit.Eventually(z.t, waitTimeout, "the follower takes a write", func() bool { return z.try(size) == 0 })
 }
 
 func (z *zones) written() float64 {
@@ -129,7 +129,7 @@ func (z *zones) written() float64 {
 // bundled writes until a batch goes through the store. A broker that has just started may
 // not have checked its store yet.
 func (z *zones) bundled(size int) {
-	kit.Eventually(z.t, patience, "a bundle is written", func() bool {
+	kit.Eventually(z.t, waitTimeout, "a bundle is written", func() bool {
 		z.send(size)
 		return z.written() > 0
 	})
@@ -145,7 +145,7 @@ func TestBundlesThatOutliveTheirRetentionFailTheCheck(t *testing.T) {
 		return f
 	})
 	z.bundled(100)
-	kit.Eventually(t, kit.ClusterPatience, "a broker reports the failure", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "a broker reports the failure", func() bool {
 		const failing = "strandline_bucket_deletion_failing"
 		return z.leader.Metric(failing)+z.receiver.Metric(failing) > 0
 	})

@@ -99,8 +99,8 @@ func showsOtherRegistry(t *testing.T, authorization, stores string, settings ...
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 		require.NoError(t, err)
 		defer resp.Body.Close()
-		page, _ := io.ReadAll(resp.Body)
-		return strings.Contains(string(page), "elsewhere-value")
+		response, _ := io.ReadAll(resp.Body)
+		return strings.Contains(string(response), "elsewhere-value")
 	})
 }
 

@@ -29,9 +29,9 @@ func TestBrokerOverridesApplyLiveAndAfterARestart(t *testing.T) {
 	}
 	require.NotContains(t, n.Log(), "s3cret")
 	check := func() {
-		page := n.describe(ofBroker, "1")
-		require.Equal(t, "12", *page["num.io.threads"].Value)
-		require.True(t, page["plugin.token"].IsSensitive)
+		response := n.describe(ofBroker, "1")
+		require.Equal(t, "12", *response["num.io.threads"].Value)
+		require.True(t, response["plugin.token"].IsSensitive)
 		for range 21 {
 			kit.Dial(t, n.Addr)
 		}

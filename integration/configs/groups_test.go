@@ -101,8 +101,8 @@ var groupRows = map[string]func(t *testing.T){
 			for _, g := range []string{"a", "b", "c"} {
 				codes(t, nil, n.commitOffset(g, topic, ""))
 			}
-			_, page := n.Get("/metrics")
-			require.Equal(t, want, strings.Count(page, "\nstrandline_group_lag{"), most)
+			_, response := n.Get("/metrics")
+			require.Equal(t, want, strings.Count(response, "\nstrandline_group_lag{"), most)
 		}
 	},
 	"offset.metadata.max.bytes": func(t *testing.T) {
@@ -144,7 +144,7 @@ func withGroups(t *testing.T, settings ...string) *running {
 
 func (n *running) coordinated() {
 	n.t.Helper()
-	kit.Eventually(n.t, patience, "the coordinators are ready", func() bool {
+	kit.Eventually(n.t, waitTimeout, "the coordinators are ready", func() bool {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.Version, req.CoordinatorKeys = 4, []string{"g"}
 		return ask[*kmsg.FindCoordinatorResponse](n, req).Coordinators[0].ErrorCode == 0 &&
@@ -214,12 +214,12 @@ func inProcess(t *testing.T, cfg serve.Config, set map[string]string) *running {
 		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "", "remote.store.url": "mem:",
 	}, set)
 	cfg.Broker = parsed(t, props)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	n, err := serve.Start(ctx, cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		require.NoError(t, n.Close(ctx))
 	})

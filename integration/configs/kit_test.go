@@ -23,9 +23,9 @@ import (
 func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 const (
-	ofTopic  = kmsg.ConfigResourceTypeTopic
-	ofBroker = kmsg.ConfigResourceTypeBroker
-	patience = 15 * time.Second
+	ofTopic     = kmsg.ConfigResourceTypeTopic
+	ofBroker    = kmsg.ConfigResourceTypeBroker
+	waitTimeout = 15 * time.Second
 )
 
 // quick makes every timer of retention, tier and checkpoints short.
@@ -91,7 +91,7 @@ func (n *running) create(partitions int32, configs ...string) string {
 
 func (n *running) writable(name string, partitions int32) {
 	n.t.Helper()
-	kit.Eventually(n.t, patience, "every partition has offsets", func() bool {
+	kit.Eventually(n.t, waitTimeout, "every partition has offsets", func() bool {
 		for p := range partitions {
 			if n.lookup(name, p, -1).ErrorCode != 0 {
 				return false
@@ -266,7 +266,7 @@ func sliceOf(id [16]byte) []byte { return id[:] }
 
 func (n *running) eventually(what string, done func() bool) {
 	n.t.Helper()
-	kit.Eventually(n.t, patience, what, done)
+	kit.Eventually(n.t, waitTimeout, what, done)
 }
 
 // applied returns once every change of before it was called is applied: an answer

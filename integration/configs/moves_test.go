@@ -21,7 +21,7 @@ func autoRebalance(t *testing.T) {
 	p.submit(request.CreateTopics{Topics: []request.NewTopic{{Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{1}, {1}}}}})
 	require.Empty(t, p.Image().Movement().Moving)
 	p.set(way{kind: ofBroker, key: "auto.rebalance.enable"}, "true")
-	kit.Eventually(t, patience, "a partition moves", func() bool { return len(p.Image().Movement().Moving) == 1 })
+	kit.Eventually(t, waitTimeout, "a partition moves", func() bool { return len(p.Image().Movement().Moving) == 1 })
 }
 
 // autoReplace needs a broker that is gone.
@@ -32,7 +32,7 @@ func autoReplace(t *testing.T) {
 	drains := func() []request.DrainStatus { return p.submit(request.DescribeMoves{}).(request.MovesStatus).Drains }
 	require.Empty(t, drains())
 	p.set(way{kind: ofBroker, key: "auto.rebalance.replace.after.ms"}, "100")
-	kit.Eventually(t, patience, "the broker counts as gone", func() bool {
+	kit.Eventually(t, waitTimeout, "the broker counts as gone", func() bool {
 		return slices.Equal(drains(), []request.DrainStatus{{Broker: 2, Automatic: true}})
 	})
 }

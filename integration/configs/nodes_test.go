@@ -239,7 +239,7 @@ var nodeRows = map[string]func(t *testing.T){
 		set := map[string]string{"authorizer.class.name": config.StandardAuthorizer, "controller.listener.names": "CONTROLLER"}
 		n := kit.New(t, t.TempDir(), set)
 		n.Spawn()
-		require.Equal(t, 2, n.Wait(kit.ClusterPatience))
+		require.Equal(t, 2, n.Wait(kit.ClusterTimeout))
 		n.Set("node.principals", "User:ANONYMOUS")
 		n.MustStart()
 	},
@@ -316,7 +316,7 @@ func refused(t *testing.T, why string, settings ...string) {
 	}
 	s := kit.New(t, t.TempDir(), set)
 	s.Spawn()
-	require.Equal(t, 2, s.Wait(patience), s.Log())
+	require.Equal(t, 2, s.Wait(waitTimeout), s.Log())
 	require.Contains(t, s.Log(), why)
 }
 
@@ -471,14 +471,14 @@ func recoveryThreads(t *testing.T) {
 	}
 	run := func(threads string, hook func(string)) *serve.Node {
 		props["num.recovery.threads.per.data.dir"] = threads
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		n, err := serve.Start(ctx, serve.Config{Broker: parsed(t, props), Hook: hook})
 		require.NoError(t, err)
 		return n
 	}
 	stop := func(n *serve.Node) {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		require.NoError(t, n.Close(ctx))
 	}
@@ -505,6 +505,6 @@ func recoveryThreads(t *testing.T) {
 		}))
 		return peak.Load()
 	}
-	require.EqualValues(t, 6, most("6", 6, patience/2))
+	require.EqualValues(t, 6, most("6", 6, waitTimeout/2))
 	require.EqualValues(t, 1, most("1", 2, 100*time.Millisecond))
 }

@@ -79,7 +79,7 @@ func (n *running) commit(group string, offset int) {
 	topic.Partitions = append(topic.Partitions, p)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.Generation, req.Topics = 8, group, -1, append(req.Topics, topic)
-	kit.Eventually(n.t, patience, "the offset is committed", func() bool {
+	kit.Eventually(n.t, waitTimeout, "the offset is committed", func() bool {
 		code := ask[*kmsg.OffsetCommitResponse](n, req).Topics[0].Partitions[0].ErrorCode
 		return code == 0
 	})

@@ -44,7 +44,7 @@ func newPlane(t *testing.T, props map[string]string) *plane {
 	n, err := node.Open(node.Config{FS: disk.OS(), Dir: dir, Broker: broker, Fatal: func(err error) { t.Error(err) }})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, n.Start(ctx, ""))
 	p := &plane{Node: n, t: t}
@@ -62,7 +62,7 @@ func newPlane(t *testing.T, props map[string]string) *plane {
 
 func (p *plane) submit(req request.Request) request.Result {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := p.Submit(ctx, req)
 	require.NoError(p.t, err)
@@ -72,7 +72,7 @@ func (p *plane) submit(req request.Request) request.Result {
 // fenced has a broker fenced or not.
 func (p *plane) fenced(id cluster.BrokerID, want bool) {
 	p.t.Helper()
-	kit.Eventually(p.t, patience, "the broker is fenced or not", func() bool {
+	kit.Eventually(p.t, waitTimeout, "the broker is fenced or not", func() bool {
 		p.submit(request.Heartbeat{Broker: id, Epoch: p.epochs[id], CaughtUpTo: p.Image().Index(), WantFence: want})
 		return p.isFenced(id) == want
 	})
@@ -124,7 +124,7 @@ func uncleanElection(w way) {
 	p.fenced(2, false)
 	require.Equal(w.t, cluster.NoBroker, p.partition().Leader)
 	p.set(w, "true")
-	kit.Eventually(w.t, patience, "the replica that was behind leads", func() bool { return p.partition().Leader == 2 })
+	kit.Eventually(w.t, waitTimeout, "the replica that was behind leads", func() bool { return p.partition().Leader == 2 })
 }
 
 // minInsyncReplicas needs a second replica: a replica whose departure takes the
@@ -158,7 +158,7 @@ func leaderBalance(t *testing.T) {
 		return p
 	}
 	off, rare, often := displaced("false", "1"), displaced("true", "300"), displaced("true", "1")
-	kit.Eventually(t, patience, "the preferred replica leads", func() bool { return often.partition().Leader == 2 })
+	kit.Eventually(t, waitTimeout, "the preferred replica leads", func() bool { return often.partition().Leader == 2 })
 	require.NotEqual(t, cluster.BrokerID(2), off.partition().Leader)
 	require.NotEqual(t, cluster.BrokerID(2), rare.partition().Leader)
 }
@@ -203,7 +203,7 @@ func heartbeats(t *testing.T) {
 	var rare, often controllerDouble
 	lifecycleOf(t, &rare, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "8000"}))
 	lifecycleOf(t, &often, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "10"}))
-	kit.Eventually(t, patience, "heartbeats", func() bool { return often.heartbeats.Load() > 20 })
+	kit.Eventually(t, waitTimeout, "heartbeats", func() bool { return often.heartbeats.Load() > 20 })
 	require.LessOrEqual(t, rare.heartbeats.Load(), int64(2))
 }
 

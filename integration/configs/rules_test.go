@@ -94,9 +94,9 @@ func TestPrecedence(t *testing.T) {
 		check()
 	}
 	// The broker's own page has the same levels, the topic's apart.
-	page := n.describe(ofBroker, "1")
+	response := n.describe(ofBroker, "1")
 	for _, b := range keys {
-		if c := page[b.Name]; b.Effect == config.Effective && b.Name != "min.insync.replicas" {
+		if c := response[b.Name]; b.Effect == config.Effective && b.Name != "min.insync.replicas" {
 			require.Equal(t, kmsg.ConfigSourceDynamicBrokerConfig, c.Source, b.Name)
 			require.False(t, c.ReadOnly, b.Name)
 		}
@@ -128,10 +128,10 @@ func TestDescriptions(t *testing.T) {
 		name string
 		keys []config.Key
 	}{ofTopic: {n.create(1), config.TopicKeys()}, ofBroker: {"1", config.BrokerKeys()}} {
-		page := n.describe(kind, of.name)
+		response := n.describe(kind, of.name)
 		for _, k := range of.keys {
-			c, listed := page[k.Name]
-			delete(page, k.Name)
+			c, listed := response[k.Name]
+			delete(response, k.Name)
 			if k.Internal || kind == ofBroker && k.Effect != config.Effective && k.Dynamic == config.ReadOnly {
 				_, given := quick()[k.Name]
 				require.Equal(t, given, listed, "%s is shown where it is set", k.Name)
@@ -149,7 +149,7 @@ func TestDescriptions(t *testing.T) {
 				}
 			}
 		}
-		require.Empty(t, page, "no others")
+		require.Empty(t, response, "no others")
 	}
 }
 
@@ -251,7 +251,7 @@ func TestKeysWithoutEffect(t *testing.T) {
 		}
 		require.Contains(t, values, k.Name)
 		n.mustAlter(ofTopic, topic, k.Name+"="+values[k.Name])
-		kit.Eventually(t, patience, "a warning about "+k.Name, func() bool {
+		kit.Eventually(t, waitTimeout, "a warning about "+k.Name, func() bool {
 			return strings.Contains(n.Log(), k.Name+"="+values[k.Name]+" has no effect: "+k.Reason)
 		})
 	}

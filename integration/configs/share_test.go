@@ -106,7 +106,7 @@ func deadLetterTarget(w way) {
 	w.reject(topic)
 	require.Zero(w.t, w.lookup(topic, 0, -1).Offset)
 	w.set(topic, "true")
-	w.awaitLetter(topic)
+	w.awaitDeadLetter(topic)
 }
 
 // Types of acknowledgements.
@@ -124,7 +124,7 @@ func (n *running) joinShare(member, topic string) *kmsg.ShareGroupHeartbeatRespo
 
 func (n *running) rejectInto(topic string) {
 	n.reject(topic)
-	n.awaitLetter(topic)
+	n.awaitDeadLetter(topic)
 }
 
 // reject rejects a record in a group with that dead-letter topic.
@@ -135,7 +135,7 @@ func (n *running) reject(topic string) {
 	w.fetch(reject)
 }
 
-func (n *running) awaitLetter(topic string) {
+func (n *running) awaitDeadLetter(topic string) {
 	n.eventually("the dead letter arrives", func() bool { return n.lookup(topic, 0, -1).Offset == 1 })
 }
 

@@ -56,8 +56,8 @@ var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 		set["remote.store.secret.access.key"] = "not the secret"
 		n := start(t, set)
 		n.eventually("the store refuses", func() bool {
-			_, page := n.Get("/readyz")
-			return strings.Contains(page, `"tier":"degraded"`)
+			_, response := n.Get("/readyz")
+			return strings.Contains(response, `"tier":"degraded"`)
 		})
 	},
 	"remote.store.region": func(t *testing.T, m *kit.MinIO) {
@@ -99,16 +99,16 @@ func priceRow(name string) func(*testing.T) {
 		n := start(t, set)
 		item, _, _ := strings.Cut(name, ".")
 		require.Equal(t, 0.75, n.Metric("strandline_remote_price_dollars", `item="`+item+`"`))
-		_, page := n.Get("/tier/status")
-		require.Regexp(t, `"item":"`+item+`"[^}]*"price":0.75`, page)
+		_, response := n.Get("/tier/status")
+		require.Regexp(t, `"item":"`+item+`"[^}]*"price":0.75`, response)
 	}
 }
 
 func zonePriceRow(t *testing.T) {
 	n := start(t, map[string]string{"broker.rack": "a", "remote.price.zone.traffic.per.gib": "0.75"})
 	require.Equal(t, 0.75, n.Metric("strandline_zone_price_dollars"))
-	_, page := n.Get("/tier/status")
-	require.Contains(t, page, `"zone":0.75`)
+	_, response := n.Get("/tier/status")
+	require.Contains(t, response, `"zone":0.75`)
 }
 
 func isSegmentPut(r *http.Request) bool {
@@ -153,7 +153,7 @@ func (n *running) remote() {
 
 func (r *recorded) saw(t *testing.T, what string, match func(*http.Request) bool) {
 	t.Helper()
-	kit.Eventually(t, patience, "the store is asked with "+what, func() bool {
+	kit.Eventually(t, waitTimeout, "the store is asked with "+what, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, req := range r.requests {

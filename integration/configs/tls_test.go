@@ -66,7 +66,7 @@ var tlsRows = map[string]func(*testing.T){
 				continue
 			}
 			second.Spawn()
-			kit.Eventually(t, patience, "the missing name is logged", func() bool { return strings.Contains(second.Log(), "lacks the name 127.0.0.1") })
+			kit.Eventually(t, waitTimeout, "the missing name is logged", func() bool { return strings.Contains(second.Log(), "lacks the name 127.0.0.1") })
 		}
 	},
 }
@@ -200,7 +200,7 @@ func storePassword(key string) func(*testing.T) {
 		s := kit.New(t, t.TempDir(), set)
 		s.Env("STORE_SECRET=hunter3")
 		s.Spawn()
-		require.Equal(t, 2, s.Wait(patience))
+		require.Equal(t, 2, s.Wait(waitTimeout))
 		require.Contains(t, s.Log(), "password is wrong")
 		require.NotContains(t, s.Log(), "hunter")
 		s = kit.New(t, t.TempDir(), set)

@@ -24,7 +24,7 @@ func steersToTheFollower(setting string) func(*testing.T) {
 		leader, _ := following(t, setting, "remote.store.url=file://"+t.TempDir())
 		n := &running{Server: leader, t: t}
 		n.mustAlter(ofTopic, "t", "write.path=bucket")
-		kit.Eventually(t, patience, "Metadata names the follower", func() bool {
+		kit.Eventually(t, waitTimeout, "Metadata names the follower", func() bool {
 			return kit.PartitionsOf(ask[*kmsg.MetadataResponse](n, &kmsg.MetadataRequest{Version: 12}), "t")[0].Leader == 2
 		})
 		file := filepath.Join(t.TempDir(), "client.properties")

@@ -32,7 +32,7 @@ new MutationObserver(() => {
 }).observe(document, {childList: true, subtree: true, attributes: true});`
 
 const (
-	patience                  = kit.ClusterPatience
+	waitTimeout               = kit.ClusterTimeout
 	wide, narrow, screenDepth = 1280, 390, 800
 )
 
@@ -53,7 +53,7 @@ func browser(t testing.TB) context.Context {
 		lasting := kit.Lasting(t)
 		home := lasting.TempDir()
 		allocator, release := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
-			chromedp.ExecPath(path), chromedp.StartTimeout(2*patience), chromedp.DisableGPU,
+			chromedp.ExecPath(path), chromedp.StartTimeout(2*waitTimeout), chromedp.DisableGPU,
 			chromedp.Env("HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home),
 			chromedp.Flag("disable-features", needless), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
 			chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))...)
@@ -61,7 +61,7 @@ func browser(t testing.TB) context.Context {
 		ctx, stop := chromedp.NewContext(allocator)
 		lasting.Cleanup(stop)
 		lasting.Cleanup(func() { // a killed Chromium leaves a temporary folder behind
-			ctx, cancel := context.WithTimeout(ctx, patience)
+			ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 			defer cancel()
 			_ = chromedp.Cancel(ctx)
 		})
@@ -129,7 +129,7 @@ func quoted(v any) string {
 }
 
 func try[T any](b *tab, action chromedp.Action[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	return chromedp.Run(ctx, action)
 }
@@ -157,7 +157,7 @@ func (b *tab) until(what string, done func() bool) {
 			b.t.Logf("the page: %.6000s", text)
 		}
 	}()
-	kit.Eventually(b.t, patience, what, done)
+	kit.Eventually(b.t, waitTimeout, what, done)
 	reached = true
 }
 

@@ -86,7 +86,7 @@ var degraded = kit.Shared(func(t testing.TB) *kit.Cluster {
 	}
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterPatience, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), "readers", read) == nil })
+	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), "readers", read) == nil })
 	c.AwaitInSync("__consumer_offsets")
 	c.Node(3).Kill()
 	c.Await("broker 3 is fenced", func(m *kmsg.MetadataResponse) bool {

@@ -29,7 +29,7 @@ func commitOffsets(t *testing.T, c *kit.Cluster, group, topic string, at ...int6
 	}
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterPatience, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), group, offsets) == nil })
+	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), group, offsets) == nil })
 }
 
 func committedOffsets(t *testing.T, c *kit.Cluster, group string) (at []int64) {
@@ -120,7 +120,7 @@ func TestGroupBehindInTheBucket(t *testing.T) {
 	c.Write(topic, 0, "rolls the segment")
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterPatience, "the records are only in the store", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool {
 		starts, _ := adm.ListLocalLogStartOffsets(t.Context(), topic)
 		return starts[topic][0].Offset > 2
 	})
@@ -168,7 +168,7 @@ func TestGroupReset(t *testing.T) {
 			b.Fill("[name="+to+"]", value)
 		}
 		b.Follow("#target button")
-		kit.Eventually(t, kit.ClusterPatience, "the cluster answers in time", func() bool { return b.Status() != 503 || b.Open(b.Location()) != 503 })
+		kit.Eventually(t, kit.ClusterTimeout, "the cluster answers in time", func() bool { return b.Status() != 503 || b.Open(b.Location()) != 503 })
 	}
 	newOffsets := func() string { return strings.Join(strings.Fields(b.Text("#moves strong")), " ") }
 	twoDaysAgo := time.Now().Add(-48 * time.Hour).UTC().Truncate(time.Minute)
@@ -223,7 +223,7 @@ func TestGroupReset(t *testing.T) {
 	b.Follow("#reset")
 	preview("earliest", "")
 	joinGroup(t, c, name, topic)
-	kit.Eventually(t, kit.ClusterPatience, "the member has joined", func() bool { return strings.Contains(cli(t, c, "group", "describe", "--", name), "Stable") })
+	kit.Eventually(t, kit.ClusterTimeout, "the member has joined", func() bool { return strings.Contains(cli(t, c, "group", "describe", "--", name), "Stable") })
 	confirm(name)
 	b.See(".problem", "stop its consumers")
 	preview("earliest", "")
@@ -265,7 +265,7 @@ func TestGroupsAndRights(t *testing.T) {
 	require.Equal(t, []int64{7, 4}, committedOffsets(t, c, name))
 
 	cli(t, c, "acl", "grant", "--principal", "User:dave", "--operation", "Read", "--topic", topic, "--group", name)
-	kit.Eventually(t, kit.ClusterPatience, "the coordinator allows the reset", func() bool { reset(); return b.Status() == 200 })
+	kit.Eventually(t, kit.ClusterTimeout, "the coordinator allows the reset", func() bool { reset(); return b.Status() == 200 })
 	require.Equal(t, []int64{0, 0}, committedOffsets(t, c, name))
 }
 
@@ -284,7 +284,7 @@ func TestGroupsWithABrokerDown(t *testing.T) {
 	b.See("#hanging .problem")
 	b.See("#open", "No transaction is open")
 
-	kit.Eventually(t, kit.ClusterPatience, "the commands show the known lag", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the commands show the known lag", func() bool {
 		return strings.Contains(cli(t, c, "group", "list"), " 30+\n") && strings.Contains(cli(t, c, "group", "describe", "--all"), "30, without 1 partition")
 	})
 }

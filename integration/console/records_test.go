@@ -67,7 +67,7 @@ func TestRecordsAreBrowsedOverBothTiers(t *testing.T) {
 	cli(t, c, "tier", "flush", topic)
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, patience, "the first records are only in the store", func() bool {
+	kit.Eventually(t, waitTimeout, "the first records are only in the store", func() bool {
 		local, _ := adm.ListLocalLogStartOffsets(t.Context(), topic)
 		return local[topic][0].Offset == 30 && local[topic][1].Offset == 30 && local[topic][2].Offset == 30
 	})

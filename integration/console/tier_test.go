@@ -80,7 +80,7 @@ func TestPagesShowWhatVerifyFound(t *testing.T) {
 	c.CreateTopic("orders", 1, 1, "local.retention.ms=1")
 	c.Write("orders", 0, "a")
 	cli(t, c, "tier", "flush", "--timeout", "1m")
-	kit.Eventually(t, kit.ClusterPatience, "no local copy is left for a repair", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "no local copy is left for a repair", func() bool {
 		var status report.Tier
 		require.NoError(t, json.Unmarshal([]byte(cli(t, c, "tier", "status", "orders", "-o", "json")), &status))
 		return status.Partitions[0].LocalStartOffset == 1

@@ -24,7 +24,7 @@ func commitIn(t *testing.T, c *kit.Cluster, group, topic string, offsets ...int6
 	for p, offset := range offsets {
 		read.AddOffset(topic, int32(p), offset, -1)
 	}
-	kit.Eventually(t, patience, "the group has committed", func() bool { return kadm.NewClient(client).CommitAllOffsets(t.Context(), group, read) == nil })
+	kit.Eventually(t, waitTimeout, "the group has committed", func() bool { return kadm.NewClient(client).CommitAllOffsets(t.Context(), group, read) == nil })
 }
 
 // describedTopic returns the words of `topic describe`, or none if the topic does not exist. It

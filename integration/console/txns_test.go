@@ -28,7 +28,7 @@ func TestTransactionsPage(t *testing.T) {
 	batch.Add(time.Now().UnixMilli(), nil, []byte("hanging"))
 	req := kit.Produce(9, topic, 1, batch.Build())
 	req.TransactionID = new("late")
-	kit.Eventually(t, kit.ClusterPatience, "the leader takes the record", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the leader takes the record", func() bool {
 		return kit.Dial(t, c.Node(c.Leader(topic, 1)).Addr).Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 	})
 

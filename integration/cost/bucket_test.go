@@ -251,7 +251,7 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 		linger = tunedLinger
 	}
 	producers := z.producers(r, path, kgo.ProducerLinger(linger), kgo.ProducerBatchMaxBytes(zoneBatchBytes))
-	ctx, cancel := context.WithTimeout(z.t.Context(), lasting+patience)
+	ctx, cancel := context.WithTimeout(z.t.Context(), lasting+waitTimeout)
 	defer cancel()
 	var consumers []*kgo.Client
 	var owned []int

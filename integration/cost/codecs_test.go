@@ -163,7 +163,7 @@ func BenchmarkExamine(b *testing.B) {
 				b.SetBytes(int64(size))
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
-					_, err := l.batches[i%len(l.batches)].Examine(recordbatch.Rules{})
+					_, err := l.batches[i%len(l.batches)].ValidateProduced(recordbatch.ValidationRules{})
 					require.NoError(b, err)
 				}
 			})

@@ -57,7 +57,7 @@ func BenchmarkDrain(b *testing.B) {
 			"remote.storage.enable": new("true"), "internal.segment.bytes": new(fmt.Sprint(percent)), "local.retention.bytes": new(fmt.Sprint(percent * 9 / 2)),
 		})
 		held := float64(size) * 3 / 4
-		kit.Eventually(b, kit.ClusterPatience, "the tier has the records", func() bool { return d.localBytes() < 0.06*held })
+		kit.Eventually(b, kit.ClusterTimeout, "the tier has the records", func() bool { return d.localBytes() < 0.06*held })
 		d.figures.note("local-%", 100*d.localBytes()/held)
 		for range rounds {
 			d.figures.note("unthrottled-s", d.drain("--rate", "0"))
@@ -164,7 +164,7 @@ func (d *drained) reassign() float64 {
 	answers, err := d.admin.AlterPartitionAssignments(d.Context(), moves)
 	require.NoError(d, err)
 	require.NoError(d, answers.Error())
-	kit.Eventually(d, 3*kit.ClusterPatience, "the moves have ended", func() bool {
+	kit.Eventually(d, 3*kit.ClusterTimeout, "the moves have ended", func() bool {
 		left, err := d.admin.ListPartitionReassignments(d.Context(), topics.TopicsSet())
 		return err == nil && len(left.Sorted()) == 0
 	})

@@ -52,7 +52,7 @@ func (t *trio) failovers(machines []machine, samples int) {
 		var waits []time.Duration
 		for range samples {
 			var p kadm.PartitionDetail
-			kit.Eventually(t, kit.ClusterPatience, "all replicas are in sync", func() bool {
+			kit.Eventually(t, kit.ClusterTimeout, "all replicas are in sync", func() bool {
 				topics, _ := admin.ListTopics(t.Context(), topic)
 				p = topics[topic].Partitions[0]
 				return len(p.ISR) == len(machines) && p.Leader > 0
@@ -74,7 +74,7 @@ func (t *trio) failovers(machines []machine, samples int) {
 // longestWait produces one record after another, until one has been sent after the
 // end of the leader. No record may fail.
 func (t *trio) longestWait(producer *kgo.Client, endLeader func()) (longest time.Duration) {
-	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{}).FirstErr())
 	ending, ended := context.WithCancel(ctx)

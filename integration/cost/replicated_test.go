@@ -143,7 +143,7 @@ func (t *trio) topic(name string, partitions int32) (leaders []string) {
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 3, map[string]*string{"min.insync.replicas": kmsg.StringPtr("3")}, name)
 	require.NoError(t, err)
 	for p := range partitions {
-		kit.Eventually(t, kit.ClusterPatience, "the partition is led", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the partition is led", func() bool {
 			for _, addr := range t.addrs {
 				conn := kit.Dial(t, addr)
 				req := kit.Fetch(10, name, p, 0, 1) // followers refuse this version
@@ -198,7 +198,7 @@ func pipeline(addr string, req *kmsg.ProduceRequest, count int) (latencies []flo
 	}
 	defer conn.Close()
 	start := time.Now()
-	_ = conn.SetDeadline(start.Add(kit.ClusterPatience))
+	_ = conn.SetDeadline(start.Add(kit.ClusterTimeout))
 	frame, reader, resp := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0), bufio.NewReader(conn), kmsg.ProduceResponse{Version: req.Version}
 	var sent []time.Time
 	for buffer := make([]byte, 4096); ; {
@@ -236,7 +236,7 @@ func (t *trio) stream(topic string, from int64, perSecond int) int64 {
 	defer producer.Close()
 	consumer := t.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(from)}}))
 	defer consumer.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	// One record opens the connections before the clock starts.
 	require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{}).FirstErr())

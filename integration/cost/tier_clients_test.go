@@ -72,7 +72,7 @@ func (f *fetcher) fetch(offsets map[int32]int64) (delivered int) {
 		topic.Partitions = append(topic.Partitions, part)
 	}
 	f.conn.Send(req)
-	require.NoError(f.t, f.conn.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(f.t, f.conn.SetReadDeadline(time.Now().Add(waitTimeout)))
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	require.NoError(f.t, resp.ReadFrom(f.next(int(binary.BigEndian.Uint32(f.next(4))))[4:]))
 	require.Zero(f.t, resp.ErrorCode)
@@ -112,7 +112,7 @@ func (r *rig) read(partitions ...int32) (got reading) {
 	for last := time.Now(); len(offsets) > 0; {
 		n := f.fetch(offsets)
 		got.longestWait = max(got.longestWait, time.Since(last))
-		require.Less(r.t, got.longestWait, patience, "no records arrive")
+		require.Less(r.t, got.longestWait, waitTimeout, "no records arrive")
 		if n > 0 {
 			got.bytes, last = got.bytes+n, time.Now()
 		}

@@ -25,8 +25,8 @@ import (
 
 const (
 	coldTopic = "cold"
-	// patience is the longest wait for any step.
-	patience = 3 * time.Minute
+	// waitTimeout is the longest wait for any step.
+	waitTimeout = 3 * time.Minute
 )
 
 // rig is a broker with a distant store and one tiered topic.
@@ -73,7 +73,7 @@ func (r *rig) create(topic string, partitions int, config map[string]string) {
 func (r *rig) awaitLeaders(topics ...string) {
 	admin := r.admin()
 	defer admin.Close()
-	kit.Eventually(r.t, patience, "the partitions are led", func() bool {
+	kit.Eventually(r.t, waitTimeout, "the partitions are led", func() bool {
 		ends, err := admin.ListEndOffsets(r.t.Context(), topics...)
 		return err == nil && len(ends) > 0 && ends.Error() == nil
 	})
@@ -86,7 +86,7 @@ type tierPartition struct {
 
 // awaitTier waits until every partition has uploaded its sealed segments and meets a condition.
 func (r *rig) awaitTier(partitions int, what string, done func(tierPartition) bool) {
-	kit.Eventually(r.t, patience, what, func() bool {
+	kit.Eventually(r.t, waitTimeout, what, func() bool {
 		var status struct{ Partitions []tierPartition }
 		_, page := r.srv.Get("/tier/status")
 		require.NoError(r.t, json.Unmarshal([]byte(page), &status))
@@ -149,7 +149,7 @@ func (r *rig) restart() {
 }
 
 func (r *rig) awaitIdleStore() {
-	kit.Eventually(r.t, patience, "the store is idle", func() bool { return r.store.IdleFor(200 * time.Millisecond) })
+	kit.Eventually(r.t, waitTimeout, "the store is idle", func() bool { return r.store.IdleFor(200 * time.Millisecond) })
 }
 
 // warmMemory prepares the pages of a full cache. That takes seconds, so a trial with
@@ -191,7 +191,7 @@ func (r *rig) profile() (save func()) {
 	}
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.srv.Admin, "http://"))
 	require.NoError(r.t, err)
-	_, err = fmt.Fprintf(conn, "GET /debug/pprof/profile?seconds=%.0f HTTP/1.1\r\nHost: %s\r\n\r\n", patience.Seconds(), conn.RemoteAddr())
+	_, err = fmt.Fprintf(conn, "GET /debug/pprof/profile?seconds=%.0f HTTP/1.1\r\nHost: %s\r\n\r\n", waitTimeout.Seconds(), conn.RemoteAddr())
 	require.NoError(r.t, err)
 	return func() {
 		defer conn.Close()

@@ -114,7 +114,7 @@ func firstFetch(b *testing.B) {
 		c := r.fetcher()
 		used := r.measure(distant.Cloud, func() {
 			for start := time.Now(); c.fetch(map[int32]int64{0: offset}) == 0; {
-				require.Less(b, time.Since(start), patience, "no records arrive")
+				require.Less(b, time.Since(start), waitTimeout, "no records arrive")
 			}
 		})
 		b.ReportMetric(float64(used.took)/float64(distant.Cloud.Delay), name+"-round-trips")

@@ -52,7 +52,7 @@ func (t *trio) transactionsTurn(p *peer, warm, rounds int) {
 
 // transact has each producer commit transactions for a time, and at least one.
 func (t *trio) transact(producers []*kgo.Client, lasting time.Duration) {
-	ctx, cancel := context.WithTimeout(t.Context(), lasting+kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), lasting+kit.ClusterTimeout)
 	defer cancel()
 	n := len(producers)
 	commits, ends, errs := make([][]float64, n), make([][]float64, n), make([]error, n)

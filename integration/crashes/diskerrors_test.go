@@ -133,14 +133,14 @@ func (c *chaos) run(t *testing.T) {
 	fs.SetInjector(c.bad.inject)
 	c.load(t, addrOf(node))
 	began := time.Now()
-	patience := 8 * time.Second
+	timeout := 8 * time.Second
 	if c.fatal.Load() {
-		patience = time.Second // it waits for what stands still
+		timeout = time.Second // it waits for what stands still
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_ = node.Close(ctx)
-	require.Less(t, time.Since(began), patience+10*time.Second, "the stop heeds its deadline")
+	require.Less(t, time.Since(began), timeout+10*time.Second, "the stop heeds its deadline")
 	fs.SetInjector(nil)
 	after := inner.Kill()
 	if c.rng.IntN(2) == 0 {

@@ -60,7 +60,7 @@ func TestAResetDoesNotSkipOffsetsThatAreUsedAgain(t *testing.T) {
 		w.client = w.connect()
 		w.write(1, 8)
 		w.Start(first, false)
-		require.NoError(w, w.AwaitReady(patience))
+		require.NoError(w, w.AwaitReady(waitTimeout))
 		w.await("the lag has the new records", func() bool { return w.stored() == [2]int64{5, 8} })
 		w.is("5-12#1", w.member("bob", second).awaitRecords(20))
 	})

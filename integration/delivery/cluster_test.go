@@ -111,16 +111,16 @@ func TestFollowerOfABucketTopicServesItsZone(t *testing.T) {
 		w.Inject(chaos.Fault{Kind: chaos.Stop, Node: third}) // a new leader epoch and a new coordinator
 		w.is("", near.acknowledge(ack(2, 3, accept)))
 		w.Start(third, false)
-		require.NoError(w, w.AwaitReady(patience))
+		require.NoError(w, w.AwaitReady(waitTimeout))
 		w.kill(follower)
 		w.is("7-9#2", far.awaitRecords(10))
 
 		w.Start(follower, false)
-		require.NoError(w, w.AwaitReady(patience))
+		require.NoError(w, w.AwaitReady(waitTimeout))
 		require.NoError(w, far.Close())
 		served := servers{}
 		client := w.connect(kgo.ClientID("zone="+kit.Zone(follower)), kgo.ShareGroup(groupID), kgo.ConsumeTopics("jobs"), kgo.WithHooks(served))
-		soon, cancel := context.WithTimeout(ctx, patience)
+		soon, cancel := context.WithTimeout(ctx, waitTimeout)
 		defer cancel()
 		for got := 0; got < 5; {
 			fetches := client.PollFetches(soon)
@@ -219,10 +219,10 @@ func TestCompactedTransactionalTopicDrainsFromTheStore(t *testing.T) {
 	})
 }
 
-// letters returns the records of a topic as "key headers".
-func (w *world) letters(topic string, count int) (got []string) {
+// deadLetters returns the records of a topic as "key headers".
+func (w *world) deadLetters(topic string, count int) (got []string) {
 	client := w.connect(kgo.ConsumeTopics(topic))
-	soon, cancel := context.WithTimeout(ctx, patience)
+	soon, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for len(got) < count && soon.Err() == nil {
 		for _, r := range client.PollFetches(soon).Records() {
@@ -236,7 +236,7 @@ func (w *world) letters(topic string, count int) (got []string) {
 	return got
 }
 
-func letter(key string, offset, deliveries int, message string) string {
+func deadLetter(key string, offset, deliveries int, message string) string {
 	return fmt.Sprintf("%s topic=jobs partition=0 offset=%d group=workers delivery.count=%d message=%s", key, offset, deliveries, message)
 }
 
@@ -265,8 +265,8 @@ func TestDeadLettersOutlastAnOutageOfTheirTopic(t *testing.T) {
 		w.Inject(chaos.Fault{Kind: chaos.Stop, Node: leader})
 		w.Start(leader, false)
 		w.Start(target, false)
-		require.NoError(w, w.AwaitReady(patience))
-		w.is([]string{letter("", 0, 1, rejected), letter("job 2", 2, 2, exhausted), letter("job 3", 3, 1, rejected), letter("", 5, 1, rejected)}, w.letters("dlq.jobs", 4))
+		require.NoError(w, w.AwaitReady(waitTimeout))
+		w.is([]string{deadLetter("", 0, 1, rejected), deadLetter("job 2", 2, 2, exhausted), deadLetter("job 3", 3, 1, rejected), deadLetter("", 5, 1, rejected)}, w.deadLetters("dlq.jobs", 4))
 		w.await("the records are done", func() bool { return w.stored() == [2]int64{7, 0} })
 	})
 }
@@ -286,6 +286,6 @@ func TestDeadLettersNeedTheirTopicsConsent(t *testing.T) {
 		elapse(10 * time.Second)
 		w.is(0, w.offset(-1, "dlq.shut")+w.offset(-1, "orders"))
 		w.setGroup("errors.deadletterqueue.topic.name=dlq.new")
-		w.is([]string{letter("", 0, 1, rejected)}, w.letters("dlq.new", 1))
+		w.is([]string{deadLetter("", 0, 1, rejected)}, w.deadLetters("dlq.new", 1))
 	})
 }

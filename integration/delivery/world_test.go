@@ -29,8 +29,8 @@ import (
 const (
 	accept, release, reject, renew int8 = 1, 2, 3, 4
 
-	groupID  = "workers"
-	patience = 40 * time.Second
+	groupID     = "workers"
+	waitTimeout = 40 * time.Second
 )
 
 var ctx = context.Background()
@@ -64,7 +64,7 @@ func run(t *testing.T, nodes int32, set map[string]string, test func(w *world)) 
 			maps.Copy(settings, set)
 		}}.Start()}
 		t.Cleanup(w.Close)
-		require.NoError(t, w.AwaitReady(patience))
+		require.NoError(t, w.AwaitReady(waitTimeout))
 		for node := range nodes {
 			w.seeds = append(w.seeds, w.Address(node+1))
 		}
@@ -86,7 +86,7 @@ func (w *world) connect(opts ...kgo.Opt) *kgo.Client {
 func (w *world) await(what string, done func() bool) {
 	w.Helper()
 	for began := time.Now(); !done(); time.Sleep(100 * time.Millisecond) {
-		require.Less(w, time.Since(began), patience, what)
+		require.Less(w, time.Since(began), waitTimeout, what)
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 	"strandline/integration/kit"
 )
 
-const boxPatience = 3 * time.Minute
+const boxTimeout = 3 * time.Minute
 
 // boxShell runs a script that must succeed, and returns its output.
 func boxShell(t testing.TB, dir, script string, args ...string) string {
@@ -221,7 +221,7 @@ func (p *boxProcess) output() string {
 func (p *boxProcess) wait() int {
 	select {
 	case <-p.ended:
-	case <-time.After(boxPatience):
+	case <-time.After(boxTimeout):
 		p.t.Fatalf("%v still runs", p.cmd.Args)
 	}
 	return p.cmd.ProcessState.ExitCode()

@@ -145,7 +145,7 @@ func composeUp(t *testing.T, secure bool) {
 	}
 	writer := create("table", image)
 	writer.serve()
-	kit.Eventually(t, boxPatience, "the table has the records", func() bool {
+	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
 		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both", "--warehouse", "s3://strandline/tables", "-o", "json")
 		return strings.Contains(out, `"rows":3,`)
 	})

@@ -126,7 +126,7 @@ func (b *box) serve() *boxProcess { return b.start(b.command(slices.Concat(b.Ent
 
 func (b *box) awaitHealth(p *boxProcess) {
 	b.t.Helper()
-	kit.Eventually(b.t, boxPatience, "the health check passes", func() bool {
+	kit.Eventually(b.t, boxTimeout, "the health check passes", func() bool {
 		require.True(b.t, p.running(), p.output())
 		return b.healthy()
 	})
@@ -208,7 +208,7 @@ func (b *box) fillTier() {
 	b.t.Helper()
 	b.cli("", "topic create tiered --config segment.bytes=1048576")
 	b.cli(imageLines(), "produce tiered --compression none")
-	kit.Eventually(b.t, boxPatience, "a segment is in the tier", func() bool { return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`) })
+	kit.Eventually(b.t, boxTimeout, "a segment is in the tier", func() bool { return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`) })
 }
 
 // requireLogin checks that a broker serves the administrator of a folder of
@@ -217,7 +217,7 @@ func (b *box) requireLogin(dir, broker string) {
 	b.t.Helper()
 	boxShell(b.t, "", `umask 022; mkdir -p "$1$2"; cp -r "$2/admin" "$1$2"; chmod -R a+rX "$1$2"`, b.Root, dir)
 	admin := " -b " + broker + " --command-config " + dir + "/admin/client.properties"
-	kit.Eventually(b.t, boxPatience, "the first user exists", func() bool {
+	kit.Eventually(b.t, boxTimeout, "the first user exists", func() bool {
 		_, ok := b.run("", slices.Concat(b.Entrypoint, strings.Fields("whoami"+admin))...)
 		return ok
 	})

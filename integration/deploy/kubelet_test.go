@@ -84,7 +84,7 @@ const kubeStale = 500 * time.Millisecond
 func (k *kubelet) until(what string, done func() bool) {
 	k.t.Helper()
 	k.t.Log(time.Now().Format(time.TimeOnly), "until", what)
-	kit.Eventually(k.t, boxPatience, what, func() bool {
+	kit.Eventually(k.t, boxTimeout, what, func() bool {
 		var list struct{ Items []kubePod }
 		k.get("pods", &list)
 		for _, pod := range list.Items {

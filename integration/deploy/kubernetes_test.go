@@ -46,7 +46,7 @@ func startKubeAPI(t *testing.T, address string) *kubeAPI {
 	server := start("kube-apiserver", `--etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --cert-dir=. --token-auth-file=tokens
 		--service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key
 		--service-cluster-ip-range=10.96.0.0/24 --endpoint-reconciler-type=none --advertise-address=`+address)
-	kit.Eventually(t, boxPatience, "the API server is ready", func() bool {
+	kit.Eventually(t, boxTimeout, "the API server is ready", func() bool {
 		require.True(t, server.running(), server.output())
 		code, _ := k.call("GET", "/readyz", "")
 		return code == http.StatusOK

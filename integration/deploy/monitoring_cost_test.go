@@ -103,7 +103,7 @@ func (b *billed) checkEstimate(storedBytes float64) {
 		n := b.counts()
 		// A request that a broker cancels on a busy machine reaches only the proxy's count.
 		assert.InDelta(c, b.requests.Load(), n["put"]+n["list"]+n["get"]+n["delete"], 2)
-	}, kit.ClusterPatience, 200*time.Millisecond)
+	}, kit.ClusterTimeout, 200*time.Millisecond)
 
 	file := filepath.Join(t.TempDir(), "prices.txt")
 	require.NoError(t, os.WriteFile(file, []byte("\ufeffremote.price.storage.per.gib.month=2048\r\n"), 0o600))

@@ -44,7 +44,7 @@ var dashVariables = strings.NewReplacer("$job", "strandline", "$topic", "orders"
 
 func (w *watched) eventually(check func(*assert.CollectT)) {
 	w.t.Helper()
-	require.EventuallyWithT(w.t, check, kit.ClusterPatience, 500*time.Millisecond)
+	require.EventuallyWithT(w.t, check, kit.ClusterTimeout, 500*time.Millisecond)
 }
 
 func (w *watched) values(c *assert.CollectT, expr string) []float64 {

@@ -53,7 +53,7 @@ func pkgBoot(t *testing.T, packages string) *pkgMachine {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		nspawn.wait()
 	})
-	kit.Eventually(t, boxPatience, "systemd runs", func() bool {
+	kit.Eventually(t, boxTimeout, "systemd runs", func() bool {
 		require.True(t, nspawn.running(), nspawn.output())
 		m.pid = boxShell(t, "", `pgrep -x -P "$1" systemd || true`, fmt.Sprint(cmd.Process.Pid))
 		return m.pid != ""
@@ -78,7 +78,7 @@ func (m *pkgMachine) sh(script string) string {
 
 func (m *pkgMachine) await(script string) {
 	m.t.Helper()
-	kit.Eventually(m.t, boxPatience, script, func() bool {
+	kit.Eventually(m.t, boxTimeout, script, func() bool {
 		_, err := m.try(script)
 		return err == nil
 	})
@@ -131,7 +131,7 @@ func (m *pkgMachine) hardening() {
 	// Tracing systemd catches the server's first system call.
 	traces := t.TempDir()
 	strace := startBoxProcess(t, "", exec.Command(kit.Tool(t, "strace"), "-f", "-o", traces+"/all", "-p", m.pid))
-	kit.Eventually(t, boxPatience, "strace has attached", func() bool { return strings.Contains(strace.output(), "attached") })
+	kit.Eventually(t, boxTimeout, "strace has attached", func() bool { return strings.Contains(strace.output(), "attached") })
 	m.sh(`systemctl start strandline
 		strandline topic create tiered --config segment.bytes=1048576 --config remote.storage.enable=true --config local.retention.bytes=1
 		strandline topic create table --config segment.bytes=1048576 --config cleanup.policy=compact

@@ -183,11 +183,11 @@ func (b *broker) readBack(topic string, partition int32, from int64) {
 // localStart is the first offset that needs no object store.
 func (b *broker) localStart(topic string) int64 {
 	b.t.Helper()
-	_, page := b.Get("/tier/status?topic=" + topic)
+	_, body := b.Get("/tier/status?topic=" + topic)
 	var status struct {
 		Partitions []struct{ LocalStartOffset int64 }
 	}
-	require.NoError(b.t, json.Unmarshal([]byte(page), &status))
+	require.NoError(b.t, json.Unmarshal([]byte(body), &status))
 	require.Len(b.t, status.Partitions, 1)
 	return status.Partitions[0].LocalStartOffset
 }

@@ -15,14 +15,14 @@ import (
 
 // CA is a certificate authority of one test.
 type CA struct {
-	authority.Pair
+	authority.KeyPair
 	File string // the certificate in PEM: a trust store
 	t    testing.TB
 }
 
 // Certificate is a key and a certificate that a CA has signed.
 type Certificate struct {
-	authority.Pair
+	authority.KeyPair
 	File string // key and certificate in PEM: a key store
 	TLS  tls.Certificate
 }
@@ -30,9 +30,9 @@ type Certificate struct {
 // NewCA makes an authority.
 func NewCA(t testing.TB) *CA {
 	t.Helper()
-	pair, err := authority.New(authority.Request{Name: "test authority", Now: time.Now().AddDate(-1, 0, 0), Lifetime: 2 * 365 * 24 * time.Hour})
+	pair, err := authority.New(authority.CertificateRequest{Name: "test authority", Now: time.Now().AddDate(-1, 0, 0), Lifetime: 2 * 365 * 24 * time.Hour})
 	require.NoError(t, err)
-	return &CA{Pair: pair, File: privateFile(t, pair.Certificate), t: t}
+	return &CA{KeyPair: pair, File: privateFile(t, pair.Certificate), t: t}
 }
 
 // Issue makes a certificate with the subject CN=name, valid for a day. With hosts it
@@ -45,11 +45,11 @@ func (ca *CA) Issue(name string, hosts ...string) Certificate {
 // IssueAt is Issue at another time. Two days ago gives an expired certificate.
 func (ca *CA) IssueAt(now time.Time, name string, hosts ...string) Certificate {
 	ca.t.Helper()
-	pair, err := ca.Pair.Issue(authority.Request{Name: name, Hosts: hosts, Now: now, Lifetime: 24 * time.Hour})
+	pair, err := ca.KeyPair.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: now, Lifetime: 24 * time.Hour})
 	require.NoError(ca.t, err)
 	parsed, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	require.NoError(ca.t, err)
-	return Certificate{Pair: pair, File: privateFile(ca.t, pair.KeyStore()), TLS: parsed}
+	return Certificate{KeyPair: pair, File: privateFile(ca.t, pair.KeyStore()), TLS: parsed}
 }
 
 // Client returns the TLS settings of a client that trusts ca and presents own, if given.

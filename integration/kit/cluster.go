@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ClusterPatience bounds every wait for a cluster. It allows for a busy machine.
-const ClusterPatience = time.Minute
+// ClusterTimeout bounds every wait for a cluster. It allows for a busy machine.
+const ClusterTimeout = time.Minute
 
 // Cluster is a set of server processes with one configuration. Node ids start at 1.
 // Each node keeps its client and controller addresses across restarts.
@@ -127,7 +127,7 @@ func (c *Cluster) Start(ids ...int32) {
 		}
 	}
 	for _, s := range started {
-		require.NoError(c.t, s.AwaitReady(ClusterPatience), "node %s", s.set["node.id"])
+		require.NoError(c.t, s.AwaitReady(ClusterTimeout), "node %s", s.set["node.id"])
 	}
 }
 
@@ -210,7 +210,7 @@ func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
 // satisfies ok.
 func (c *Cluster) Await(what string, ok func(*kmsg.MetadataResponse) bool) {
 	c.t.Helper()
-	Eventually(c.t, ClusterPatience, what, func() bool {
+	Eventually(c.t, ClusterTimeout, what, func() bool {
 		asked := false
 		for i, s := range c.Nodes {
 			if !s.awake() || s.set["process.roles"] == "controller" {
@@ -277,7 +277,7 @@ func (c *Cluster) Write(topic string, partition int32, values ...string) {
 	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
 	// An idempotent producer ignores its context once a batch has been sent.
-	defer time.AfterFunc(ClusterPatience, client.Close).Stop()
+	defer time.AfterFunc(ClusterTimeout, client.Close).Stop()
 	var records []*kgo.Record
 	for _, v := range values {
 		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(v)})
@@ -290,7 +290,7 @@ func (c *Cluster) Read(topic string, partition int32, count int, opts ...kgo.Opt
 	c.t.Helper()
 	client := c.Client(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))...)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), ClusterPatience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), ClusterTimeout)
 	defer cancel()
 	for len(values) < count {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })

@@ -342,10 +342,10 @@ func (s *Server) Get(path string) (int, string) {
 // label fragments, e.g. Metric("strandline_remote_bytes_total", `verb="get"`).
 func (s *Server) Metric(name string, labels ...string) float64 {
 	s.t.Helper()
-	_, page := s.Get("/metrics")
+	_, body := s.Get("/metrics")
 	sum := 0.0
 lines:
-	for line := range strings.SplitSeq(page, "\n") {
+	for line := range strings.SplitSeq(body, "\n") {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok || rest == "" || rest[0] != '{' && rest[0] != ' ' {
 			continue

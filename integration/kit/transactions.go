@@ -12,7 +12,7 @@ import (
 // Transact writes values to the client's default topic in one transaction, and ends it.
 func Transact(t testing.TB, client *kgo.Client, end kgo.TransactionEndTry, values ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), ClusterTimeout)
 	defer cancel()
 	require.NoError(t, client.BeginTransaction())
 	for _, v := range values {

@@ -49,7 +49,7 @@ func (c *Cluster) RequireServedBy(topic string, ids ...int32) {
 func (c *Cluster) requireCountedBy(ids []int32, metric string, labels ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		Eventually(c.t, ClusterPatience, "zone "+Zone(id)+" counts "+metric, func() bool { return c.Node(id).Metric(metric, labels...) > 0 })
+		Eventually(c.t, ClusterTimeout, "zone "+Zone(id)+" counts "+metric, func() bool { return c.Node(id).Metric(metric, labels...) > 0 })
 	}
 	for i, s := range c.Nodes {
 		if id := int32(i + 1); !slices.Contains(ids, id) {

@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { kit.Main(m) }
 
-// patience allows for two Java machines on a busy computer.
-const patience = 3 * time.Minute
+// waitTimeout allows for two Java machines on a busy computer.
+const waitTimeout = 3 * time.Minute
 
 // side is one of the two clusters.
 type side struct {
@@ -79,7 +79,7 @@ func (s *side) read(group, last string) (records []string) {
 	}
 	client := s.client(opts...)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
 	defer cancel()
 	for ended := map[int32]bool{}; len(ended) < 2; {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -100,7 +100,7 @@ func (s *side) read(group, last string) (records []string) {
 // awaitNoLag waits until the mirror has committed the end of orders for billing.
 func (s *side) awaitNoLag() {
 	s.t.Helper()
-	kit.Eventually(s.t, patience, "the offsets of billing are translated", func() bool {
+	kit.Eventually(s.t, waitTimeout, "the offsets of billing are translated", func() bool {
 		ends, _ := s.admin.ListEndOffsets(s.t.Context(), "orders")
 		committed, _ := s.admin.FetchOffsets(s.t.Context(), "billing")
 		return !slices.ContainsFunc([]int32{0, 1}, func(p int32) bool {
@@ -179,7 +179,7 @@ func (m *mirror) said() string {
 
 func (m *mirror) stop() {
 	_ = m.cmd.Process.Signal(syscall.SIGTERM)
-	defer time.AfterFunc(patience, func() { _ = m.cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(waitTimeout, func() { _ = m.cmd.Process.Kill() }).Stop()
 	_ = m.cmd.Wait()
 }
 
@@ -192,7 +192,7 @@ func fill(kafka *side) {
 	kafka.command("", "acl", "grant", "--principal", "shop", "--producer", "--topic", "orders", "--transactional-id", "pay")
 	kafka.command("", "acl", "grant", "--principal", "billing", "--consumer", "--topic", "ord", "--group", "bill", "--prefixed")
 	kafka.command("", "acl", "grant", "--principal", "*", "--deny", "--operation", "All", "--topic", "prices", "--host", "10.0.0.1")
-	transactional := kafka.client(kgo.TransactionalID("pay"), kgo.TransactionTimeout(patience))
+	transactional := kafka.client(kgo.TransactionalID("pay"), kgo.TransactionTimeout(waitTimeout))
 	require.NoError(t, transactional.BeginTransaction())
 	kafka.write(transactional, "aborted")
 	require.NoError(t, transactional.EndTransaction(t.Context(), kgo.TryAbort))
@@ -215,15 +215,15 @@ func TestToStrandlineAndBack(t *testing.T) {
 
 	acls := kafka.command("", "acl", "list", "-o", "json")
 	require.Contains(t, strandline.command(acls, "acl", "import", "-"), "granted 9 ACLs")
-	kit.Eventually(t, patience, "the ACLs are equal", func() bool { return acls == strandline.command("", "acl", "list", "-o", "json") })
+	kit.Eventually(t, waitTimeout, "the ACLs are equal", func() bool { return acls == strandline.command("", "acl", "list", "-o", "json") })
 
 	forward := startMirror(t, "to-strandline.properties", kafka, strandline)
 	require.Equal(t, kafka.read("", "a3"), strandline.read("", "a3"))
 	require.Equal(t, "864000000", strandline.config("orders", "retention.ms"))
 	kafka.command("", "topic", "alter", "orders", "--config", "retention.ms=964000000")
-	kit.Eventually(t, patience, "a changed config follows", func() bool { return strandline.config("orders", "retention.ms") == "964000000" })
+	kit.Eventually(t, waitTimeout, "a changed config follows", func() bool { return strandline.config("orders", "retention.ms") == "964000000" })
 	require.Equal(t, "true", strandline.config("orders", "remote.storage.enable"))
-	kit.Eventually(t, patience, "the table is copied", func() bool { return strandline.command("", "consume", "prices", "--last", "1") == "2\n" })
+	kit.Eventually(t, waitTimeout, "the table is copied", func() bool { return strandline.command("", "consume", "prices", "--last", "1") == "2\n" })
 	require.Equal(t, "compact", strandline.config("prices", "cleanup.policy"))
 
 	t.Log("the consumers move, and get what is still written to Kafka")
@@ -236,7 +236,7 @@ func TestToStrandlineAndBack(t *testing.T) {
 	require.Equal(t, kafka.command("", last...), strandline.command("", last...))
 	forward.stop()
 	back := startMirror(t, "back-to-kafka.properties", kafka, strandline)
-	kit.Eventually(t, patience, "the mirror is at the end of orders", func() bool {
+	kit.Eventually(t, waitTimeout, "the mirror is at the end of orders", func() bool {
 		return strings.Contains(back.said(), "Resetting offset for partition orders-0") && strings.Contains(back.said(), "Resetting offset for partition orders-1")
 	})
 	strandline.write(strandline.writer, "c1", "c2")

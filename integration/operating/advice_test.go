@@ -50,7 +50,7 @@ func TestLagAndResetNamePartitionsWithoutACommit(t *testing.T) {
 	member, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("whole"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
 	require.NoError(t, err)
 	defer member.Close()
-	kit.Eventually(t, kit.ClusterPatience, "the list names a topic that is only assigned", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the list names a topic that is only assigned", func() bool {
 		_, stderr, _ := d.try("group list")
 		return strings.Contains(stderr, "whole: topic refunds partition 0, 1, 2, 3 (9 records)")
 	})
@@ -67,7 +67,7 @@ func TestAdviceOnAStalledDrain(t *testing.T) {
 	d.run("tier flush orders --timeout 2m")
 	d.Start(4)
 	adm := kadm.NewClient(d.Client())
-	kit.Eventually(t, kit.ClusterPatience, "only the store has the records", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "only the store has the records", func() bool {
 		starts, err := adm.ListLocalLogStartOffsets(t.Context(), "orders")
 		return err == nil && starts["orders"][0].Offset > 0
 	})

@@ -72,7 +72,7 @@ func (d desk) status() (s report.Cluster) {
 
 func (d desk) plan() (p report.RebalancePlan) {
 	d.t.Helper()
-	kit.Eventually(d.t, kit.ClusterPatience, "all brokers give their sizes", func() bool {
+	kit.Eventually(d.t, kit.ClusterTimeout, "all brokers give their sizes", func() bool {
 		p = report.RebalancePlan{}
 		require.NoError(d.t, json.Unmarshal([]byte(d.run("cluster rebalance -o json")), &p))
 		return len(p.Unanswered) == 0
@@ -89,12 +89,12 @@ func (d desk) forget(id int32) {
 
 func (d desk) awaitStatus(what string, ok func(report.Cluster) bool) {
 	d.t.Helper()
-	kit.Eventually(d.t, kit.ClusterPatience, what, func() bool { return ok(d.status()) })
+	kit.Eventually(d.t, kit.ClusterTimeout, what, func() bool { return ok(d.status()) })
 }
 
 func (d desk) awaitHealth() {
 	d.t.Helper()
-	kit.Eventually(d.t, kit.ClusterPatience, "the cluster is healthy", func() bool {
+	kit.Eventually(d.t, kit.ClusterTimeout, "the cluster is healthy", func() bool {
 		_, _, code := d.try("cluster status --check")
 		return code == 0
 	})

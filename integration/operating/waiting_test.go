@@ -26,7 +26,7 @@ func TestWaitingForMoves(t *testing.T) {
 	d.awaitStatus("a copy has begun", copying)
 	require.Regexp(t, `\nmoves +rebalancing, \d partitions? left, at up to 1.0 KiB/s`, d.run("cluster status"))
 	d.fails(1, "cluster status --check", "not healthy")
-	kit.Eventually(t, kit.ClusterPatience, "a wait ends for lack of progress", func() bool { // not for a slow answer
+	kit.Eventually(t, kit.ClusterTimeout, "a wait ends for lack of progress", func() bool { // not for a slow answer
 		_, stderr, code := d.try("cluster rebalance --execute --timeout 1s")
 		require.Equal(t, 1, code, stderr)
 		return strings.Contains(stderr, "no progress for 1s; the rebalance is NOT complete")

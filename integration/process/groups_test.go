@@ -672,8 +672,8 @@ func TestMetricsOfGroups(t *testing.T) {
 	})
 	s.does("", "group", "delete", "g", "next")
 	eventually("nothing is left of them", func() bool { return s.Metric("strandline_groups") == 0 })
-	_, page := s.Get("/metrics")
-	require.NotContains(t, page, "strandline_group_lag{")
+	_, content := s.Get("/metrics")
+	require.NotContains(t, content, "strandline_group_lag{")
 }
 
 func TestConsumeLeavesItsGroupWhenThePipeCloses(t *testing.T) {

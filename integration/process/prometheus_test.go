@@ -15,10 +15,10 @@ import (
 func TestMetricsAreCleanForPromtool(t *testing.T) {
 	t.Parallel()
 	s := busy(t)
-	code, page := s.Get("/metrics")
+	code, content := s.Get("/metrics")
 	require.Equal(t, 200, code)
-	require.Contains(t, page, "strandline_build_info")
-	out, errOut, exit := kit.Promtool(t, page, "check", "metrics")
+	require.Contains(t, content, "strandline_build_info")
+	out, errOut, exit := kit.Promtool(t, content, "check", "metrics")
 	require.Zero(t, exit, "%s\n%s", out, errOut)
 	require.Empty(t, strings.TrimSpace(out+errOut))
 

@@ -64,7 +64,7 @@ func TestQueueCommands(t *testing.T) {
 		queueRights(shell{kit.Start(t, settings), t}, "rights")
 	})
 	for name, run := range map[string]func(shell, string){
-		"manual": queuesOfTheManual, "print": printedIsAccepted, "start": queueBegins, "held": heldRecords, "stuck": stuckLetters,
+		"manual": queuesOfTheManual, "print": printedIsAccepted, "start": queueBegins, "held": heldRecords, "stuck": stuckDeadLetters,
 		"pipe": closedPipeReleases, "mistakes": queueMistakes, "dropped": droppedRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,9 +75,9 @@ func TestQueueCommands(t *testing.T) {
 }
 
 func queuesOfTheManual(s shell, _ string) {
-	page, err := os.ReadFile("../../docs/queues.md")
+	content, err := os.ReadFile("../../docs/queues.md")
 	require.NoError(s.t, err)
-	_, example, _ := strings.Cut(string(page), "## Try it")
+	_, example, _ := strings.Cut(string(content), "## Try it")
 	example, _, _ = strings.Cut(example, "\n## ")
 	script := strings.Join(regexp.MustCompile(`(?m)^    .*\n`).FindAllString(example, -1), "")
 	cmd := exec.CommandContext(s.t.Context(), "sh", "-ec", strings.ReplaceAll(script, "bin/strandline", `"$0"`), kit.Binary(s.t))
@@ -155,7 +155,7 @@ func heldRecords(s shell, name string) {
 	require.EqualValues(s.t, 1, s.shareGroup(name).TotalLag)
 }
 
-func stuckLetters(s shell, name string) {
+func stuckDeadLetters(s shell, name string) {
 	s.jobs(name, "a", "b")
 	s.does("", "group", "alter", name, "--config", "errors.deadletterqueue.topic.name=dlq.late")
 	s.does("", "consume", name, "--share", name, "--count", "2", "--exec", "exit 65")
@@ -246,23 +246,23 @@ func queueRights(s shell, name string) {
 	require.NotContains(s.t, g.Queue.DeadLetterError, "secret")
 	s.fails(1, "", []string{"group", "configs", name}, "GROUP_AUTHORIZATION_FAILED")
 
-	require.Contains(s.t, s.queuesPage(name), `"topic":"rights"`)
-	require.NotContains(s.t, s.queuesPage(name), "secret")
+	require.Contains(s.t, s.queuesStatus(name), `"topic":"rights"`)
+	require.NotContains(s.t, s.queuesStatus(name), "secret")
 	for _, resource := range []string{"--topic", "--group"} {
 		rule := []string{"--principal", "ANONYMOUS", "--deny", "--operation", "Describe", resource, name}
 		s.does("", append([]string{"acl", "grant"}, rule...)...)
-		require.Contains(s.t, s.queuesPage(name), `"body":[null]`, resource)
+		require.Contains(s.t, s.queuesStatus(name), `"body":[null]`, resource)
 		s.does("", append([]string{"acl", "revoke"}, rule...)...)
 	}
 }
 
-func (s shell) queuesPage(group string) string {
+func (s shell) queuesStatus(group string) string {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr))
 	require.NoError(s.t, err)
 	defer cl.Close()
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.OwnTag, []byte(report.QueuesPath+"?group="+group))
+	req.UnknownTags.Set(api.ExtensionTag, []byte(report.QueuesPath+"?group="+group))
 	resp, err := req.RequestWith(s.t.Context(), cl)
 	require.NoError(s.t, err)
-	return string(api.OwnTagOf(&resp.UnknownTags))
+	return string(api.ExtensionTagOf(&resp.UnknownTags))
 }

@@ -195,8 +195,8 @@ func TestReadyLineAndFile(t *testing.T) {
 	require.True(t, ready.Ready)
 	code, _ = s.Get("/livez")
 	require.Equal(t, 200, code)
-	_, page := s.Get("/metrics")
-	require.Contains(t, page, "strandline_build_info")
+	_, content := s.Get("/metrics")
+	require.Contains(t, content, "strandline_build_info")
 }
 
 // TestOnlyLogDirectoryFailsAtTheStart: the final message names the failure.

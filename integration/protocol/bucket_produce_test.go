@@ -82,7 +82,7 @@ func TestProduceToABucketTopic(t *testing.T) {
 		}
 		require.Equal(t, []int16{0, 0, 0, 0, 0, 0, 45, 53, 21, 87, 87, 2, 10}, codes)
 		require.Equal(t, []string{"old", "v3", "v9", "once"}, c.Read("bucket", 0, 4))
-		kit.Eventually(t, kit.ClusterPatience, "both followers read converted batches from bundles", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "both followers read converted batches from bundles", func() bool {
 			return len(slices.DeleteFunc(slices.Clone(c.Nodes), func(s *kit.Server) bool {
 				return s.Metric("strandline_replication_referenced_bytes_total") == 0
 			})) == 2
@@ -118,13 +118,13 @@ func TestProduceToABucketTopic(t *testing.T) {
 		_, receiver := create("guarded", kit.BucketTopic)
 		req := kit.Produce(9, "guarded", 0, batchOf(strings.Repeat("x", 1000), nil))
 		cli("quota", "set", "--default-client-id", "producer_byte_rate=2000")
-		kit.Eventually(t, kit.ClusterPatience, "a throttled write", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "a throttled write", func() bool {
 			result, throttle := produce(t, receiver, req)
 			require.Zero(t, result.ErrorCode)
 			return throttle > 0
 		})
 		cli("acl", "grant", "--principal", "another", "--producer", "--topic", "guarded")
-		kit.Eventually(t, kit.ClusterPatience, "a denied write", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "a denied write", func() bool {
 			result, _ := produce(t, receiver, req)
 			return result.ErrorCode == kerr.TopicAuthorizationFailed.Code
 		})

@@ -47,7 +47,7 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, status, "not covered: delayed: remote.copy.lag.ms")
 
 	require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "open"}).FirstErr())
-	var flushed backup.Flushed
+	var flushed backup.FlushProgress
 	var named sync.WaitGroup
 	named.Go(func() {
 		out, stderr, code := s.try("tier", "flush", "open")

@@ -42,14 +42,14 @@ func TestBundlesAreNotVerifiedOrRecoveredButDeleted(t *testing.T) {
 	s.recover("--execute")
 	require.Equal(t, want, s.records("t"))
 	number := 1
-	kit.Eventually(t, kit.ClusterPatience, "a new bundle is deleted", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "a new bundle is deleted", func() bool {
 		number++
 		leaveBundle(t, dir, number)
 		return s.Node(1).Metric("strandline_bucket_bundles_total", `verb="delete"`, `result="ok"`) > 0
 	})
 	require.Len(t, filesIn(t, dir, "-00000000000000ab-0000000001"), 1)
 	s.run("tier", "resume")
-	kit.Eventually(t, kit.ClusterPatience, "the old cluster's bundle is deleted", func() bool { return len(bundlesIn(t, dir)) == 0 })
+	kit.Eventually(t, kit.ClusterTimeout, "the old cluster's bundle is deleted", func() bool { return len(bundlesIn(t, dir)) == 0 })
 }
 
 func TestBundlesAreDeletedWithoutTheirTopicAndTheFirstBroker(t *testing.T) {
@@ -62,6 +62,6 @@ func TestBundlesAreDeletedWithoutTheirTopicAndTheFirstBroker(t *testing.T) {
 	s.Node(1).Kill()
 	leaveBundle(t, dir, 1)
 	const deleted = "strandline_bucket_bundles_total"
-	kit.Eventually(t, kit.ClusterPatience, "broker 2 deletes the bundle", func() bool { return s.Node(2).Metric(deleted, `verb="delete"`, `result="ok"`) == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "broker 2 deletes the bundle", func() bool { return s.Node(2).Metric(deleted, `verb="delete"`, `result="ok"`) == 1 })
 	require.Empty(t, bundlesIn(t, dir))
 }

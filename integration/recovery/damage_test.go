@@ -10,7 +10,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestDamageThatVerifyFoundShowsUntilItIsMended(t *testing.T) {
+func TestDamageThatVerifyFoundShowsUntilItIsRepaired(t *testing.T) {
 	t.Parallel()
 	dir, set := folderStore(t)
 	set["offsets.topic.num.partitions"] = "1"
@@ -19,7 +19,7 @@ func TestDamageThatVerifyFoundShowsUntilItIsMended(t *testing.T) {
 	s.fill("t", 1, 4, "first")
 	s.commit("readers", "t", 0, 1)
 	s.flush("t")
-	kit.Eventually(t, kit.ClusterPatience, "the records are only in the store", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 3 })
 	require.Len(t, s.records("t")["t-0"], 4) // which fills the cache
 
 	// Neither of the brokers that verify has a replica.
@@ -30,7 +30,7 @@ func TestDamageThatVerifyFoundShowsUntilItIsMended(t *testing.T) {
 		_, stderr, code := s.Node(id).CLI("", "tier", "verify")
 		require.Equal(t, want, code, stderr)
 	}
-	damage := func(file string) (mend func()) {
+	damage := func(file string) (repair func()) {
 		intact, err := os.ReadFile(file)
 		require.NoError(t, err)
 		rewriteFile(t, file, flipOneBit)
@@ -38,40 +38,40 @@ func TestDamageThatVerifyFoundShowsUntilItIsMended(t *testing.T) {
 	}
 	awaitNone := func(why string) {
 		t.Helper()
-		kit.Eventually(t, kit.ClusterPatience, why, func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, why, func() bool {
 			_, _, code := s.try("cluster", "status", "--check")
 			return code == 0 && len(s.tier("").Damage) == 0
 		})
 	}
 	segments := filesIn(t, dir, ".seg")
 
-	mend := damage(segments[0])
+	repair := damage(segments[0])
 	verifyOn(first, 1)
 	require.Len(t, s.records("t")["t-0"], 4, "the cache still serves the object")
 	require.Contains(t, s.tier("t").Partitions[0].LastError, filepath.Base(segments[0]))
 	require.EqualValues(t, 1, s.Node(leader).Metric("strandline_remote_bad_objects"))
 	s.awaitCheck("at least 1 bad object")
 	s.run("cluster", "status", "--check", "--ignore-bad-objects")
-	mend()
+	repair()
 	verifyOn(second, 0)
 	require.Empty(t, s.tier("").Damage)
 
-	mend = damage(segments[1])
+	repair = damage(segments[1])
 	verifyOn(first, 1)
-	mend()
+	repair()
 	s.records("t")
 	awaitNone("a read from the leader ends the finding on all brokers")
 
-	var mends []func()
+	var repairs []func()
 	for _, files := range [][]string{filesIn(t, filepath.Dir(segments[0]), "manifest-"), filesIn(t, dir, "cluster-"), filesIn(t, dir, "offsets-0-")} {
-		mends = append(mends, damage(files[len(files)-1]))
+		repairs = append(repairs, damage(files[len(files)-1]))
 	}
 	verifyOn(second, 1)
 	require.Regexp(t, `warning: .*cluster-.*a recovery may need it.*and 1 more`, s.run("tier", "status"))
 	require.Contains(t, s.tier("t").Partitions[0].LastError, "manifest-")
 	s.awaitCheck("at least 3 bad objects")
-	for _, mend := range mends {
-		mend()
+	for _, repair := range repairs {
+		repair()
 	}
 	awaitNone("the brokers check objects without records by themselves")
 

@@ -23,7 +23,7 @@ func (s *site) awaitRefusal(topic string, why error) {
 	client := s.client()
 	defer client.Close()
 	empty := (&kmsg.RecordBatch{Length: 49, Magic: 2, ProducerID: -1}).AppendTo(nil)
-	kit.Eventually(s.t, kit.ClusterPatience, topic+" refuses writes: "+why.Error(), func() bool {
+	kit.Eventually(s.t, kit.ClusterTimeout, topic+" refuses writes: "+why.Error(), func() bool {
 		topics, err := s.admin().ListTopics(s.t.Context(), topic)
 		if err != nil || topics[topic].Err != nil {
 			return false
@@ -43,14 +43,14 @@ func (s *site) awaitRefusal(topic string, why error) {
 // awaitCheck waits until `cluster status --check` fails with a text, or passes if that is "".
 func (s *site) awaitCheck(text string) {
 	s.t.Helper()
-	kit.Eventually(s.t, kit.ClusterPatience, "the check says: "+text, func() bool {
+	kit.Eventually(s.t, kit.ClusterTimeout, "the check says: "+text, func() bool {
 		_, stderr, code := s.try("cluster", "status", "--check")
 		return (code == 0) == (text == "") && strings.Contains(stderr, text)
 	})
 }
 
 // garbleOwner makes the store unusable until repair is called.
-func garbleOwner(t *testing.T, dir string) (mend func()) {
+func garbleOwner(t *testing.T, dir string) (repair func()) {
 	name := filepath.Join(dir, "owner", fmt.Sprintf("%020d", 1))
 	owner, err := os.ReadFile(name)
 	require.NoError(t, err)
@@ -75,13 +75,13 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	}
 
 	// An ordinary restart needs no store.
-	mend := garbleOwner(t, dir)
+	repair := garbleOwner(t, dir)
 	s.Start()
 	s.fill("t", 1, 4, "late")
-	mend()
+	repair()
 	s.flush("t")
 	for _, node := range s.Nodes {
-		kit.Eventually(t, kit.ClusterPatience, "the broker has a new claim", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the broker has a new claim", func() bool {
 			claims, _ := os.ReadDir(filepath.Join(dir, "owner", fmt.Sprint("broker-", slices.Index(s.Nodes, node)+1)))
 			return len(claims) > 1
 		})
@@ -98,7 +98,7 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 		require.NoError(t, os.CopyFS(node.Dir, os.DirFS(filepath.Join(saved, fmt.Sprint(i)))))
 	}
 	s.Start()
-	s.awaitRefusal("t", recovery.ErrAhead)
+	s.awaitRefusal("t", recovery.ErrStoreAhead)
 	require.Contains(t, s.Node(1).Log(), advice)
 	s.KillAll()
 
@@ -107,18 +107,18 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(node.Dir, "metadata", "remote-claim.json")))
 		require.NoError(t, os.Remove(filepath.Join(node.Dir, "metadata", "comparison-pending")))
 	}
-	mend = garbleOwner(t, dir)
+	repair = garbleOwner(t, dir)
 	s.Start()
 	s.awaitRefusal("idle", recovery.ErrUncompared)
-	mend()
-	s.awaitRefusal("t", recovery.ErrAhead)
+	repair()
+	s.awaitRefusal("t", recovery.ErrStoreAhead)
 	s.fill("idle", 1, 1, "free")
 	s.awaitCheck(advice)
 	require.Contains(t, s.tier("t").Partitions[0].LastError, advice)
 
 	// The cause outlasts the new claims, and reaches a broker that has none of its own.
 	for _, node := range s.Nodes {
-		kit.Eventually(t, kit.ClusterPatience, "the claim is recorded", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the claim is recorded", func() bool {
 			_, err := os.Stat(filepath.Join(node.Dir, "metadata", "remote-claim.json"))
 			return err == nil
 		})
@@ -127,8 +127,8 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	s.KillAll()
 	require.NoError(t, os.Remove(filepath.Join(s.Node(leader).Dir, "metadata", "comparison-pending")))
 	s.Start()
-	kit.Eventually(t, kit.ClusterPatience, "the broker is told", func() bool { return strings.Contains(s.Node(leader).Log(), "has found the store ahead") })
-	s.awaitRefusal("t", recovery.ErrAhead)
+	kit.Eventually(t, kit.ClusterTimeout, "the broker is told", func() bool { return strings.Contains(s.Node(leader).Log(), "has found the store ahead") })
+	s.awaitRefusal("t", recovery.ErrStoreAhead)
 	folder := filepath.Dir(before[0])
 	require.Equal(t, before, slices.DeleteFunc(objects(), func(name string) bool { return filepath.Dir(name) != folder }))
 
@@ -138,7 +138,7 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	require.Len(t, s.records("t")["t-0"], len(want["t-0"])+1)
 	s.awaitCheck("")
 	for _, node := range s.Nodes {
-		kit.Eventually(t, kit.ClusterPatience, "the cause ends", func() bool { return len(filesIn(t, node.Dir, "comparison-pending")) == 0 })
+		kit.Eventually(t, kit.ClusterTimeout, "the cause ends", func() bool { return len(filesIn(t, node.Dir, "comparison-pending")) == 0 })
 	}
 }
 
@@ -154,7 +154,7 @@ func TestAnEmptyClusterOnAUsedStoreNamesTheRecovery(t *testing.T) {
 
 	s := startSite(t, 1, store)
 	s.awaitCheck(advice)
-	kit.Eventually(t, kit.ClusterPatience, "the log has the advice", func() bool { return strings.Contains(s.Node(1).Log(), advice) })
+	kit.Eventually(t, kit.ClusterTimeout, "the log has the advice", func() bool { return strings.Contains(s.Node(1).Log(), advice) })
 	out, _, _ := s.try("tier", "status")
 	require.Contains(t, out, advice)
 	s.recover("--execute")

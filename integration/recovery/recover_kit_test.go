@@ -119,10 +119,10 @@ func (s *site) tier(topic string) (status report.Tier) {
 // records returns the committed records of some topics by partition, as offset, key and a hash of the rest.
 func (s *site) records(topics ...string) map[string][]string {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 3*kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), 3*kit.ClusterTimeout)
 	defer cancel()
 	left := map[string]int64{}
-	kit.Eventually(s.t, kit.ClusterPatience, "every partition has a leader", func() bool {
+	kit.Eventually(s.t, kit.ClusterTimeout, "every partition has a leader", func() bool {
 		admin := s.admin()
 		defer admin.Close()
 		ends, err := admin.ListEndOffsets(ctx, topics...)
@@ -169,12 +169,12 @@ func (s *site) offsets(group string) map[string]string {
 // flush returns once the store has everything. The given topics must be covered.
 func (s *site) flush(topics ...string) {
 	s.t.Helper()
-	var flushed backup.Flushed
-	kit.Eventually(s.t, kit.ClusterPatience, "a flush succeeds", func() bool {
+	var flushed backup.FlushProgress
+	kit.Eventually(s.t, kit.ClusterTimeout, "a flush succeeds", func() bool {
 		out, stderr, _ := s.try("tier", "flush", "-o", "json")
-		flushed = backup.Flushed{}
+		flushed = backup.FlushProgress{}
 		// A partition may have no leader yet. An open transaction fails the command too, and is left to the caller.
-		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done || slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Offline }) {
+		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done || slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Offline }) {
 			s.t.Log(stderr)
 			return false
 		}

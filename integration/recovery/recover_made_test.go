@@ -44,7 +44,7 @@ type madeStore struct {
 // makeStore writes the topic t. Each object has one record, and only a partition's last has real bytes.
 func makeStore(t *testing.T, store objstore.Store, partitions int32, objects cluster.Offset) madeStore {
 	owner := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: "lost"})
-	require.NoError(t, owner.Claim(t.Context(), location.Owner{LocationID: "here", Generation: 1}))
+	require.NoError(t, owner.PutOwner(t.Context(), location.Owner{LocationID: "here", Generation: 1}))
 	s := madeStore{manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: "here"}}, t, cluster.NewTopicID()}
 	for n := range partitions {
 		tp := cluster.TopicPartition{Topic: s.topic, Partition: n}
@@ -83,7 +83,7 @@ func (s madeStore) put(key string, data []byte, err error) {
 }
 
 func (s madeStore) key(series backup.Series, sequence uint64) string {
-	return backup.Name{Generation: 1, Series: series, Sequence: sequence}.Key(s.Layout)
+	return backup.ObjectName{Generation: 1, Series: series, Sequence: sequence}.Key(s.Layout)
 }
 
 func makeFolder(t *testing.T, partitions int32, objects cluster.Offset) (madeStore, map[string]string) {
@@ -107,8 +107,8 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 			{ID: backup.TopicID(cluster.NewTopicID()), Name: "local", Partitions: 1, Replication: 3},
 		},
 	})
-	made.put(made.key(backup.Cluster, 1), data, err)
-	made.put(made.key(backup.Cluster, 2), data[1:], nil)
+	made.put(made.key(backup.SnapshotSeries, 1), data, err)
+	made.put(made.key(backup.SnapshotSeries, 2), data[1:], nil)
 	data, err = backup.Encode(&backup.Offsets{Groups: []backup.Group{{ID: "g", Offsets: []backup.Offset{{Topic: id, Offset: 3, Metadata: "m"}, {Topic: id, Partition: 1, Offset: 99}}}}})
 	made.put(made.key(0, 1), data, err)
 
@@ -118,13 +118,13 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 	plan := s.recover()
 	require.Equal(t, 1, plan.Quotas)
 	warnings := strings.Join(plan.Warnings, "\n")
-	require.Contains(t, warnings, made.key(backup.Cluster, 2))
+	require.Contains(t, warnings, made.key(backup.SnapshotSeries, 2))
 	require.Contains(t, warnings, "t gets retention.ms=-1")
-	require.Equal(t, []recovery.Difference{{Key: "retention.ms", Was: "-1", Now: "-1", Own: true}},
-		slices.DeleteFunc(plan.Topics[1].Differences, func(d recovery.Difference) bool { return !d.Own }))
+	require.Equal(t, []recovery.ConfigDifference{{Key: "retention.ms", Was: "-1", Now: "-1", Own: true}},
+		slices.DeleteFunc(plan.Topics[1].Differences, func(d recovery.ConfigDifference) bool { return !d.Own }))
 	command := exec.Command(kit.Binary(t), "tier", "recover", "--execute", "-b", s.Node(1).Addr)
 	require.NoError(t, kit.StartChild(command))
-	kit.Eventually(t, kit.ClusterPatience, "the topic exists", func() bool { return len(kit.PartitionsOf(s.Metadata(1), "t")) == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "the topic exists", func() bool { return len(kit.PartitionsOf(s.Metadata(1), "t")) == 2 })
 	s.refused("has not finished", "tier", "resume")
 	require.NoError(t, command.Process.Kill())
 	require.Error(t, command.Wait())

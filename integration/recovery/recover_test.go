@@ -61,7 +61,7 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		old.create(topics[2+i], partitions, "retention.ms=86400000")
 		old.fill(topics[2+i], partitions, objects, "old")
 	}
-	kit.Eventually(t, kit.ClusterPatience, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
 	old.commit("readers", "plain0", 1, 3)
 	offsets := map[string]string{"plain0-1": "3 note"}
 	var rights []string
@@ -117,7 +117,7 @@ func (s *site) grant() (rights []string) {
 	}})
 	require.NoError(s.t, err)
 	require.NoError(s.t, altered[0].Err)
-	kit.Eventually(s.t, kit.ClusterPatience, "the rights are listed", func() bool {
+	kit.Eventually(s.t, kit.ClusterTimeout, "the rights are listed", func() bool {
 		rights = s.rights()
 		return len(rights) == 3
 	})
@@ -166,7 +166,7 @@ func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
 	old.Node(1).Signal(syscall.SIGCONT)
 	old.run("topic", "alter", "t", "--config", "retention.ms=1")
 	old.fill("t", 1, 3, "woken")
-	kit.Eventually(t, kit.ClusterPatience, "the old cluster gives up", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the old cluster gives up", func() bool {
 		status := old.tier("t")
 		return !status.Store.OK && status.Partitions[0].LogStartOffset > 0
 	})
@@ -178,10 +178,10 @@ func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
 	require.Contains(t, s.run("tier", "status"), "strandline tier resume")
 	s.create("clock", 1, "retention.ms=1")
 	s.fill("clock", 1, 2, "tick")
-	kit.Eventually(t, kit.ClusterPatience, "retention runs", func() bool { return s.tier("clock").Partitions[0].LogStartOffset == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "retention runs", func() bool { return s.tier("clock").Partitions[0].LogStartOffset == 2 })
 	require.Equal(t, want, s.records("t"))
 	s.run("tier", "resume")
-	kit.Eventually(t, kit.ClusterPatience, "retention goes on", func() bool { return s.tier("t").Partitions[0].LogStartOffset == 4 })
+	kit.Eventually(t, kit.ClusterTimeout, "retention goes on", func() bool { return s.tier("t").Partitions[0].LogStartOffset == 4 })
 }
 
 func TestPlanNamesWhatIsLost(t *testing.T) {
@@ -274,7 +274,7 @@ func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	want := s.records("t")
 	_, err := s.admin().DeleteTopic(t.Context(), "t")
 	require.NoError(t, err)
-	kit.Eventually(t, kit.ClusterPatience, "the final manifests exist", func() bool { return len(filesIn(t, dir, "manifest-2147483647")) == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "the final manifests exist", func() bool { return len(filesIn(t, dir, "manifest-2147483647")) == 2 })
 	require.Empty(t, s.recover().Topics, "a deleted topic returns only by name")
 	s.refused("no topic other", "tier", "recover", "--topic", "other")
 	s.create("t", 1)
@@ -300,7 +300,7 @@ func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	require.Contains(t, s.run("topic", "describe", "t"), "86400000")
 }
 
-func TestRecoverMendsAClusterThatWasRestored(t *testing.T) {
+func TestRecoverRepairsAClusterThatWasRestored(t *testing.T) {
 	t.Parallel()
 	_, store := folderStore(t)
 	s := startSite(t, 3, store)
@@ -329,7 +329,7 @@ func TestRecoverMendsAClusterThatWasRestored(t *testing.T) {
 
 	plan := s.recover("--execute")
 	require.Len(t, plan.Topics, 1)
-	require.Equal(t, recovery.Mend, plan.Topics[0].Action)
+	require.Equal(t, recovery.Repair, plan.Topics[0].Action)
 	require.Equal(t, want, s.records("t"))
 	s.fill("t", 3, 1, "new")
 	s.flush("t")

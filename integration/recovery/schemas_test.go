@@ -23,7 +23,7 @@ func (s *site) registry() *sr.Client {
 func (s *site) register(subject string) (id int) {
 	s.t.Helper()
 	schema := sr.Schema{Schema: fmt.Sprintf(`{"type":"record","name":"r","doc":%q,"fields":[{"name":"n","type":"int"}]}`, subject)}
-	kit.Eventually(s.t, kit.ClusterPatience, "a registration succeeds", func() bool {
+	kit.Eventually(s.t, kit.ClusterTimeout, "a registration succeeds", func() bool {
 		var err error
 		id, err = s.registry().RegisterSchema(s.t.Context(), subject, schema, -1, -1)
 		return err == nil
@@ -84,7 +84,7 @@ func TestSchemasFromBeforeTheStoreReachIt(t *testing.T) {
 	require.Empty(t, s.tier("_strandline_schemas").Partitions)
 	s.Node(1).Set(key, set[key])
 	s.Node(1).Restart(false)
-	kit.Eventually(t, kit.ClusterPatience, "the topic is tiered", func() bool { return len(s.tier("_strandline_schemas").Partitions) > 0 })
+	kit.Eventually(t, kit.ClusterTimeout, "the topic is tiered", func() bool { return len(s.tier("_strandline_schemas").Partitions) > 0 })
 	s.flush("_strandline_schemas")
 	s.Node(1).Stop()
 

@@ -54,7 +54,7 @@ func (l *load) run(ctx context.Context, client *kgo.Client) error {
 
 // readTo returns the records of each partition, up to the one that round "new" wrote.
 func (l *load) readTo(s *site, opts ...kgo.Opt) map[int32][]*kgo.Record {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 3*kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), 3*kit.ClusterTimeout)
 	defer cancel()
 	client := s.client(append(opts, kgo.ConsumeTopics(l.topic))...)
 	defer client.Close()

@@ -54,7 +54,7 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	s.flush("t")
 	segments := filesIn(t, dir, ".seg")
 	require.Len(t, segments, 7)
-	kit.Eventually(t, kit.ClusterPatience, "no local copy is left for a repair", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 5 })
+	kit.Eventually(t, kit.ClusterTimeout, "no local copy is left for a repair", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 5 })
 	s.create("other", 1)
 	s.fill("other", 1, 1, "first")
 	s.flush("other")
@@ -144,7 +144,7 @@ func TestVerifyPassesWhatIsDeletedMeanwhile(t *testing.T) {
 	require.NotContains(t, out, "failed")
 	require.Contains(t, out, ": 0 bad")
 
-	kit.Eventually(t, kit.ClusterPatience, "keys is compacted", func() bool { return len(s.records("keys")["keys-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool { return len(s.records("keys")["keys-0"]) == 3 })
 	require.Empty(t, s.verified().Bad)
 	s.run("acl", "grant", "--principal", "User:CN=auditor", "--operation", "Describe", "--cluster")
 	s.run("acl", "grant", "--principal", "User:CN=auditor", "--operation", "Describe", "--topic", "keys")

@@ -31,7 +31,7 @@ func awaitThreeVoters(t *testing.T, c *kit.Cluster) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	cl := c.Client()
-	kit.Eventually(t, kit.ClusterPatience, "all three nodes vote", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "all three nodes vote", func() bool {
 		resp, err := req.RequestWith(t.Context(), cl)
 		return err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions[0].CurrentVoters) == 3
 	})
@@ -56,7 +56,7 @@ func TestSamplesBecomeAClusterAndLoseTheirMachine(t *testing.T) {
 			c.Node(1).Kill()
 			c.Await("the first node is fenced", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
 			admin := kadm.NewClient(c.Client())
-			kit.Eventually(t, kit.ClusterPatience, "the new leaders serve", func() bool {
+			kit.Eventually(t, kit.ClusterTimeout, "the new leaders serve", func() bool {
 				ends, err := admin.ListEndOffsets(t.Context())
 				return err == nil && ends.Error() == nil
 			})
@@ -112,7 +112,7 @@ func TestOldBuildOpensTheDirectoriesUntilANodeJoins(t *testing.T) {
 	require.Equal(t, 3, marked())
 	if build != "" {
 		old.Spawn()
-		require.Equal(t, 3, old.Wait(kit.ClusterPatience))
+		require.Equal(t, 3, old.Wait(kit.ClusterTimeout))
 		require.Contains(t, old.Log(), "format")
 	}
 }
@@ -147,7 +147,7 @@ func untilATransaction(t *testing.T, build string) {
 	if build != "" {
 		before := kit.Files(t, filepath.Join(s.Dir, "logs"), ".log")
 		old.Spawn()
-		require.Equal(t, 3, old.Wait(kit.ClusterPatience))
+		require.Equal(t, 3, old.Wait(kit.ClusterTimeout))
 		require.Contains(t, old.Log(), "written by a newer version")
 		require.Equal(t, before, kit.Files(t, filepath.Join(s.Dir, "logs"), ".log"))
 	}

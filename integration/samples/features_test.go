@@ -93,7 +93,7 @@ func (c *sampleCluster) overwrite(topic string) {
 		require.NoError(c.t, producer.ProduceSync(c.t.Context(), r).FirstErr())
 		end = r.Offset + 1
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), 2*kit.ClusterTimeout)
 	defer cancel()
 	c.await(topic+" is compacted", func() bool { return len(read(ctx, c.t, c.Node(1).Addr, topic, 0, 0, end)) <= 15 })
 }

@@ -63,7 +63,7 @@ func (p fixedPorts) Site(node int32) kit.Site {
 
 // lock makes test runs on one machine take turns, and fails if another program has a port.
 func (p fixedPorts) lock(t *testing.T, nodes int32) {
-	kit.Eventually(t, 5*kit.ClusterPatience, p.addr(0)+" is free", func() bool {
+	kit.Eventually(t, 5*kit.ClusterTimeout, p.addr(0)+" is free", func() bool {
 		held, err := net.Listen("tcp", p.addr(0))
 		if err == nil {
 			t.Cleanup(func() { _ = held.Close() })
@@ -183,7 +183,7 @@ func (c *sampleCluster) observe() Expected {
 
 func (c *sampleCluster) await(what string, done func() bool) {
 	c.t.Helper()
-	kit.Eventually(c.t, kit.ClusterPatience, what, done)
+	kit.Eventually(c.t, kit.ClusterTimeout, what, done)
 }
 
 // create makes a topic with three replicas, whose records never expire.

@@ -79,7 +79,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	l.event("`tier flush`: an upload of every partition", func() { command("tier flush") })
 	l.restart()
 	for _, s := range c.Nodes {
-		require.NoError(t, s.AwaitReady(patience))
+		require.NoError(t, s.AwaitReady(waitTimeout))
 	}
 	l.step("`cluster status`", func() { command("cluster status") })
 	for _, page := range []string{"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier"} {
@@ -92,7 +92,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	fourth := c.Add(nil)
 	fourth.LimitOpenFiles(openFiles)
 	fourth.Spawn()
-	require.NoError(t, fourth.AwaitReady(patience))
+	require.NoError(t, fourth.AwaitReady(waitTimeout))
 	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
 	l.event("drain of a broker", func() { command("cluster drain 3") })
 	l.read(l.all())
@@ -227,7 +227,7 @@ func (l *life) event(name string, work func()) {
 // five seconds.
 func (l *life) settle() {
 	<-time.After(30 * time.Second)
-	kit.Eventually(l.t, patience, "the brokers are quiet", func() bool {
+	kit.Eventually(l.t, waitTimeout, "the brokers are quiet", func() bool {
 		c := l.measure(func() { <-time.After(5 * time.Second) })
 		return c.cpu < c.wall/3 || l.neverQuiet
 	})

@@ -16,8 +16,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// patience bounds each step of a large cluster.
-const patience = 15 * time.Minute
+// waitTimeout bounds each step of a large cluster.
+const waitTimeout = 15 * time.Minute
 
 type partitionID struct {
 	topic     string
@@ -105,9 +105,9 @@ func (f *fleet) awaitInSync(replicas int) {
 	// Polls for all topics would be a load that grows with the square of their number.
 	for n := range f.topics {
 		topic := kmsg.MetadataRequestTopic{Topic: new(f.topic(n))}
-		kit.Eventually(f.t, patience, "a topic's replicas are in sync", func() bool { return f.findLeaders(replicas, topic) == f.perTopic })
+		kit.Eventually(f.t, waitTimeout, "a topic's replicas are in sync", func() bool { return f.findLeaders(replicas, topic) == f.perTopic })
 	}
-	kit.Eventually(f.t, patience, "the replicas are in sync", func() bool { return f.findLeaders(replicas) == f.topics*f.perTopic })
+	kit.Eventually(f.t, waitTimeout, "the replicas are in sync", func() bool { return f.findLeaders(replicas) == f.topics*f.perTopic })
 	f.untilDone(f.all(), 10_000, func(addr string, parts []partitionID, done func(partitionID, int16)) {
 		req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
 		for name, numbers := range byTopic(parts) {
@@ -138,7 +138,7 @@ func byTopic(parts []partitionID) map[string][]int32 {
 // untilDone asks all leaders at once, each for at most perRequest partitions at a time. It
 // repeats that for the partitions that ask has not reported as done without an error.
 func (f *fleet) untilDone(parts []partitionID, perRequest int, ask func(addr string, parts []partitionID, done func(partitionID, int16))) {
-	kit.Eventually(f.t, patience, "every partition is served", func() bool {
+	kit.Eventually(f.t, waitTimeout, "every partition is served", func() bool {
 		led, served := map[string][]partitionID{}, map[partitionID]bool{}
 		for _, p := range parts {
 			led[f.leaders[p]] = append(led[f.leaders[p]], p)

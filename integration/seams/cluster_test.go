@@ -26,8 +26,8 @@ import (
 
 // The times are those of the fake clock of testing/synctest.
 const (
-	patience = 40 * time.Second
-	pause    = 100 * time.Millisecond
+	waitTimeout = 40 * time.Second
+	pause       = 100 * time.Millisecond
 )
 
 var (
@@ -59,13 +59,13 @@ func start(t *testing.T, name string, shape sim.Plain) *cluster {
 	c.client = c.connect(c.sim.Address(1))
 	t.Cleanup(c.client.Close)
 	c.Client = kadm.NewClient(c.client)
-	require.NoError(t, c.sim.AwaitReady(patience))
+	require.NoError(t, c.sim.AwaitReady(waitTimeout))
 	return c
 }
 
 func (c *cluster) restart() {
 	c.sim.Restart()
-	require.NoError(c.t, c.sim.AwaitReady(patience))
+	require.NoError(c.t, c.sim.AwaitReady(waitTimeout))
 }
 
 func (c *cluster) connect(address string, more ...kgo.Opt) *kgo.Client {
@@ -88,7 +88,7 @@ func (c *cluster) await(what string, try func() error) {
 			return
 		}
 		passes := errors.Is(err, errNotYet) || kgo.IsRetryableBrokerErr(err) || errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(err)
-		if !passes || time.Since(began) > patience {
+		if !passes || time.Since(began) > waitTimeout {
 			c.t.Fatalf("%s, on %s: %v", what, c.name, err)
 		}
 	}
@@ -147,26 +147,26 @@ func (c *cluster) leader(topic string, partition int32) *kgo.Broker {
 func (c *cluster) act(path string, into any) {
 	c.t.Helper()
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType, req.Topics = api.Action, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	req.ElectionType, req.Topics = api.ActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
-	c.readPage(path, &resp.UnknownTags, into)
+	c.readStatus(path, &resp.UnknownTags, into)
 }
 
-func (c *cluster) readPage(path string, tags *kmsg.Tags, into any) {
+func (c *cluster) readStatus(path string, tags *kmsg.Tags, into any) {
 	c.t.Helper()
-	var page report.Page
-	require.NoError(c.t, json.Unmarshal(api.OwnTagOf(tags), &page))
-	require.Empty(c.t, page.Error, "%s on %s", path, c.name)
-	require.NoError(c.t, json.Unmarshal(page.Body, into))
+	var response report.StatusResponse
+	require.NoError(c.t, json.Unmarshal(api.ExtensionTagOf(tags), &response))
+	require.Empty(c.t, response.Error, "%s on %s", path, c.name)
+	require.NoError(c.t, json.Unmarshal(response.Body, into))
 }
 
 // flush is `tier flush`. It may leave out only whole topics, as it does untiered ones.
 func (c *cluster) flush() {
 	c.runs++
 	c.await("flushing", func() error {
-		var f backup.Flushed
+		var f backup.FlushProgress
 		if c.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, c.runs), &f); !f.Done {
 			return fmt.Errorf("%w: %s", errNotYet, f.Waiting)
 		}
@@ -198,6 +198,6 @@ func (c *cluster) recover(topics ...string) (plan *recovery.Plan) {
 
 // resume is `tier resume`.
 func (c *cluster) resume() {
-	c.act(recovery.ResumePath, new(recovery.Resumed))
+	c.act(recovery.ResumePath, new(recovery.ResumeResponse))
 	c.sim.AwaitMetadata()
 }

@@ -213,7 +213,7 @@ func portrayConfigs(w *world, c *cluster, p portrait) error {
 func concedeConfigs(w *world, plan *recovery.Plan, before portrait) {
 	twins, named := w.twin.topics(), slices.Clone(plan.Inheritors)
 	for _, t := range plan.Topics {
-		named = append(named, recovery.Inheritor{Name: t.Name, Differences: t.Differences})
+		named = append(named, recovery.InheritingTopic{Name: t.Name, Differences: t.Differences})
 	}
 	for _, t := range named {
 		if !twins.Has(t.Name) {
@@ -222,8 +222,8 @@ func concedeConfigs(w *world, plan *recovery.Plan, before portrait) {
 		set := changes{}
 		for key, value := range w.twin.configs(t.Name).all {
 			was, _ := strconv.Unquote(before[configFact(t.Name, key)])
-			d := recovery.Difference{Was: was, Now: was}
-			if i := slices.IndexFunc(t.Differences, func(d recovery.Difference) bool { return d.Key == key }); i >= 0 {
+			d := recovery.ConfigDifference{Was: was, Now: was}
+			if i := slices.IndexFunc(t.Differences, func(d recovery.ConfigDifference) bool { return d.Key == key }); i >= 0 {
 				d = t.Differences[i]
 			}
 			if !d.Unknown && d.Was != was {

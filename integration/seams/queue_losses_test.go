@@ -41,7 +41,7 @@ func TestAMemberStaysThroughAnUndelete(t *testing.T) {
 		defer member.Close()
 		passOn := func(value string) {
 			d.put(d.newProducer(nil), value)
-			soon, cancel := context.WithTimeout(ctx, patience)
+			soon, cancel := context.WithTimeout(ctx, waitTimeout)
 			defer cancel()
 			var got []string
 			for len(got) == 0 && soon.Err() == nil {

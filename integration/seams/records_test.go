@@ -157,7 +157,7 @@ func (c *cluster) read(topic string, partition int32, from, to int64) (records [
 		req.MinBytes, req.MaxWaitMillis, req.IsolationLevel = 1, 500, 1
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, c.leader(topic, partition))
-		if err = refusal(resp, err); err != nil || time.Since(began) > patience {
+		if err = refusal(resp, err); err != nil || time.Since(began) > waitTimeout {
 			return nil, fmt.Errorf("%w: reading %s-%d at %d: %w", errNotYet, topic, partition, from, err) // retention may have passed the reader
 		}
 		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted()}

@@ -125,14 +125,14 @@ func (d *damaged) flip(s catalog.Segment) {
 }
 
 // uncovered is `tier flush`, and returns the gaps that fail the command.
-func (d *damaged) uncovered() []backup.Gap {
-	var f backup.Flushed
+func (d *damaged) uncovered() []backup.FlushGap {
+	var f backup.FlushProgress
 	d.runs++
 	d.until("the flush ends", func() bool {
 		d.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, d.runs), &f)
 		return f.Done
 	})
-	return slices.DeleteFunc(f.NotCovered, func(g backup.Gap) bool { return g.Partition < 0 })
+	return slices.DeleteFunc(f.NotCovered, func(g backup.FlushGap) bool { return g.Partition < 0 })
 }
 
 // bad is `tier verify`.
@@ -140,9 +140,9 @@ func (d *damaged) bad() []verify.Finding {
 	var p verify.Progress
 	for d.runs++; !p.Ended; {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(api.OwnTag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
+		req.UnknownTags.Set(api.ExtensionTag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
 		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client.Broker(1)) })
-		d.readPage(verify.Path, &resp.UnknownTags, &p)
+		d.readStatus(verify.Path, &resp.UnknownTags, &p)
 	}
 	require.Empty(d.t, p.Error)
 	return p.Bad
@@ -200,7 +200,7 @@ func TestTheLocalCopyStaysUntilItsObjectIsRepaired(t *testing.T) {
 		require.Len(t, d.bad(), 2)
 		d.sim.Inject(chaos.Fault{Kind: chaos.PowerLoss, Node: 1, Abrupt: true})
 		d.sim.Start(1, true)
-		require.NoError(t, d.sim.AwaitReady(patience))
+		require.NoError(t, d.sim.AwaitReady(waitTimeout))
 		d.set("t", "local.retention.ms", "1")
 		d.sim.Inject(chaos.Fault{Kind: chaos.FillDisk, Node: 1})
 		time.Sleep(5 * time.Second)
@@ -302,7 +302,7 @@ func TestAnOutageIsOneWarningForAllPartitions(t *testing.T) {
 		write()
 		d.flush()
 		time.Sleep(2 * time.Second)
-		d.faults.Outage(true)
+		d.faults.SetOutage(true)
 		for n := range int32(partitions) {
 			_, err := d.read("expiring", n, 0, 1)
 			require.Error(t, err)
@@ -313,7 +313,7 @@ func TestAnOutageIsOneWarningForAllPartitions(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		require.Len(t, append(linesWith(t, d.log, "level=WARN", " partition="), linesWith(t, d.log, "level=WARN", " series=")...), 1)
 		require.Len(t, linesWith(t, d.log, "level=ERROR"), 1)
-		d.faults.Outage(false)
+		d.faults.SetOutage(false)
 		d.flush()
 	})
 }

@@ -19,17 +19,17 @@ func (c *cluster) ask(method, target, body string, into any) (status int) {
 	c.t.Helper()
 	text, _ := json.Marshal(rest.Request{Method: method, Target: target, Body: []byte(body)})
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.OwnTag, append([]byte(report.SchemasPath), text...))
+	req.UnknownTags.Set(api.ExtensionTag, append([]byte(report.SchemasPath), text...))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
-	var page struct{ Body rest.Response }
-	require.NoError(c.t, json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page))
-	require.NotZero(c.t, page.Body.Status, "%s has no registry", c.name)
-	require.Less(c.t, page.Body.Status, 500, "%s %s on %s: %s", method, target, c.name, page.Body.Body)
-	if page.Body.Status == http.StatusOK {
-		require.NoError(c.t, json.Unmarshal(page.Body.Body, into))
+	var response struct{ Body rest.Response }
+	require.NoError(c.t, json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response))
+	require.NotZero(c.t, response.Body.Status, "%s has no registry", c.name)
+	require.Less(c.t, response.Body.Status, 500, "%s %s on %s: %s", method, target, c.name, response.Body.Body)
+	if response.Body.Status == http.StatusOK {
+		require.NoError(c.t, json.Unmarshal(response.Body.Body, into))
 	}
-	return page.Body.Status
+	return response.Body.Status
 }
 
 func changeSchemas(w *world) {

@@ -78,7 +78,7 @@ func (w *world) live() {
 
 	if w.chance(3) { // the first of two losses; the second may come at any stage
 		w.lose()
-		stages := []func(){w.recoverSomeTopics, w.recoverTheRest, w.resumeAndWork}
+		stages := []func(){w.recoverSomeTopics, w.recoverRemainingState, w.resumeAndWork}
 		for _, stage := range stages[w.rng.IntN(2):][:1+w.rng.IntN(2)] {
 			stage()
 		}
@@ -86,7 +86,7 @@ func (w *world) live() {
 	if w.lose(); w.chance(2) {
 		w.recoverSomeTopics()
 	}
-	w.recoverTheRest()
+	w.recoverRemainingState()
 	w.resumeAndWork()
 	w.resumeAndWork()
 
@@ -127,7 +127,7 @@ func (w *world) recoverSomeTopics() {
 	}
 }
 
-func (w *world) recoverTheRest() {
+func (w *world) recoverRemainingState() {
 	w.waiting, w.partial = nil, false
 	w.recover()
 	w.compare("after the whole recovery")

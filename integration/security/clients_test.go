@@ -95,7 +95,7 @@ func printedBy(t *testing.T, program string, args ...string) string {
 }
 
 func franzRoundTrip(t *testing.T, address string, trust *tls.Config, topic string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), sitePatience)
+	ctx, cancel := context.WithTimeout(t.Context(), siteTimeout)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DialTLSConfig(trust), kgo.SASL(franzscram.Auth{User: "app", Pass: sitePassword}.AsSha256Mechanism()),
 		kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic))
@@ -121,7 +121,7 @@ func (f *firstValue) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.Co
 }
 
 func saramaRoundTrip(t *testing.T, address string, trust *tls.Config, topic string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), sitePatience)
+	ctx, cancel := context.WithTimeout(t.Context(), siteTimeout)
 	defer cancel()
 	c := sarama.NewConfig()
 	c.Net.TLS.Enable, c.Net.TLS.Config = true, trust
@@ -141,7 +141,7 @@ func saramaRoundTrip(t *testing.T, address string, trust *tls.Config, topic stri
 }
 
 func kafkaGoRoundTrip(t *testing.T, address string, trust *tls.Config, topic string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), sitePatience)
+	ctx, cancel := context.WithTimeout(t.Context(), siteTimeout)
 	defer cancel()
 	mechanism, err := kafkascram.Mechanism(kafkascram.SHA512, "app", sitePassword)
 	require.NoError(t, err)

@@ -54,14 +54,14 @@ func callAsNode(t *testing.T, address string, config *tls.Config, user, password
 	}
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker})
 	defer mesh.Close()
-	mesh.Secure(peer.Security{Credentials: func(peer.Endpoint) (peer.Credentials, bool) { return creds, false }})
-	_, err := peer.Call[report.Probed](t.Context(), mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
+	mesh.SetSecurity(peer.Security{Credentials: func(peer.Endpoint) (peer.Credentials, bool) { return creds, false }})
+	_, err := peer.Call[report.ProbeResult](t.Context(), mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.ProbeRequest{})
 	return err
 }
 
 func awaitReplicas(t *testing.T, client *kgo.Client, topic string, replicas int) {
 	t.Helper()
-	kit.Eventually(t, kit.ClusterPatience, "all replicas are in sync", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "all replicas are in sync", func() bool {
 		m, err := kadm.NewClient(client).Metadata(t.Context(), topic)
 		partitions := m.Topics[topic].Partitions
 		for _, p := range partitions {
@@ -97,7 +97,7 @@ func (l *numberedLoad) run(t *testing.T, client *kgo.Client) (stop func()) {
 	})
 	return func() {
 		cancel()
-		defer time.AfterFunc(kit.ClusterPatience, client.Close).Stop()
+		defer time.AfterFunc(kit.ClusterTimeout, client.Close).Stop()
 		running.Wait()
 	}
 }
@@ -150,7 +150,7 @@ func TestPlaintextClusterBecomesSecure(t *testing.T) {
 	stop()
 
 	reader := c.Client(append(alice, kgo.ConsumeTopics("load"))...)
-	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	var read []string
 	for len(read) < len(load.acked) && ctx.Err() == nil {

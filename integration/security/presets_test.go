@@ -45,10 +45,10 @@ func TestPresetOfStreams(t *testing.T) {
 	}
 	runJava(t, slices.Concat(kit.JavaClass(t, "../streams/testdata/WordCount.java", kit.KafkaStreams(t)...),
 		[]string{s.logins, t.TempDir(), "processing.guarantee=exactly_once_v2"}, strings.Split(s.javaSCRAM("words"), "\n"))...)
-	kit.Eventually(t, sitePatience, "the word is counted twice", func() bool {
+	kit.Eventually(t, siteTimeout, "the word is counted twice", func() bool {
 		return s.administer(t, "consume counts --exit-at-end --isolation-level read_committed") == "1\n2\n"
 	})
-	kit.Eventually(t, sitePatience, "the repartition topic is purged", func() bool {
+	kit.Eventually(t, siteTimeout, "the repartition topic is purged", func() bool {
 		return s.administer(t, "consume words-by-word-repartition --exit-at-end") == ""
 	})
 }
@@ -81,7 +81,7 @@ func TestPresetOfConnect(t *testing.T) {
 		fmt.Sprintf(`{"name":"source","config":{"connector.class":"FileStreamSource","file":%q,"topic":"lines"}}`, input),
 		fmt.Sprintf(`{"name":"sink","config":{"connector.class":"FileStreamSink","file":%q,"topics":"lines","consumer.override.isolation.level":"read_committed"}}`, output),
 	} {
-		kit.Eventually(t, sitePatience, "the connector is created", func() bool {
+		kit.Eventually(t, siteTimeout, "the connector is created", func() bool {
 			resp, err := http.Post("http://"+rest+"/connectors", "application/json", strings.NewReader(connector))
 			if err != nil {
 				return false
@@ -90,7 +90,7 @@ func TestPresetOfConnect(t *testing.T) {
 			return resp.StatusCode == http.StatusCreated
 		})
 	}
-	kit.Eventually(t, sitePatience, "the lines arrive", func() bool {
+	kit.Eventually(t, siteTimeout, "the lines arrive", func() bool {
 		got, _ := os.ReadFile(output)
 		return string(got) == "first\nsecond\n"
 	})

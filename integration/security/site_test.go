@@ -27,7 +27,7 @@ import (
 
 const (
 	sitePassword = "open-sesame"
-	sitePatience = 2 * time.Minute
+	siteTimeout  = 2 * time.Minute
 )
 
 // site is a node that runs what `security init` wrote, with the client User:CN=billing.

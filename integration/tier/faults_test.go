@@ -471,11 +471,11 @@ func restartDuringOutage(f *faults) {
 		f.check("down", 0, local, 120, size)
 		require.Zero(f.t, f.offset("down", 0, -2))
 	}
-	code, page := f.Get("/readyz")
+	code, response := f.Get("/readyz")
 	require.Equal(f.t, 200, code)
 	kit.Eventually(f.t, 20*time.Second, "readiness says that the tier is degraded", func() bool {
-		_, page = f.Get("/readyz")
-		return strings.Contains(page, "degraded")
+		_, response = f.Get("/readyz")
+		return strings.Contains(response, "degraded")
 	})
 	f.proxy.Set(nil)
 	f.tiered("down", 0, 8)
@@ -494,8 +494,8 @@ func fullStore(f *faults) {
 		return kit.Fault{}
 	})
 	f.reports("give it room")
-	_, page := f.Get("/readyz")
-	require.Contains(f.t, page, `"tier":"degraded"`)
+	_, response := f.Get("/readyz")
+	require.Contains(f.t, response, `"tier":"degraded"`)
 	f.remove("big")
 	kit.Eventually(f.t, 20*time.Second, "the deletion names the cause", func() bool {
 		return strings.Contains(strings.Join(f.status().DeletionErrors, "\n"), "raise the quota")
@@ -503,7 +503,7 @@ func fullStore(f *faults) {
 	require.NotEmpty(f.t, segments(f.keys("")))
 	f.proxy.Set(nil)
 	kit.Eventually(f.t, 30*time.Second, "the store is freed and in order", func() bool {
-		_, page = f.Get("/readyz")
-		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && strings.Contains(page, `"tier":"ok"`)
+		_, response = f.Get("/readyz")
+		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && strings.Contains(response, `"tier":"ok"`)
 	})
 }

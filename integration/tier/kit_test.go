@@ -218,10 +218,10 @@ type tierStatus struct {
 
 func (b *broker) status() tierStatus {
 	b.t.Helper()
-	code, page := b.Get("/tier/status")
+	code, response := b.Get("/tier/status")
 	require.Equal(b.t, 200, code)
 	var st tierStatus
-	require.NoError(b.t, json.Unmarshal([]byte(page), &st))
+	require.NoError(b.t, json.Unmarshal([]byte(response), &st))
 	return st
 }
 

@@ -76,7 +76,7 @@ func (b bucket) manifestKeys(t *testing.T, clusterID string, topic cluster.Topic
 		if latest == nil {
 			continue
 		}
-		for s, err := range w.Live(ctx, latest) {
+		for s, err := range w.LiveSegments(ctx, latest) {
 			require.NoError(t, err)
 			keys = append(keys, s.Key)
 		}

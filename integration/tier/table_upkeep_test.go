@@ -68,11 +68,11 @@ func (b *broker) requireRows(end int64) {
 // tableStatus returns the first partition's compaction in a command's JSON.
 func (b *broker) tableStatus(command ...string) report.TierCompaction {
 	b.t.Helper()
-	var page struct {
+	var response struct {
 		Partitions []struct{ TierCompaction report.TierCompaction }
 	}
-	require.NoError(b.t, json.Unmarshal([]byte(b.tableCommand(append(command, "-o", "json")...)), &page))
-	return page.Partitions[0].TierCompaction
+	require.NoError(b.t, json.Unmarshal([]byte(b.tableCommand(append(command, "-o", "json")...)), &response))
+	return response.Partitions[0].TierCompaction
 }
 
 func (b *broker) tableCommand(command ...string) string {
@@ -82,8 +82,8 @@ func (b *broker) tableCommand(command ...string) string {
 	return out
 }
 
-// awaitRest waits until all below end is compacted, and the store has only live objects.
-func (b *broker) awaitRest(end int64) {
+// awaitIdle waits until all below end is compacted, and the store has only live objects.
+func (b *broker) awaitIdle(end int64) {
 	b.t.Helper()
 	kit.Eventually(b.t, settled, "compaction rests and replaced objects are gone", func() bool {
 		c := b.tableStatus("tier", "status")
@@ -99,25 +99,25 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 			b := startTable(t)
 			b.writeRows(0, saved)
 			if saved > 10 {
-				b.awaitRest(30)
+				b.awaitIdle(30)
 			}
 			require.Zero(t, b.Stop())
 			restore := b.backUp("metadata")
 			b.resume()
 			b.writeRows(saved, 75)
-			b.awaitRest(70)
+			b.awaitIdle(70)
 			keys, before := b.liveKeys(), b.tableStatus("tier", "status")
 			require.Zero(t, b.Stop())
 			restore()
 
 			b.resume()
 			b.requireRows(75)
-			b.awaitRest(70)
+			b.awaitIdle(70)
 			require.Equal(t, keys, b.liveKeys())
 			after := b.tableStatus("tier", "status")
 			require.Equal(t, []any{before.Generation, before.Floor}, []any{after.Generation, after.Floor})
 			b.writeRows(75, 95)
-			b.awaitRest(90)
+			b.awaitIdle(90)
 			b.requireRows(95)
 			require.NotContains(t, b.Log(), "level=ERROR")
 		})
@@ -134,7 +134,7 @@ func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 	restore := b.backUp("metadata")
 	b.resume()
 	require.NoError(t, b.alter("t", "remote.storage.enable", "true"))
-	b.awaitRest(35)
+	b.awaitIdle(35)
 	b.localOnlyTail("t", 0)
 	keys := b.liveKeys()
 	require.Zero(t, b.Stop())
@@ -142,7 +142,7 @@ func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 
 	b.resume()
 	b.requireRows(35)
-	b.awaitRest(35)
+	b.awaitIdle(35)
 	require.Equal(t, keys, b.liveKeys())
 	require.NotContains(t, b.Log(), "level=ERROR")
 }
@@ -152,12 +152,12 @@ func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	t.Parallel()
 	b := startTable(t)
 	b.writeRows(0, 35)
-	b.awaitRest(30)
+	b.awaitIdle(30)
 	b.Freeze()
 	logs, metadata := b.backUp("logs"), b.backUp("metadata")
 	b.Signal(syscall.SIGCONT)
 	b.writeRows(35, 75)
-	b.awaitRest(70)
+	b.awaitIdle(70)
 	b.Kill()
 	logs()
 	metadata()
@@ -165,7 +165,7 @@ func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	b.removeFiles("logs/t-0")
 	b.resume()
 	b.writeRows(70, 85)
-	b.awaitRest(80)
+	b.awaitIdle(80)
 	b.requireRows(85)
 }
 
@@ -178,10 +178,10 @@ func TestMoveLeavesNoReplacedObject(t *testing.T) {
 		require.Zero(t, code, errOut)
 	}
 	b.writeRows(0, 35)
-	b.awaitRest(30)
+	b.awaitIdle(30)
 	move()
 	b.writeRows(35, 75)
-	b.awaitRest(70)
+	b.awaitIdle(70)
 	require.Zero(t, b.Stop())
 	move()
 	require.NoError(t, os.RemoveAll(source))
@@ -220,7 +220,7 @@ func TestCompactionInTheTierIsShown(t *testing.T) {
 	require.EqualValues(t, 1, b.Metric("strandline_remote_compaction_failing_partitions"))
 
 	require.NoError(t, os.Rename(filepath.Join(b.Dir, "hidden"), object))
-	b.awaitRest(35)
+	b.awaitIdle(35)
 	c := b.tableStatus("topic", "describe")
 	require.Nil(t, c.Failure)
 	require.Zero(t, c.OverdueSeconds+float64(c.DeadBytes))
@@ -237,6 +237,6 @@ func TestBrokerDefaultDoesNotCompactTheTier(t *testing.T) {
 	require.Zero(t, b.tableStatus("topic", "describe"))
 	b.Set("log.cleanup.policy", "compact")
 	b.again(false)
-	require.Equal(t, report.NotRequested, b.tableStatus("tier", "status").Activity)
+	require.Equal(t, report.CompactionNotRequested, b.tableStatus("tier", "status").Activity)
 	require.Contains(t, b.tableCommand("topic", "describe"), "set cleanup.policy on the topic")
 }

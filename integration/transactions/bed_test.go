@@ -28,7 +28,7 @@ func (b bed) client(opts ...kgo.Opt) *kgo.Client {
 // await gives each attempt a new client, which remembers no dead node.
 func (b bed) await(what string, try func(context.Context, *kgo.Client) bool) {
 	b.t.Helper()
-	kit.Eventually(b.t, kit.ClusterPatience, what, func() bool {
+	kit.Eventually(b.t, kit.ClusterTimeout, what, func() bool {
 		require.NoError(b.t, b.t.Context().Err())
 		client := b.client(kgo.RequestRetries(0))
 		defer client.Close()
@@ -84,7 +84,7 @@ func (b bed) ends(topic string, partition int32) (stable, end int64) {
 
 // settledEnd waits until a partition has no open transaction, and returns its end.
 func (b bed) settledEnd(topic string, partition int32) (end int64) {
-	kit.Eventually(b.t, kit.ClusterPatience, "no transaction is open in "+topic, func() bool {
+	kit.Eventually(b.t, kit.ClusterTimeout, "no transaction is open in "+topic, func() bool {
 		var stable int64
 		stable, end = b.ends(topic, partition)
 		return stable == end
@@ -98,7 +98,7 @@ func (b bed) records(topic string, partition int32, level kgo.IsolationLevel) (r
 	client := b.client(kgo.KeepControlRecords(), kgo.FetchIsolationLevel(level),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(b.t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(b.t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	for next := int64(0); next < stable; {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { records, next = append(records, r), r.Offset+1 })

@@ -42,7 +42,7 @@ type driverProcess struct{ *kit.Talk }
 
 func (d driverProcess) call(format string, args ...any) ([]string, error) {
 	d.Say(format, args...)
-	answer := d.Hear(2 * kit.ClusterPatience)
+	answer := d.Hear(2 * kit.ClusterTimeout)
 	if values, ok := strings.CutPrefix(answer, "ok"); ok {
 		return strings.Fields(values), nil
 	}
@@ -157,7 +157,7 @@ func (r *driverRun) transact(commit bool) (ok bool) {
 	if err != nil {
 		require.False(r.t, r.seamless, "%s, transaction %d: %v", r.name, r.value, err)
 		r.t.Logf("%s gets a new producer after transaction %d: %v", r.name, r.value, err)
-		kit.Eventually(r.t, kit.ClusterPatience, r.name+" starts again", func() bool { return r.t.Context().Err() != nil || r.driver.init() == nil })
+		kit.Eventually(r.t, kit.ClusterTimeout, r.name+" starts again", func() bool { return r.t.Context().Err() != nil || r.driver.init() == nil })
 		// The offset tells the outcome, and check holds the records to it.
 		commit = commit && written && r.consumed(r.name, 1) == offset
 	}
@@ -253,7 +253,7 @@ func TestClientsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 	}
 	b.awaitCycles(runs)
 	stop()
-	defer time.AfterFunc(3*kit.ClusterPatience, c.KillAll).Stop() // ends a client that only gets errors
+	defer time.AfterFunc(3*kit.ClusterTimeout, c.KillAll).Stop() // ends a client that only gets errors
 	workers.Wait()
 }
 
@@ -265,7 +265,7 @@ func (b bed) awaitCycles(runs []*driverRun) {
 		goals = append(goals, r.cycles.Load()+2)
 	}
 	for i, r := range runs {
-		kit.Eventually(b.t, kit.ClusterPatience, r.name+" goes on", func() bool {
+		kit.Eventually(b.t, kit.ClusterTimeout, r.name+" goes on", func() bool {
 			require.False(b.t, b.t.Failed())
 			return r.cycles.Load() >= goals[i]
 		})

@@ -73,7 +73,7 @@ func (c console) begin(id string, partitions ...int32) *kgo.Client {
 func (c console) end(id string, client *kgo.Client, how kgo.TransactionEndTry) {
 	c.t.Helper()
 	require.NoError(c.t, client.EndTransaction(c.t.Context(), how))
-	kit.Eventually(c.t, kit.ClusterPatience, id+" is complete", func() bool { return strings.HasPrefix(c.column("state", "txn describe "+id), "Complete") })
+	kit.Eventually(c.t, kit.ClusterTimeout, id+" is complete", func() bool { return strings.HasPrefix(c.column("state", "txn describe "+id), "Complete") })
 }
 
 // hang writes a transactional record without telling the coordinator, as a late request
@@ -81,7 +81,7 @@ func (c console) end(id string, client *kgo.Client, how kgo.TransactionEndTry) {
 func (c console) hang(partition int32, producer int64, epoch int16) {
 	c.t.Helper()
 	leader := c.Node(c.Leader("t", partition))
-	kit.Eventually(c.t, kit.ClusterPatience, "transactions have started", func() bool { return leader.Feature("strandline.version") == 3 })
+	kit.Eventually(c.t, kit.ClusterTimeout, "transactions have started", func() bool { return leader.Feature("strandline.version") == 3 })
 	b := recordbatch.NewBuilder(recordbatch.Options{
 		Transactional: true, Producer: &recordbatch.Producer{ID: cluster.ProducerID(producer), Epoch: cluster.ProducerEpoch(epoch)},
 	})
@@ -203,7 +203,7 @@ func TestTxnAbortSparesACommit(t *testing.T) {
 	require.Zero(t, c.Node(c.Leader("single", 0)).Stop())
 	workers := kit.NewWorkers(t)
 	workers.Go(func() { require.NoError(t, client.EndTransaction(t.Context(), kgo.TryCommit)) })
-	kit.Eventually(t, kit.ClusterPatience, "the commit is decided", func() bool { return c.column("state", "txn describe app") == "PrepareCommit" })
+	kit.Eventually(t, kit.ClusterTimeout, "the commit is decided", func() bool { return c.column("state", "txn describe app") == "PrepareCommit" })
 	require.Contains(t, c.run(1, "txn abort app"), "has committed")
 	c.Start()
 	workers.Wait()
@@ -231,7 +231,7 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 	require.Zero(t, c.metric("strandline_late_transaction_partitions"))
 
 	c.end("app", client, kgo.TryCommit)
-	kit.Eventually(t, kit.ClusterPatience, "the segments are uploaded", func() bool { return c.column("state", "tier ls") == "live live" })
+	kit.Eventually(t, kit.ClusterTimeout, "the segments are uploaded", func() bool { return c.column("state", "tier ls") == "live live" })
 	require.NotContains(t, c.run(0, "tier status")+c.run(0, "topic describe t"), "open transaction")
 	require.Zero(t, c.metric("strandline_oldest_open_transaction_seconds"))
 }
@@ -327,7 +327,7 @@ func TestKafkaFeaturesSwitchesTheTransactionVersion(t *testing.T) {
 		}
 		c.kafkaTool("FeatureCommand", step.line)
 		for _, s := range c.Nodes {
-			kit.Eventually(t, kit.ClusterPatience, step.line, func() bool { return s.Feature("transaction.version") == step.level })
+			kit.Eventually(t, kit.ClusterTimeout, step.line, func() bool { return s.Feature("transaction.version") == step.level })
 		}
 		for _, client := range clients {
 			write(client)
@@ -335,7 +335,7 @@ func TestKafkaFeaturesSwitchesTheTransactionVersion(t *testing.T) {
 			kit.Transact(t, client, kgo.TryAbort, "aborted")
 		}
 	}
-	kit.Eventually(t, kit.ClusterPatience, "all markers are written", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "all markers are written", func() bool {
 		ended, err := kadm.NewClient(clients[0]).ListTransactions(t.Context(), nil, []string{"CompleteAbort"})
 		return err == nil && len(ended) == len(clients)
 	})

@@ -125,7 +125,7 @@ func (d *saramaDriver) read(partition int32, _ int64) (values []string, err erro
 		return nil, err
 	}
 	defer reader.Close()
-	ctx, cancel := context.WithTimeout(d.t.Context(), kit.ClusterPatience)
+	ctx, cancel := context.WithTimeout(d.t.Context(), kit.ClusterTimeout)
 	defer cancel()
 	for {
 		select {

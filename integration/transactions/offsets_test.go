@@ -39,7 +39,7 @@ func startOffsetsGroup(t *testing.T, brokers int) offsetsGroup {
 // ask sends a request to the coordinator of a key, until code finds no retriable error.
 func (g offsetsGroup) ask(kind int8, key string, req kmsg.Request, code func(kmsg.Response) int16) {
 	g.t.Helper()
-	kit.Eventually(g.t, kit.ClusterPatience, kmsg.NameForKey(req.Key())+" succeeds", func() bool {
+	kit.Eventually(g.t, kit.ClusterTimeout, kmsg.NameForKey(req.Key())+" succeeds", func() bool {
 		for _, n := range g.Nodes {
 			if !n.Running() {
 				continue
@@ -109,7 +109,7 @@ func (g offsetsGroup) fetch(stable bool) (offsets [6]int64) {
 // settle waits for the markers that lead to these stable offsets.
 func (g offsetsGroup) settle(want [6]int64) {
 	g.t.Helper()
-	kit.Eventually(g.t, kit.ClusterPatience, "the markers are written", func() bool { return g.fetch(true) == want })
+	kit.Eventually(g.t, kit.ClusterTimeout, "the markers are written", func() bool { return g.fetch(true) == want })
 }
 
 // logged counts the transactional offset records in a broker's log, or returns -1.
@@ -160,7 +160,7 @@ func TestOffsetsReadTheSameAfterCompactionFailoverAndRebuild(t *testing.T) {
 	check("at first")
 
 	for _, n := range g.Nodes {
-		kit.Eventually(t, kit.ClusterPatience, "compaction leaves two committed and two pending offsets", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "compaction leaves two committed and two pending offsets", func() bool {
 			g.commit(6, 0)
 			return g.logged(n) == 4
 		})
@@ -197,7 +197,7 @@ func TestTX07(t *testing.T) {
 	began := time.Now()
 	g.offer("dies", timeout, 1, 9)
 	g.offer("lives", time.Minute, 0, 2)(true)
-	kit.Eventually(t, kit.ClusterPatience, "the timeout aborts the transaction", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the timeout aborts the transaction", func() bool {
 		require.EqualValues(t, 5, g.fetch(false)[1])
 		return g.fetch(true)[1] != offsetUnstable
 	})

@@ -202,7 +202,7 @@ func (p *pipeline) run(kills int) {
 	}
 	p.awaitOutput(p.fed.Load() + 1)
 	// The feeder still runs, because a short run may not have filled two segments yet.
-	kit.Eventually(p.t, kit.ClusterPatience, "some of the output is only in the tier", func() bool {
+	kit.Eventually(p.t, kit.ClusterTimeout, "some of the output is only in the tier", func() bool {
 		status, _, _ := p.cluster.Node(1).CLI("", "tier", "status", "output", "-o", "json")
 		return regexp.MustCompile(`"localStartOffset":[1-9]`).MatchString(status)
 	})
@@ -230,7 +230,7 @@ func (p *pipeline) feed(ctx context.Context, producer *kgo.Client, input pipelin
 
 func (p *pipeline) awaitOutput(count int64) {
 	p.t.Helper()
-	kit.Eventually(p.t, kit.ClusterPatience, fmt.Sprintf("the output has %d records", count), func() bool {
+	kit.Eventually(p.t, kit.ClusterTimeout, fmt.Sprintf("the output has %d records", count), func() bool {
 		require.False(p.t, p.t.Failed())
 		return p.seen.Load() >= count
 	})

@@ -32,7 +32,7 @@ func newRawTxn(t *testing.T, c *kit.Raw, id string) *rawTxn {
 // settled repeats a request while the coordinator is loading or writing markers.
 func (r *rawTxn) settled(request func() int16) (code int16) {
 	again := []error{kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.ConcurrentTransactions}
-	kit.Eventually(r.t, kit.ClusterPatience, "the coordinator answers for "+r.id, func() bool {
+	kit.Eventually(r.t, kit.ClusterTimeout, "the coordinator answers for "+r.id, func() bool {
 		for range 10 { // markers take less time than one pause of Eventually
 			if code = request(); !slices.Contains(again, kerr.ErrorForCode(code)) {
 				return true

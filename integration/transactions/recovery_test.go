@@ -88,7 +88,7 @@ func (q *quartet) killWhen(s *kit.Server, protocol, count int, due func() bool) 
 	defer cancel()
 	workers, addr := kit.NewWorkers(q.t), s.Addr
 	workers.Go(func() { _ = q.write(ctx, protocol, count, addr) })
-	kit.Eventually(q.t, kit.ClusterPatience, "the kill is due", due)
+	kit.Eventually(q.t, kit.ClusterTimeout, "the kill is due", due)
 	s.Kill()
 	cancel()
 	workers.Wait()
@@ -117,7 +117,7 @@ func TestADecisionCompletesAfterAKillAtEachStep(t *testing.T) {
 	s := kit.Start(t, map[string]string{"transaction.state.log.num.partitions": "1"})
 	q := newQuartet(t, s.Addr)
 	var decided []string
-	for i, step := range []string{txncoord.StepPrepared, txncoord.StepMarked, txncoord.StepCompleted} {
+	for i, step := range []string{txncoord.StepPrepared, txncoord.StepMarkersWritten, txncoord.StepCompleted} {
 		for j, want := range []string{"CompleteCommit", "CompleteCommit", "CompleteAbort"} {
 			reached := filepath.Join(t.TempDir(), "step")
 			s.Env("STRANDLINE_STEP="+step+":1", "STRANDLINE_STEP_FILE="+reached)
@@ -220,7 +220,7 @@ func TestATransactionOutlivesItsTopics(t *testing.T) {
 	require.NoError(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 	require.Equal(t, "CompleteCommit", r.describe().State)
 	require.Equal(t, []string{"v"}, bed{t, []string{s.Addr}}.values("kept", 1, kgo.ReadCommitted()))
-	kit.Eventually(t, kit.ClusterPatience, "the commit is counted", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the commit is counted", func() bool {
 		return s.Metric("strandline_transactions_completed_total", `result="commit"`) == 1
 	})
 }

@@ -91,7 +91,7 @@ func transitionTable(t *testing.T, c *kit.Raw) (lines []string) {
 		{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
 	}})
 	require.Zero(t, resp.(*kmsg.UpdateFeaturesResponse).ErrorCode)
-	kit.Eventually(t, kit.ClusterPatience, "the broker has transaction.version 1", func() bool {
+	kit.Eventually(t, kit.ClusterTimeout, "the broker has transaction.version 1", func() bool {
 		versions := c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
 		return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "transaction.version" && f.MaxVersionLevel == 1

@@ -12,17 +12,17 @@ const (
 	// niceIncrement is added to the nice value of background threads. Under contention they
 	// get about a tenth of a processor. It is no higher because garbage collection
 	// waits for them.
-	nice    = 10
-	niceMax = 19
-	// slice is the longest time slice that Linux (6.12 and later) allows. A waking
+	niceIncrement = 10
+	niceMax       = 19
+	// timeSlice is the longest time slice that Linux (6.12 and later) allows. A waking
 	// thread with the shorter default slice preempts it at once. With a short
 	// slice, the background thread would have the earliest deadline and delay the
 	// others.
-	slice = 100 * time.Millisecond
+	timeSlice = 100 * time.Millisecond
 )
 
 // startPriority is the process's thread priority at startup, as 20 minus the nice value.
-var usual, usualErr = unix.Getpriority(unix.PRIO_PROCESS, 0)
+var startPriority, startPriorityErr = unix.Getpriority(unix.PRIO_PROCESS, 0)
 
 // Enter gives the goroutine a thread of its own with a lower priority, for the rest
 // of its life: the priority cannot be raised again. A second call changes nothing, and
@@ -32,17 +32,17 @@ func Enter() {
 		return
 	}
 	prio, err := unix.Getpriority(unix.PRIO_PROCESS, 0) // the calling thread's priority
-	if err != nil || usualErr != nil || prio < usual {
+	if err != nil || startPriorityErr != nil || prio < startPriority {
 		return // the priority is unknown, or this goroutine has already lowered it
 	}
 	runtime.LockOSThread()
 	// If the system refuses, the work runs at normal priority.
-	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, min(20-prio+nice, niceMax))
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, min(20-prio+niceIncrement, niceMax))
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil || attr.Policy != unix.SCHED_NORMAL && attr.Policy != unix.SCHED_BATCH {
 		return
 	}
-	attr.Runtime = uint64(slice)
+	attr.Runtime = uint64(timeSlice)
 	_ = unix.SchedSetAttr(0, attr, 0)
 }
 
@@ -51,7 +51,7 @@ func Enter() {
 // microsecond if no thread is waiting.
 func Yield() {
 	if enabled.Load() {
-		yields.yield(monotonic, schedYield)
+		yields.yield(monotonicNow, schedYield)
 	}
 }
 
@@ -82,8 +82,8 @@ func (y *yielder) yield(now func() time.Duration, giveWay func()) {
 
 func schedYield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
 
-// monotonic reads the kernel's clock, which also runs inside a test with a fake clock.
-func monotonic() time.Duration {
+// monotonicNow reads the kernel's clock, which also runs inside a test with a fake clock.
+func monotonicNow() time.Duration {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
 	return time.Duration(ts.Nano())

@@ -22,7 +22,7 @@ func TestOnlyItsOwnThreadIsNicer(t *testing.T) {
 		return thread{attr.Nice, time.Duration(attr.Runtime)}
 	}
 	before := now()
-	nicer := thread{min(before.nice+nice, niceMax), slice}
+	nicer := thread{min(before.nice+niceIncrement, niceMax), timeSlice}
 	if before.slice == 0 {
 		nicer.slice = 0
 	}

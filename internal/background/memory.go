@@ -9,17 +9,17 @@ import (
 const (
 	trimEvery = 10 * time.Second
 	// surplusBytesMin is the least surplus memory that is worth a garbage collection.
-	surplusLeast = 64 << 20
+	surplusBytesMin = 64 << 20
 )
 
-// heap is the state of Go's heap, in bytes.
-type heap struct {
+// heapStats is the state of Go's heap, in bytes.
+type heapStats struct {
 	allocated uint64 // bytes allocated since the process started
 	live      uint64 // bytes in use after the last garbage collection
 	held      uint64 // live, garbage, and free memory that the system has not got back
 }
 
-func readHeap() heap {
+func readHeap() heapStats {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"},
 		{Name: "/gc/heap/live:bytes"},
@@ -27,13 +27,13 @@ func readHeap() heap {
 		{Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(s)
-	return heap{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
+	return heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
 }
 
 // worthTrimming reports a large surplus that the process will not need again soon.
-func worthTrimming(before, now heap) bool {
+func worthTrimming(before, now heapStats) bool {
 	surplus := now.held - min(now.held, now.live)
-	return surplus > max(surplusLeast, now.live/8) && now.allocated-before.allocated < surplus/16
+	return surplus > max(surplusBytesMin, now.live/8) && now.allocated-before.allocated < surplus/16
 }
 
 // TrimMemory returns surplus memory to the system whenever the process is quiet, until stop is

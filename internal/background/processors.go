@@ -16,13 +16,13 @@ import (
 const spareProcessors = 2
 
 // scheduler adjusts GOMAXPROCS for the whole process.
-var scheduler processors
+var scheduler maxProcsAdjuster
 
 // SetCompacting is called with true when a component starts compacting, and with false when it stops.
-func Compacting(busy bool) { scheduler.compacting(busy) }
+func SetCompacting(busy bool) { scheduler.setCompacting(busy) }
 
 // maxProcsAdjuster raises GOMAXPROCS while any server in this process compacts logs.
-type processors struct {
+type maxProcsAdjuster struct {
 	mu struct {
 		sync.Mutex
 		servers int
@@ -31,7 +31,7 @@ type processors struct {
 }
 
 // setCompacting records that a server has started or stopped compacting.
-func (p *processors) compacting(busy bool) {
+func (p *maxProcsAdjuster) setCompacting(busy bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if busy {
@@ -40,7 +40,7 @@ func (p *processors) compacting(busy bool) {
 		p.mu.servers--
 	}
 	switch {
-	case p.mu.servers > 0 && !p.mu.raised && p.free():
+	case p.mu.servers > 0 && !p.mu.raised && p.mayRaise():
 		p.mu.raised = true
 		runtime.GOMAXPROCS(runtime.NumCPU() + spareProcessors)
 	case p.mu.servers == 0 && p.mu.raised:
@@ -52,6 +52,6 @@ func (p *processors) compacting(busy bool) {
 // mayRaise reports whether only the machine limits GOMAXPROCS. An operator's
 // setting must be kept, and exceeding a cgroup's CPU limit would get
 // the whole process throttled.
-func (p *processors) free() bool {
+func (p *maxProcsAdjuster) mayRaise() bool {
 	return os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU()
 }

@@ -14,18 +14,18 @@ func TestProcessorsWhileCompacting(t *testing.T) {
 	t.Cleanup(runtime.SetDefaultGOMAXPROCS)
 	cpus := runtime.NumCPU()
 	runtime.GOMAXPROCS(cpus)
-	var p processors
-	p.compacting(true)
+	var p maxProcsAdjuster
+	p.setCompacting(true)
 	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0))
-	p.compacting(true)
+	p.setCompacting(true)
 	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0))
-	p.compacting(false)
+	p.setCompacting(false)
 	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0), "one still does")
-	p.compacting(false)
+	p.setCompacting(false)
 	runtime.SetDefaultGOMAXPROCS()
 	usual := runtime.GOMAXPROCS(0)
-	p.compacting(true)
-	p.compacting(false)
+	p.setCompacting(true)
+	p.setCompacting(false)
 	require.Equal(t, usual, runtime.GOMAXPROCS(0))
 }
 
@@ -33,18 +33,18 @@ func TestProcessorsWhileCompacting(t *testing.T) {
 func TestProcessorsThatAreBounded(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	t.Cleanup(runtime.SetDefaultGOMAXPROCS)
-	var p processors
+	var p maxProcsAdjuster
 	bounded := runtime.NumCPU() + 5 // a number that is not the machine's
 	runtime.GOMAXPROCS(bounded)
-	p.compacting(true)
+	p.setCompacting(true)
 	require.Equal(t, bounded, runtime.GOMAXPROCS(0))
-	p.compacting(false)
+	p.setCompacting(false)
 	require.Equal(t, bounded, runtime.GOMAXPROCS(0))
 
 	runtime.GOMAXPROCS(runtime.NumCPU())
 	t.Setenv("GOMAXPROCS", "3")
-	p.compacting(true)
+	p.setCompacting(true)
 	require.Equal(t, runtime.NumCPU(), runtime.GOMAXPROCS(0))
-	p.compacting(false)
+	p.setCompacting(false)
 	require.Equal(t, runtime.NumCPU(), runtime.GOMAXPROCS(0))
 }

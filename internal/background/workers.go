@@ -8,19 +8,19 @@ type Workers struct{ urgent, low int }
 // Running returns the number of jobs.
 func (w *Workers) Running() int { return w.urgent + w.low }
 
-// Free reports whether a job may begin under a limit. An urgent one may exceed the limit
+// CanStart reports whether a job may begin under a limit. An urgent one may exceed the limit
 // by one, so that it does not wait for a job with a low priority.
-func (w *Workers) Free(limit int, urgent bool) bool {
+func (w *Workers) CanStart(limit int, urgent bool) bool {
 	return w.Running() < limit || urgent && w.Running() == limit && w.low > 0
 }
 
 // Begin counts a job.
-func (w *Workers) Begin(urgent bool) { *w.of(urgent)++ }
+func (w *Workers) Begin(urgent bool) { *w.counter(urgent)++ }
 
 // End undoes Begin.
-func (w *Workers) End(urgent bool) { *w.of(urgent)-- }
+func (w *Workers) End(urgent bool) { *w.counter(urgent)-- }
 
-func (w *Workers) of(urgent bool) *int {
+func (w *Workers) counter(urgent bool) *int {
 	if urgent {
 		return &w.urgent
 	}

@@ -6,7 +6,7 @@ type Condition int8
 
 // Conditions, from best to worst.
 const (
-	Fit    Condition = iota
-	Ailing           // a disk has been slow lately, and may be about to hang
-	Unfit            // a disk hangs, or a broker's lease has lapsed
+	Healthy   Condition = iota
+	Degraded            // a disk has been slow lately, and may be about to hang
+	Unhealthy           // a disk hangs, or a broker's lease has lapsed
 )

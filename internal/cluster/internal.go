@@ -8,11 +8,11 @@ const TransactionsTopic = "__transaction_state"
 const SchemasTopic = "_strandline_schemas"
 
 // IsInternalTopic reports whether name is reserved for a topic that holds the brokers' own state.
-func InternalTopic(name string) bool { return CoordinatorTopic(name) || name == SchemasTopic }
+func IsInternalTopic(name string) bool { return IsCoordinatorTopic(name) || name == SchemasTopic }
 
 // IsCoordinatorTopic says whether a name is that of one of Apache Kafka's internal topics.
 // They are compacted, and never tiered to the object store.
-func CoordinatorTopic(name string) bool {
+func IsCoordinatorTopic(name string) bool {
 	switch name {
 	case "__consumer_offsets", TransactionsTopic, "__share_group_state":
 		return true

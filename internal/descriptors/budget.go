@@ -22,7 +22,7 @@ const (
 	// the limit, about one replica in eleven can be written without syncing and closing another's file.
 	replicasPerDescriptor = 8
 	// transientFiles is the descriptors set aside for briefly opened files, such as indexes and snapshots.
-	passing = 64
+	transientFiles = 64
 )
 
 // Budget shares out a number of descriptors. It is safe for concurrent use.
@@ -55,13 +55,13 @@ func (b *Budget) ReplicaLimit() int {
 	return cmp.Or(b.override, min(b.total, math.MaxInt32/replicasPerDescriptor)*replicasPerDescriptor)
 }
 
-// shared returns the descriptors for logs and clients.
-func (b *Budget) shared() int {
+// forLogsAndClients returns the descriptors for logs and clients.
+func (b *Budget) forLogsAndClients() int {
 	return b.total - b.reserve - min(coreAlone+corePerPeer*int(b.peers.Load()), b.total/4)
 }
 
-// least is the number of sockets that each kind of listener may have even inside the reserve.
-func (b *Budget) least() int { return b.reserve / 4 }
+// guaranteedSockets is the number of sockets that each kind of listener may have even inside the reserve.
+func (b *Budget) guaranteedSockets() int { return b.reserve / 4 }
 
 // exhausted reports whether only the reserve is left.
 func (b *Budget) exhausted() bool { return b.lowestFree() >= b.total-b.reserve }
@@ -74,50 +74,50 @@ func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }
 
 // CheckTotal refuses fewer than RequiredMin descriptors, and warns of fewer than RecommendedMin.
 func (b *Budget) CheckTotal(logger *slog.Logger) error {
-	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)", Few)
-	if b.total < Least {
-		return fmt.Errorf("the process may open %d file descriptors, and a node needs at least %d: %s", b.total, Least, remedy)
+	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)", RecommendedMin)
+	if b.total < RequiredMin {
+		return fmt.Errorf("the process may open %d file descriptors, and a node needs at least %d: %s", b.total, RequiredMin, remedy)
 	}
-	if b.total < Few {
+	if b.total < RecommendedMin {
 		logger.Warn("few file descriptors: under load, uploads can fail and replicas can go offline for a while", "limit", b.total, "remedy", remedy)
 	}
 	return nil
 }
 
-// Handles returns how many files may stay open between reads.
-func (b *Budget) Handles() int { return min(max(b.total/32, 1), 1024) }
+// ReadHandlesMax returns how many files may stay open between reads.
+func (b *Budget) ReadHandlesMax() int { return min(max(b.total/32, 1), 1024) }
 
-// Writers returns how many logs may have a file open for writing. lingering is the number
+// WritersMax returns how many logs may have a file open for writing. lingering is the number
 // of files that only responses hold open. An eighth of what is left stays free for new clients.
-func (b *Budget) Writers(lingering int) int {
-	reads := b.Handles() + max(lingering, disk.LingeringPerCached*b.Handles())
-	free := b.shared() - int(b.clients.Load()) - reads - passing
-	return max(free-free/8, b.least())
+func (b *Budget) WritersMax(lingering int) int {
+	reads := b.ReadHandlesMax() + max(lingering, disk.LingeringPerCached*b.ReadHandlesMax())
+	free := b.forLogsAndClients() - int(b.clients.Load()) - reads - transientFiles
+	return max(free-free/8, b.guaranteedSockets())
 }
 
 // ClientsMax returns how many client connections leave room for the logs.
 func (b *Budget) ClientsMax() int {
-	return max(b.shared()-(1+disk.LingeringPerCached)*b.Handles()-2*b.least(), b.reserve)
+	return max(b.forLogsAndClients()-(1+disk.LingeringPerCached)*b.ReadHandlesMax()-2*b.guaranteedSockets(), b.reserve)
 }
 
 // AdmitsClient reports whether one more client may connect. A few always may, so that
 // topics can be deleted.
 func (b *Budget) AdmitsClient() bool {
 	open := int(b.clients.Load())
-	return open < b.least() || open < b.ClientsMax() && !b.exhausted()
+	return open < b.guaranteedSockets() || open < b.ClientsMax() && !b.exhausted()
 }
 
-// Arrivals returns how many connections a listener may hold that are not yet served as a
+// PendingConnsMax returns how many connections a listener may hold that are not yet served as a
 // client or a node.
-func (b *Budget) Arrivals() int {
+func (b *Budget) PendingConnsMax() int {
 	if b.exhausted() {
-		return b.least()
+		return b.guaranteedSockets()
 	}
-	return max(b.ClientsMax()-int(b.clients.Load()), 2*b.least())
+	return max(b.ClientsMax()-int(b.clients.Load()), 2*b.guaranteedSockets())
 }
 
 // AdminSocketsMax returns how many connections the admin listener may hold.
-func (b *Budget) AdminSockets() int {
-	arrivals := b.Arrivals()
-	return max(arrivals/4, min(arrivals, 2*b.least()))
+func (b *Budget) AdminSocketsMax() int {
+	arrivals := b.PendingConnsMax()
+	return max(arrivals/4, min(arrivals, 2*b.guaranteedSockets()))
 }

@@ -25,7 +25,7 @@ func TestLimits(t *testing.T) {
 	for total, want := range map[int][2]int{1024: {8192, 602}, 4096: {32768, 2870}, 10000: {80000, 7191}, 65536: {524288, 52290}, 524288: {4194304, 453250}} {
 		b := budget(t, total, nil)
 		b.SetPeers(2)
-		require.Equal(t, want, [2]int{b.ReplicaLimit(), b.Writers(0)}, total)
+		require.Equal(t, want, [2]int{b.ReplicaLimit(), b.WritersMax(0)}, total)
 	}
 	require.Equal(t, 5000, budget(t, 2000, map[string]string{"broker.replicas.max": "5000"}).ReplicaLimit())
 }
@@ -34,16 +34,16 @@ func TestSharesFitAtEveryFill(t *testing.T) {
 	for _, total := range []int{256, 1024, 2000, 20000, 65536} {
 		b := budget(t, total, nil)
 		b.SetPeers(2)
-		lent := disk.LingeringPerCached * b.Handles()
+		lent := disk.LingeringPerCached * b.ReadHandlesMax()
 		for _, clients := range []int{0, 20, total / 10, b.ClientsMax()} {
 			b.SetClients(clients)
-			require.LessOrEqual(t, clients+b.Handles()+lent+b.Writers(lent), b.shared(), "%d clients of %d", clients, total)
+			require.LessOrEqual(t, clients+b.ReadHandlesMax()+lent+b.WritersMax(lent), b.forLogsAndClients(), "%d clients of %d", clients, total)
 			require.Equal(t, clients < b.ClientsMax(), b.AdmitsClient())
 		}
 		b.SetClients(0)
-		held := b.Writers(0) // a response holds every file that was being written
-		require.LessOrEqual(t, held+b.Handles()+b.Writers(held), b.shared())
-		require.Positive(t, b.Writers(total))
+		held := b.WritersMax(0) // a response holds every file that was being written
+		require.LessOrEqual(t, held+b.ReadHandlesMax()+b.WritersMax(held), b.forLogsAndClients())
+		require.Positive(t, b.WritersMax(total))
 	}
 }
 
@@ -53,13 +53,13 @@ func TestReserveIsKeptFromLogsAndClients(t *testing.T) {
 	b.lowestFree = func() int { return 2000 - 32 }
 	for _, open := range []func(string) (disk.File, error){files.Create, files.Open, files.OpenReadOnly} {
 		_, err := open(name)
-		require.True(t, disk.NoDescriptor(err), err)
+		require.True(t, disk.IsOutOfDescriptors(err), err)
 	}
 	require.NoFileExists(t, name)
 	require.True(t, b.AdmitsClient(), "the first few")
-	b.SetClients(b.least())
+	b.SetClients(b.guaranteedSockets())
 	require.False(t, b.AdmitsClient())
-	require.Less(t, b.least()+b.Arrivals()+b.AdminSockets(), b.reserve)
+	require.Less(t, b.guaranteedSockets()+b.PendingConnsMax()+b.AdminSocketsMax(), b.reserve)
 
 	b.lowestFree = func() int { return 2000 - 33 }
 	f, err := files.Create(name)
@@ -75,7 +75,7 @@ func TestLowestFreeIsTheNextDescriptor(t *testing.T) {
 	defer f.Close()
 	require.EqualValues(t, next, f.Fd())
 	require.Greater(t, lowestFree(), next)
-	require.Greater(t, OfProcess(), next)
+	require.Greater(t, ProcessLimit(), next)
 }
 
 func TestWarningsOfAShortage(t *testing.T) {

@@ -9,23 +9,25 @@ import (
 )
 
 // ErrExhausted means that only reserved descriptors are left. disk.IsOutOfDescriptors is true of it.
-var ErrNone = fmt.Errorf("%w: the remaining descriptors are reserved for metadata and connections", syscall.EMFILE)
+var ErrExhausted = fmt.Errorf("%w: the remaining descriptors are reserved for metadata and connections", syscall.EMFILE)
 
 // Guard returns a file system that opens no file with a descriptor of the reserve.
-func (b *Budget) Guard(files disk.FS) disk.FS { return guarded{files, b} }
+func (b *Budget) Guard(files disk.FS) disk.FS { return guardedFS{files, b} }
 
-type guarded struct {
+type guardedFS struct {
 	disk.FS
 	budget *Budget
 }
 
-func (g guarded) Create(name string) (disk.File, error)       { return g.open(g.FS.Create, name) }
-func (g guarded) Open(name string) (disk.File, error)         { return g.open(g.FS.Open, name) }
-func (g guarded) OpenReadOnly(name string) (disk.File, error) { return g.open(g.FS.OpenReadOnly, name) }
+func (g guardedFS) Create(name string) (disk.File, error) { return g.open(g.FS.Create, name) }
+func (g guardedFS) Open(name string) (disk.File, error)   { return g.open(g.FS.Open, name) }
+func (g guardedFS) OpenReadOnly(name string) (disk.File, error) {
+	return g.open(g.FS.OpenReadOnly, name)
+}
 
-func (g guarded) open(open func(string) (disk.File, error), name string) (disk.File, error) {
+func (g guardedFS) open(open func(string) (disk.File, error), name string) (disk.File, error) {
 	if g.budget.exhausted() {
-		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrNone}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrExhausted}
 	}
 	return open(name)
 }

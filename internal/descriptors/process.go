@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// Few is the number of descriptors below which uploads can fail under load.
-	Few = 512
+	// RecommendedMin is the number of descriptors below which uploads can fail under load.
+	RecommendedMin = 512
 	// RequiredMin is the number of descriptors below which a node cannot serve.
-	Least = 128
+	RequiredMin = 128
 	// fallbackLimit is used if the process's descriptor limit cannot be read.
-	assumed = 4096
+	fallbackLimit = 4096
 )
 
 // ProcessLimit returns how many descriptors this process may open. Go has raised the soft
 // limit to the hard one.
-func OfProcess() int {
+func ProcessLimit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return assumed
+		return fallbackLimit
 	}
 	return int(min(limit.Cur, math.MaxInt32))
 }

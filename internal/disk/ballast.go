@@ -13,18 +13,18 @@ import (
 )
 
 // IsNoSpace says that an error means a full disk.
-func NoSpace(err error) bool {
+func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // IsOutOfDescriptors reports whether err means that file descriptors ran out. The file
 // is then unchanged.
-func NoDescriptor(err error) bool {
+func IsOutOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 // ballastDivisor limits a ballast file to 1/16 of its file system.
-const ballastPart = 16
+const ballastDivisor = 16
 
 // BallastConfig configures a Ballast.
 type BallastConfig struct {
@@ -73,7 +73,7 @@ func (b *Ballast) Held() bool { return b.held.Load() }
 func (b *Ballast) Spent() bool { return b.made.Load() > 0 && !b.Held() }
 
 // KeepReserved calls Reserve every second while wanted returns true, until ctx ends.
-func (b *Ballast) Keep(ctx context.Context, othersBytes int64, wanted func() bool) {
+func (b *Ballast) KeepReserved(ctx context.Context, othersBytes int64, wanted func() bool) {
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
@@ -83,7 +83,7 @@ func (b *Ballast) Keep(ctx context.Context, othersBytes int64, wanted func() boo
 		if !wanted() || b.Held() {
 			continue
 		}
-		if err := b.Tend(othersBytes); err != nil && !NoSpace(err) {
+		if err := b.Reserve(othersBytes); err != nil && !IsNoSpace(err) {
 			b.cfg.Logger.Warn("the reserve of "+b.cfg.Of+" cannot be made yet", "dir", path.Dir(b.cfg.Name), "err", err)
 		} else if b.Held() {
 			b.cfg.Logger.Info(b.cfg.Of+" has a reserve for when the disk is full", "file", b.cfg.Name)
@@ -91,9 +91,9 @@ func (b *Ballast) Keep(ctx context.Context, othersBytes int64, wanted func() boo
 	}
 }
 
-// Tend creates the ballast file if it is missing and othersBytes would stay free.
+// Reserve creates the ballast file if it is missing and othersBytes would stay free.
 // Call it periodically.
-func (b *Ballast) Tend(othersBytes int64) error {
+func (b *Ballast) Reserve(othersBytes int64) error {
 	if b.held.Load() {
 		return nil
 	}
@@ -101,13 +101,13 @@ func (b *Ballast) Tend(othersBytes int64) error {
 	if err != nil {
 		return err
 	}
-	size := min(b.cfg.MaxBytes, usage.TotalBytes/ballastPart)
+	size := min(b.cfg.MaxBytes, usage.TotalBytes/ballastDivisor)
 	if size <= 0 || usage.FreeBytes < size+max(size, othersBytes) {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err := b.fill(size); err != nil {
+	if err := b.createFile(size); err != nil {
 		return errors.Join(err, b.remove())
 	}
 	b.held.Store(true) // set before made is raised, so that Spent stays false
@@ -116,7 +116,7 @@ func (b *Ballast) Tend(othersBytes int64) error {
 }
 
 // createFile creates the ballast file and allocates its disk blocks.
-func (b *Ballast) fill(size int64) error {
+func (b *Ballast) createFile(size int64) error {
 	if err := b.remove(); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (b *Ballast) fill(size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = allocate(f, size); err != nil && !NoSpace(err) {
+	if err = allocate(f, size); err != nil && !IsNoSpace(err) {
 		zeros := make([]byte, 1<<20)
 		for at := int64(0); at < size; at += int64(len(zeros)) {
 			if _, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err != nil {
@@ -170,10 +170,10 @@ func (b *Ballast) release(made int64, cause error) (again bool) {
 }
 
 // retryIfFull calls do. If the disk is full, it releases the ballast, if any, and calls do again.
-func (b *Ballast) retry(do func() error) error {
+func (b *Ballast) retryIfFull(do func() error) error {
 	made := b.made.Load()
 	err := do()
-	if err != nil && NoSpace(err) && b.release(made, err) {
+	if err != nil && IsNoSpace(err) && b.release(made, err) {
 		err = do()
 	}
 	return err
@@ -181,7 +181,7 @@ func (b *Ballast) retry(do func() error) error {
 
 func (b *Ballast) open(open func() (File, error)) (File, error) {
 	var f File
-	err := b.retry(func() (err error) { f, err = open(); return err })
+	err := b.retryIfFull(func() (err error) { f, err = open(); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -198,23 +198,23 @@ func (b *Ballast) Open(name string) (File, error) {
 }
 
 func (b *Ballast) Rename(oldName, newName string) error {
-	return b.retry(func() error { return b.FS.Rename(oldName, newName) })
+	return b.retryIfFull(func() error { return b.FS.Rename(oldName, newName) })
 }
 
 func (b *Ballast) Link(oldName, newName string) error {
-	return b.retry(func() error { return b.FS.Link(oldName, newName) })
+	return b.retryIfFull(func() error { return b.FS.Link(oldName, newName) })
 }
 
 func (b *Ballast) MkdirAll(dir string) error {
-	return b.retry(func() error { return b.FS.MkdirAll(dir) })
+	return b.retryIfFull(func() error { return b.FS.MkdirAll(dir) })
 }
 
 func (b *Ballast) SyncDir(dir string) error {
-	return b.retry(func() error { return b.FS.SyncDir(dir) })
+	return b.retryIfFull(func() error { return b.FS.SyncDir(dir) })
 }
 
 func (b *Ballast) Lock(name string) (c io.Closer, err error) {
-	err = b.retry(func() (err error) { c, err = b.FS.Lock(name); return err })
+	err = b.retryIfFull(func() (err error) { c, err = b.FS.Lock(name); return err })
 	return c, err
 }
 
@@ -226,12 +226,12 @@ type ballastFile struct {
 }
 
 func (f *ballastFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.b.retry(func() (err error) { n, err = f.File.WriteAt(p, off); return err })
+	err = f.b.retryIfFull(func() (err error) { n, err = f.File.WriteAt(p, off); return err })
 	return n, err
 }
 
 func (f *ballastFile) WriteV(bufs [][]byte, off int64) (n int, err error) {
-	err = f.b.retry(func() (err error) {
+	err = f.b.retryIfFull(func() (err error) {
 		n, err = f.File.WriteV(append([][]byte(nil), bufs...), off)
 		return err
 	})
@@ -239,5 +239,5 @@ func (f *ballastFile) WriteV(bufs [][]byte, off int64) (n int, err error) {
 }
 
 func (f *ballastFile) Truncate(size int64) error {
-	return f.b.retry(func() error { return f.File.Truncate(size) })
+	return f.b.retryIfFull(func() error { return f.File.Truncate(size) })
 }

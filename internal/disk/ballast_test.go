@@ -66,7 +66,7 @@ func TestBallast(t *testing.T) {
 	released := 0
 	cfg := disk.BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func(error) { released++ }}
 	b := disk.NewBallast(inner, cfg)
-	require.NoError(t, b.Tend(1<<20))
+	require.NoError(t, b.Reserve(1<<20))
 	require.True(t, b.Held())
 	info, err := inner.Stat("/m/ballast")
 	require.NoError(t, err)
@@ -91,20 +91,20 @@ func TestBallast(t *testing.T) {
 	g, err := b.Create("/m/more")
 	require.NoError(t, err)
 	require.NoError(t, g.Close())
-	require.NoError(t, b.Tend(0))
+	require.NoError(t, b.Reserve(0))
 	require.False(t, b.Held(), "there is no room for it yet")
 
 	_, err = f.WriteAt(make([]byte, 2<<20), 0)
 	require.ErrorIs(t, err, syscall.ENOSPC, "used up")
 	inner.used.Store(0)
-	require.NoError(t, b.Tend(0))
+	require.NoError(t, b.Reserve(0))
 	require.True(t, b.Held())
 	require.NoError(t, f.Close())
 	small := cfg
 	small.Name, small.MaxBytes = "/m/small", 1<<10
 	s := disk.NewBallast(inner, small)
 	require.False(t, s.Held())
-	require.NoError(t, s.Tend(0))
+	require.NoError(t, s.Reserve(0))
 	info, err = inner.Stat("/m/small")
 	require.NoError(t, err)
 	require.Equal(t, int64(1<<10), info.Bytes, "the bound")

@@ -150,7 +150,7 @@ func (c *HandleCache) Lingering() int { return int(c.lingering.Load()) }
 // releases r and returns a copy in memory. One response can thus span more files than the
 // process may open, and no reader waits for a descriptor while it holds others. After an
 // error r is released too.
-func (c *HandleCache) Lend(r Region) (Region, error) {
+func (c *HandleCache) CopyIfScarce(r Region) (Region, error) {
 	if c.Lingering() < LingeringPerCached*c.limit {
 		return r, nil
 	}

@@ -3,13 +3,13 @@ package disk
 import "sync"
 
 // synctestLocks is set once, by DurableLocksForTesting, before the first Mutex is used.
-var durable bool
+var synctestLocks bool
 
 // DurableLocksForTesting makes a goroutine that waits for a Mutex or RWMutex durably
 // blocked in the sense of testing/synctest. A wait for a sync.Mutex is not, so a slow
 // call under one would stop the fake clock. Call it before any lock is used. No
 // lock may then be shared between bubbles.
-func DurableLocksForTesting() { durable = true }
+func DurableLocksForTesting() { synctestLocks = true }
 
 // Mutex is a sync.Mutex that may be held while a call to the disk is under way, either
 // the holder's own or one that the holder waits for.
@@ -18,7 +18,7 @@ type Mutex struct {
 	held chan struct{} // with synctestLocks, this channel is the lock, and mu only guards the field
 }
 
-func (m *Mutex) slot() chan struct{} {
+func (m *Mutex) semaphore() chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.held == nil {
@@ -29,16 +29,16 @@ func (m *Mutex) slot() chan struct{} {
 
 // Lock behaves like sync.Mutex.Lock.
 func (m *Mutex) Lock() {
-	if durable {
-		m.slot() <- struct{}{}
+	if synctestLocks {
+		m.semaphore() <- struct{}{}
 		return
 	}
 	m.mu.Lock()
 }
 
 func (m *Mutex) Unlock() {
-	if durable {
-		<-m.slot()
+	if synctestLocks {
+		<-m.semaphore()
 		return
 	}
 	m.mu.Unlock()
@@ -54,7 +54,7 @@ type RWMutex struct {
 
 // Lock behaves like sync.RWMutex.Lock.
 func (m *RWMutex) Lock() {
-	if durable {
+	if synctestLocks {
 		m.entry.Lock()
 		m.readers.Wait()
 		return
@@ -63,7 +63,7 @@ func (m *RWMutex) Lock() {
 }
 
 func (m *RWMutex) Unlock() {
-	if durable {
+	if synctestLocks {
 		m.entry.Unlock()
 		return
 	}
@@ -71,7 +71,7 @@ func (m *RWMutex) Unlock() {
 }
 
 func (m *RWMutex) RLock() {
-	if durable {
+	if synctestLocks {
 		m.entry.Lock()
 		m.readers.Add(1)
 		m.entry.Unlock()
@@ -81,7 +81,7 @@ func (m *RWMutex) RLock() {
 }
 
 func (m *RWMutex) RUnlock() {
-	if durable {
+	if synctestLocks {
 		m.readers.Done()
 		return
 	}

@@ -10,7 +10,7 @@ import (
 // The test is not parallel, since it switches every lock of the process.
 func TestDurableLocksExcludeWhileTheFakeClockRuns(t *testing.T) {
 	DurableLocksForTesting()
-	defer func() { durable = false }()
+	defer func() { synctestLocks = false }()
 	synctest.Test(t, func(t *testing.T) {
 		var m RWMutex
 		var holders sync.WaitGroup

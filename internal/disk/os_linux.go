@@ -14,7 +14,7 @@ import (
 const iovMax = 1024
 
 // uncacheChunkBytes is how much page cache one call evicts, which takes about 100 microseconds.
-const uncachePiece = 1 << 20
+const uncacheChunkBytes = 1 << 20
 
 // uncache evicts a file from the page cache. It skips a file with other hard links,
 // and one with dirty pages, which eviction would write out. It silently
@@ -29,15 +29,15 @@ func uncache(name string) {
 	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Nlink != 1 {
 		return
 	}
-	if st.Size <= uncachePiece {
+	if st.Size <= uncacheChunkBytes {
 		return
 	}
 	var held unix.Cachestat_t
 	if unix.Cachestat(uint(fd), &unix.CachestatRange{}, &held, 0) != nil || held.Dirty+held.Writeback > 0 {
 		return
 	}
-	for at := int64(0); at < st.Size; at += uncachePiece {
-		_ = unix.Fadvise(fd, at, uncachePiece, unix.FADV_DONTNEED)
+	for at := int64(0); at < st.Size; at += uncacheChunkBytes {
+		_ = unix.Fadvise(fd, at, uncacheChunkBytes, unix.FADV_DONTNEED)
 		background.Yield()
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// others are the permission bits of users outside the owner's group.
-const others fs.FileMode = 0o007
+// otherUsersPerm are the permission bits of users outside the owner's group.
+const otherUsersPerm fs.FileMode = 0o007
 
 // PrivateOS is OS, but creates files and folders in dir without rights for other users.
 func PrivateOS(dir string) FS { return osFS{private: filepath.Clean(dir) + "/"} }
 
 func (o osFS) mode(name string, mode fs.FileMode) fs.FileMode {
 	if o.private != "" && strings.HasPrefix(filepath.Clean(name)+"/", o.private) {
-		return mode &^ others
+		return mode &^ otherUsersPerm
 	}
 	return mode
 }
@@ -28,8 +28,8 @@ func MakePrivate(dir string) error {
 		if err != nil || entry.Type() == fs.ModeSymlink {
 			return nil //nolint:nilerr // opening the directory reports what cannot be read
 		}
-		if info, err := entry.Info(); err == nil && info.Mode()&others != 0 {
-			failed = errors.Join(failed, os.Chmod(name, info.Mode()&^others))
+		if info, err := entry.Info(); err == nil && info.Mode()&otherUsersPerm != 0 {
+			failed = errors.Join(failed, os.Chmod(name, info.Mode()&^otherUsersPerm))
 		}
 		return nil
 	})

@@ -8,10 +8,10 @@ import (
 	"path"
 )
 
-// Probe tests whether dir takes that many new files, and that many bytes in the
+// ProbeSpace tests whether dir takes that many new files, and that many bytes in the
 // last of them. It finds the limits that Usage does not show, such as a user's
 // quota. It removes its files, and those that an interrupted call left.
-func Probe(fs FS, dir string, files int, bytes int64) (err error) {
+func ProbeSpace(fs FS, dir string, files int, bytes int64) (err error) {
 	name := func(i int) string { return path.Join(dir, fmt.Sprintf("probe.%d%s", i, tempSuffix)) }
 	remove := func() (err error) {
 		for i := range files {
@@ -31,7 +31,7 @@ func Probe(fs FS, dir string, files int, bytes int64) (err error) {
 			return err
 		}
 		if i == files-1 {
-			err = writeNoise(f, bytes)
+			err = writeRandom(f, bytes)
 		}
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
@@ -42,7 +42,7 @@ func Probe(fs FS, dir string, files int, bytes int64) (err error) {
 
 // writeRandom writes bytes that a file system cannot compress. It syncs them,
 // because NFS reports a quota only then.
-func writeNoise(f File, bytes int64) error {
+func writeRandom(f File, bytes int64) error {
 	chunk := make([]byte, min(bytes, 256<<10))
 	_, _ = rand.Read(chunk) // never fails
 	for at := int64(0); at < bytes; at += int64(len(chunk)) {

@@ -15,11 +15,11 @@ import (
 
 // The watchdog counts time in its own ticks, so a paused process does not look like a hung disk.
 const (
-	hungTicks   = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
-	slowTicks   = 4  // a call that has run for this many ticks is slow
-	idleTicks   = 4  // ticks without a sync before a directory is probed
-	mendedTicks = 7  // ticks without a slow call that end a hang; more than the next probe needs to become slow
-	fitTicks    = 12 // ticks without a slow call that end cluster.Degraded
+	hungTicks      = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
+	slowTicks      = 4  // a call that has run for this many ticks is slow
+	idleTicks      = 4  // ticks without a sync before a directory is probed
+	recoveredTicks = 7  // ticks without a slow call that end a hang; more than the next probe needs to become slow
+	healthyTicks   = 12 // ticks without a slow call that end cluster.Degraded
 )
 
 // WatchdogConfig configures a Watchdog.
@@ -40,53 +40,53 @@ type WatchdogConfig struct {
 type Watchdog struct {
 	FS
 	cfg    WatchdogConfig
-	dirs   []*watched // a nested directory comes before its parent
+	dirs   []*watchedDir // a nested directory comes before its parent
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
 // watchedDir is the watchdog's state for one directory.
-type watched struct {
+type watchedDir struct {
 	name, dir string // the path as configured, and its cleaned form
-	current   atomic.Pointer[cohort]
+	current   atomic.Pointer[callGroup]
 	synced    atomic.Bool   // a sync has returned since the last tick
 	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
 	condition atomic.Int32
 	blocks    atomic.Bool // see Watchdog.Blocks
 
 	// Only the ticking goroutine uses the fields below.
-	earlier []*cohort // oldest first
-	vitals  vitals
+	earlier []*callGroup // oldest first
+	health  dirHealth
 }
 
-// cohort counts the running calls that began between two ticks.
-type cohort struct {
+// callGroup counts the running calls that began between two ticks.
+type callGroup struct {
 	running atomic.Int64
 	syncing atomic.Int64 // how many of the running calls are syncs
 	age     int          // in ticks
 }
 
 // dirHealth derives a directory's condition from the ages of its calls. It does no I/O.
-type vitals struct {
-	hung        bool
-	calm, quiet int // ticks since a slow call was running, and since a sync returned
+type dirHealth struct {
+	hung                 bool
+	sinceSlow, sinceSync int // ticks since a slow call was running, and since a sync returned
 }
 
 // tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
-func (v *vitals) tick(oldest int, synced bool) cluster.Condition {
-	if v.calm++; oldest > slowTicks {
-		v.calm = 0
+func (v *dirHealth) tick(oldest int, synced bool) cluster.Condition {
+	if v.sinceSlow++; oldest > slowTicks {
+		v.sinceSlow = 0
 	}
-	if v.quiet++; synced {
-		v.quiet = 0
+	if v.sinceSync++; synced {
+		v.sinceSync = 0
 	}
-	switch v.hung = oldest > hungTicks || v.hung && v.calm < mendedTicks; {
+	switch v.hung = oldest > hungTicks || v.hung && v.sinceSlow < recoveredTicks; {
 	case v.hung:
-		return cluster.Unfit
-	case v.calm < fitTicks:
-		return cluster.Ailing
+		return cluster.Unhealthy
+	case v.sinceSlow < healthyTicks:
+		return cluster.Degraded
 	}
-	return cluster.Fit
+	return cluster.Healthy
 }
 
 // StartWatchdog wraps fs and starts watching its calls for hangs.
@@ -95,13 +95,13 @@ func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 	w := &Watchdog{FS: fs, cfg: cfg, cancel: cancel}
 	for _, name := range cfg.Dirs {
 		dir := path.Clean(name)
-		if !slices.ContainsFunc(w.dirs, func(d *watched) bool { return d.dir == dir }) {
-			d := &watched{name: name, dir: dir, probe: make(chan struct{}), vitals: vitals{calm: fitTicks}}
-			d.current.Store(&cohort{})
+		if !slices.ContainsFunc(w.dirs, func(d *watchedDir) bool { return d.dir == dir }) {
+			d := &watchedDir{name: name, dir: dir, probe: make(chan struct{}), health: dirHealth{sinceSlow: healthyTicks}}
+			d.current.Store(&callGroup{})
 			w.dirs = append(w.dirs, d)
 		}
 	}
-	slices.SortStableFunc(w.dirs, func(a, b *watched) int { return len(b.dir) - len(a.dir) })
+	slices.SortStableFunc(w.dirs, func(a, b *watchedDir) int { return len(b.dir) - len(a.dir) })
 	for _, d := range w.dirs {
 		w.wg.Go(func() { w.runProbes(d) })
 	}
@@ -126,19 +126,19 @@ func (w *Watchdog) run(ctx context.Context) {
 	}
 }
 
-func (w *Watchdog) tick(d *watched) {
+func (w *Watchdog) tick(d *watchedDir) {
 	// The newest callGroup is kept even if it is empty: a call may be about to join it.
-	d.earlier = slices.DeleteFunc(d.earlier, func(c *cohort) bool { return c.running.Load() == 0 })
-	d.earlier = append(d.earlier, d.current.Swap(&cohort{}))
+	d.earlier = slices.DeleteFunc(d.earlier, func(c *callGroup) bool { return c.running.Load() == 0 })
+	d.earlier = append(d.earlier, d.current.Swap(&callGroup{}))
 	for _, c := range d.earlier {
 		c.age++
 	}
-	v, wasHung := &d.vitals, d.vitals.hung
+	v, wasHung := &d.health, d.health.hung
 	d.condition.Store(int32(v.tick(d.earlier[0].age, d.synced.Swap(false))))
-	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *cohort) bool {
+	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *callGroup) bool {
 		return c.age > slowTicks && c.running.Load() > c.syncing.Load()
 	}))
-	if v.hung || v.quiet >= idleTicks && w.cfg.Probing() {
+	if v.hung || v.sinceSync >= idleTicks && w.cfg.Probing() {
 		chans.Signal(d.probe)
 	}
 	if v.hung != wasHung {
@@ -148,7 +148,7 @@ func (w *Watchdog) tick(d *watched) {
 
 // runProbes rewrites the lock file's first byte in place, which needs no room. Only the
 // time of the calls matters: the directory's owner finds its errors.
-func (w *Watchdog) runProbes(d *watched) {
+func (w *Watchdog) runProbes(d *watchedDir) {
 	for range d.probe {
 		f, err := w.Open(path.Join(d.dir, ".lock"))
 		if err != nil {
@@ -171,10 +171,10 @@ func (w *Watchdog) Condition() (worst cluster.Condition) {
 	return worst
 }
 
-// Hung returns the directories that hang.
-func (w *Watchdog) Hung() (dirs []string) {
+// HungDirs returns the directories that hang.
+func (w *Watchdog) HungDirs() (dirs []string) {
 	for _, d := range w.dirs {
-		if cluster.Condition(d.condition.Load()) == cluster.Unfit {
+		if cluster.Condition(d.condition.Load()) == cluster.Unhealthy {
 			dirs = append(dirs, d.name)
 		}
 	}
@@ -184,7 +184,7 @@ func (w *Watchdog) Hung() (dirs []string) {
 // Blocks reports whether a name's directory hangs, and not only in syncs. Writes to the
 // page cache often go on while syncs wait.
 func (w *Watchdog) Blocks(name string) bool {
-	d := w.holder(name)
+	d := w.dirOf(name)
 	return d != nil && d.blocks.Load()
 }
 
@@ -194,8 +194,8 @@ func (w *Watchdog) Close() {
 	w.wg.Wait()
 }
 
-// holder returns the watched directory of a name, or nil.
-func (w *Watchdog) holder(name string) *watched {
+// dirOf returns the watched directory of a name, or nil.
+func (w *Watchdog) dirOf(name string) *watchedDir {
 	name = path.Clean(name)
 	for _, d := range w.dirs {
 		if rest, ok := strings.CutPrefix(name, d.dir); ok && (rest == "" || rest[0] == '/') || d.dir == "." && !path.IsAbs(name) {
@@ -206,7 +206,7 @@ func (w *Watchdog) holder(name string) *watched {
 }
 
 // beginCall counts a call as running until endCall. d may be nil.
-func (d *watched) enter() *cohort {
+func (d *watchedDir) beginCall() *callGroup {
 	if d == nil {
 		return nil
 	}
@@ -216,21 +216,21 @@ func (d *watched) enter() *cohort {
 }
 
 // beginSync counts a sync as running until endSync.
-func (d *watched) enterSync() *cohort {
-	c := d.enter()
+func (d *watchedDir) beginSync() *callGroup {
+	c := d.beginCall()
 	if c != nil {
 		c.syncing.Add(1)
 	}
 	return c
 }
 
-func (c *cohort) leaveSync() {
-	if c.leave(); c != nil {
+func (c *callGroup) endSync() {
+	if c.endCall(); c != nil {
 		c.syncing.Add(-1)
 	}
 }
 
-func (c *cohort) leave() {
+func (c *callGroup) endCall() {
 	if c != nil {
 		c.running.Add(-1)
 	}

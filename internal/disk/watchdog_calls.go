@@ -4,8 +4,8 @@ package disk
 // a healthy disk.
 
 func (w *Watchdog) open(name string, open func(string) (File, error)) (File, error) {
-	d := w.holder(name)
-	defer d.enter().leave()
+	d := w.dirOf(name)
+	defer d.beginCall().endCall()
 	f, err := open(name)
 	if err != nil || d == nil {
 		return f, err
@@ -21,67 +21,67 @@ func (w *Watchdog) Open(name string) (File, error) { return w.open(name, w.FS.Op
 func (w *Watchdog) OpenReadOnly(name string) (File, error) { return w.open(name, w.FS.OpenReadOnly) }
 
 func (w *Watchdog) Rename(oldName, newName string) error {
-	defer w.holder(newName).enter().leave()
+	defer w.dirOf(newName).beginCall().endCall()
 	return w.FS.Rename(oldName, newName)
 }
 
 func (w *Watchdog) Link(oldName, newName string) error {
-	defer w.holder(newName).enter().leave()
+	defer w.dirOf(newName).beginCall().endCall()
 	return w.FS.Link(oldName, newName)
 }
 
 func (w *Watchdog) List(dir string) ([]string, error) {
-	defer w.holder(dir).enter().leave()
+	defer w.dirOf(dir).beginCall().endCall()
 	return w.FS.List(dir)
 }
 
 func (w *Watchdog) Stat(name string) (Info, error) {
-	defer w.holder(name).enter().leave()
+	defer w.dirOf(name).beginCall().endCall()
 	return w.FS.Stat(name)
 }
 
 func (w *Watchdog) MkdirAll(dir string) error {
-	defer w.holder(dir).enter().leave()
+	defer w.dirOf(dir).beginCall().endCall()
 	return w.FS.MkdirAll(dir)
 }
 
 func (w *Watchdog) SyncDir(dir string) error {
-	defer w.holder(dir).enterSync().leaveSync()
+	defer w.dirOf(dir).beginSync().endSync()
 	return w.FS.SyncDir(dir)
 }
 
 func (w *Watchdog) Usage(dir string) (Usage, error) {
-	defer w.holder(dir).enter().leave()
+	defer w.dirOf(dir).beginCall().endCall()
 	return w.FS.Usage(dir)
 }
 
 type watchedFile struct {
 	File
-	dir *watched
+	dir *watchedDir
 }
 
 func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
-	defer f.dir.enter().leave()
+	defer f.dir.beginCall().endCall()
 	return f.File.ReadAt(p, off)
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.dir.enter().leave()
+	defer f.dir.beginCall().endCall()
 	return f.File.WriteAt(p, off)
 }
 
 func (f *watchedFile) WriteV(bufs [][]byte, off int64) (int, error) {
-	defer f.dir.enter().leave()
+	defer f.dir.beginCall().endCall()
 	return f.File.WriteV(bufs, off)
 }
 
 func (f *watchedFile) Truncate(size int64) error {
-	defer f.dir.enter().leave()
+	defer f.dir.beginCall().endCall()
 	return f.File.Truncate(size)
 }
 
 func (f *watchedFile) SyncData() error {
 	defer f.dir.synced.Store(true)
-	defer f.dir.enterSync().leaveSync()
+	defer f.dir.beginSync().endSync()
 	return f.File.SyncData()
 }

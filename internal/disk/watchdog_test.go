@@ -92,14 +92,14 @@ func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 				}))
 				go call(g, f)
 				time.Sleep(hangLimit - time.Millisecond)
-				require.Equal(t, cluster.Ailing, g.Condition())
+				require.Equal(t, cluster.Degraded, g.Condition())
 				time.Sleep(time.Second)
-				require.Equal(t, cluster.Unfit, g.Condition())
-				require.Equal(t, []string{"/logs/meta"}, g.Hung())
+				require.Equal(t, cluster.Unhealthy, g.Condition())
+				require.Equal(t, []string{"/logs/meta"}, g.HungDirs())
 				require.Equal(t, kind != disktest.OpSyncData && kind != disktest.OpSyncDir, g.Blocks(name))
 				require.False(t, g.Blocks("/logs/t-0"))
 				time.Sleep(time.Minute)
-				require.Equal(t, cluster.Fit, g.Condition())
+				require.Equal(t, cluster.Healthy, g.Condition())
 				require.Equal(t, "/logs/meta true, /logs/meta false", g.changed())
 			})
 		})
@@ -110,10 +110,10 @@ func TestWatchdogProbesAnIdleDirectory(t *testing.T) {
 	withWatchdog(t, func(t *testing.T, g *guarded) {
 		g.slow("/logs2", time.Minute)
 		time.Sleep(time.Minute)
-		require.Equal(t, cluster.Fit, g.Condition(), "a lone broker's disk may sleep")
+		require.Equal(t, cluster.Healthy, g.Condition(), "a lone broker's disk may sleep")
 		g.probing.Store(true)
 		time.Sleep(hangLimit + 3*time.Second)
-		require.Equal(t, []string{"/logs2"}, g.Hung())
+		require.Equal(t, []string{"/logs2"}, g.HungDirs())
 	})
 }
 
@@ -126,7 +126,7 @@ func TestWatchdogDoesNotFlap(t *testing.T) {
 			g.slow("/logs2", delay)
 			time.Sleep(10 * time.Minute)
 			require.Equal(t, want, g.changed(), "syncs of %v", delay)
-			require.Equal(t, delay < time.Second, g.Condition() == cluster.Fit)
+			require.Equal(t, delay < time.Second, g.Condition() == cluster.Healthy)
 		})
 	}
 }

@@ -25,9 +25,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Board passes each change of a partition on to all queues. The zero value is ready.
+// ChangeFeed passes each change of a partition on to all queues. The zero value is ready.
 // Report a change after it has become visible.
-type Board struct {
+type ChangeFeed struct {
 	mu      sync.Mutex // log appends take this lock, so it is held only briefly
 	changes []change
 
@@ -41,20 +41,20 @@ type change struct {
 }
 
 // Touch reports that a partition has changed. It does not block.
-func (b *Board) Touch(tp cluster.TopicPartition) { b.list(change{tp: tp}) }
+func (b *ChangeFeed) Touch(tp cluster.TopicPartition) { b.addChange(change{tp: tp}) }
 
-// Toucher returns Touch for one partition. Between two visits, all calls but the first
+// TouchFunc returns Touch for one partition. Between two visits, all calls but the first
 // cost one atomic load.
-func (b *Board) Toucher(tp cluster.TopicPartition) func() {
+func (b *ChangeFeed) TouchFunc(tp cluster.TopicPartition) func() {
 	listed := new(atomic.Bool)
 	return func() {
 		if !listed.Load() && !listed.Swap(true) {
-			b.list(change{tp, listed})
+			b.addChange(change{tp, listed})
 		}
 	}
 }
 
-func (b *Board) list(c change) {
+func (b *ChangeFeed) addChange(c change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.changes = append(b.changes, c); len(b.changes) == 1 {
@@ -64,10 +64,10 @@ func (b *Board) list(c change) {
 	}
 }
 
-// Queue returns an empty queue that gets all changes from now on. It must be visited
+// NewQueue returns an empty queue that gets all changes from now on. It must be visited
 // regularly, or it keeps deleted partitions.
-func (b *Board) Queue() *Queue {
-	q := &Queue{board: b, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
+func (b *ChangeFeed) NewQueue() *Queue {
+	q := &Queue{feed: b, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
 	b.spreading.Lock()
 	defer b.spreading.Unlock()
 	b.mu.Lock()
@@ -76,7 +76,7 @@ func (b *Board) Queue() *Queue {
 	return q
 }
 
-func (b *Board) spread() {
+func (b *ChangeFeed) distributeChanges() {
 	b.spreading.Lock()
 	defer b.spreading.Unlock()
 	b.mu.Lock()
@@ -95,14 +95,14 @@ func (b *Board) spread() {
 
 // Queue holds the partitions that one task has to look at, now or later.
 type Queue struct {
-	board   *Board
+	feed    *ChangeFeed
 	changed chan struct{} // signalled if a partition has changed since the last Visit began
 
 	mu    sync.Mutex
 	ready map[cluster.TopicPartition]struct{}
 
 	// Only Visit uses the fields below. Times are Unix milliseconds, like record timestamps.
-	timers  timers
+	timers  timerHeap
 	timerOf map[cluster.TopicPartition]*timer
 	visited int64
 }
@@ -120,36 +120,36 @@ func (q *Queue) Add(tp cluster.TopicPartition) {
 // Visit calls check once for each partition that is due, in no order. The partition may
 // have been deleted. check returns when it is due again, or Never. A time that has passed
 // means the next visit. Visits come one at a time.
-func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time) {
+func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Time) {
 	select {
 	case <-q.changed:
 	default:
 	}
-	q.board.spread()
+	q.feed.distributeChanges()
 	// Setting the wall clock back would delay timers that were computed from monotonic times.
 	setBack := now.UnixMilli() < q.visited
 	q.visited = now.UnixMilli()
 	for len(q.timers) > 0 && (setBack || q.timers[0].at <= q.visited) {
 		tp := q.timers[0].tp
-		q.set(tp, Never)
+		q.setTimer(tp, Never)
 		q.Add(tp)
 	}
 	q.mu.Lock()
 	ready := q.ready
 	q.ready = nil
 	q.mu.Unlock()
-	for _, tp := range grouped(ready) {
-		at := look(tp)
+	for _, tp := range groupByTopic(ready) {
+		at := check(tp)
 		if !at.IsZero() {
 			at = now.Add(at.Sub(now)) // rebase a monotonic time on now, in case the wall clock has jumped
 		}
-		q.set(tp, at)
+		q.setTimer(tp, at)
 	}
 }
 
-// grouped returns the partitions topic by topic, because neighbours share cache lines and
+// groupByTopic returns the partitions topic by topic, because neighbours share cache lines and
 // pages. It begins at a random place, so that a task that stops early starves none of them.
-func grouped(set map[cluster.TopicPartition]struct{}) []cluster.TopicPartition {
+func groupByTopic(set map[cluster.TopicPartition]struct{}) []cluster.TopicPartition {
 	all := slices.AppendSeq(make([]cluster.TopicPartition, 0, len(set)), maps.Keys(set))
 	if len(all) < 2 {
 		return all
@@ -161,9 +161,9 @@ func grouped(set map[cluster.TopicPartition]struct{}) []cluster.TopicPartition {
 	return slices.Concat(all[start:], all[:start])
 }
 
-// Rest waits until a partition changes or its time comes, or most has passed. A task with a
+// WaitUntilDue waits until a partition changes or its time comes, or most has passed. A task with a
 // short interval calls it between visits, because waking is most of what an idle process costs.
-func (q *Queue) Rest(ctx context.Context, now time.Time, most time.Duration) {
+func (q *Queue) WaitUntilDue(ctx context.Context, now time.Time, most time.Duration) {
 	q.mu.Lock()
 	ready := len(q.ready)
 	q.mu.Unlock()
@@ -183,8 +183,8 @@ func (q *Queue) Rest(ctx context.Context, now time.Time, most time.Duration) {
 
 func (q *Queue) signal() { chans.Signal(q.changed) }
 
-// set replaces a partition's timer.
-func (q *Queue) set(tp cluster.TopicPartition, at time.Time) {
+// setTimer replaces a partition's timer.
+func (q *Queue) setTimer(tp cluster.TopicPartition, at time.Time) {
 	switch t := q.timerOf[tp]; {
 	case t == nil && at.IsZero():
 	case t == nil:
@@ -202,8 +202,8 @@ func (q *Queue) set(tp cluster.TopicPartition, at time.Time) {
 // Never is the zero time. It says that only a change makes a partition due.
 var Never time.Time
 
-// First returns the earliest of the times that is not Never.
-func First(times ...time.Time) (first time.Time) {
+// Earliest returns the earliest of the times that is not Never.
+func Earliest(times ...time.Time) (first time.Time) {
 	for _, t := range times {
 		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
 			first = t
@@ -218,23 +218,23 @@ type timer struct {
 	index int
 }
 
-// timers is a heap with the earliest first.
-type timers []*timer
+// timerHeap is a heap with the earliest first.
+type timerHeap []*timer
 
-func (h timers) Len() int           { return len(h) }
-func (h timers) Less(i, j int) bool { return h[i].at < h[j].at }
+func (h timerHeap) Len() int           { return len(h) }
+func (h timerHeap) Less(i, j int) bool { return h[i].at < h[j].at }
 
-func (h timers) Swap(i, j int) {
+func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].index, h[j].index = i, j
 }
 
-func (h *timers) Push(t any) {
+func (h *timerHeap) Push(t any) {
 	t.(*timer).index = len(*h)
 	*h = append(*h, t.(*timer))
 }
 
-func (h *timers) Pop() any {
+func (h *timerHeap) Pop() any {
 	last := len(*h) - 1
 	t := (*h)[last]
 	(*h)[last], *h = nil, (*h)[:last]

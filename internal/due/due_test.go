@@ -25,8 +25,8 @@ func visit(q *Queue, now, next time.Time) (looked []int32) {
 }
 
 func TestEveryQueueGetsAChangeOnce(t *testing.T) {
-	var b Board
-	fast, slow, touch := b.Queue(), b.Queue(), b.Toucher(partition(1))
+	var b ChangeFeed
+	fast, slow, touch := b.NewQueue(), b.NewQueue(), b.TouchFunc(partition(1))
 	for range 3 {
 		touch()
 		touch()
@@ -38,8 +38,8 @@ func TestEveryQueueGetsAChangeOnce(t *testing.T) {
 }
 
 func TestChangeDuringALookIsKept(t *testing.T) {
-	var b Board
-	q, touch := b.Queue(), b.Toucher(partition(1))
+	var b ChangeFeed
+	q, touch := b.NewQueue(), b.TouchFunc(partition(1))
 	touch()
 	q.Visit(epoch, func(cluster.TopicPartition) time.Time {
 		touch()
@@ -49,15 +49,15 @@ func TestChangeDuringALookIsKept(t *testing.T) {
 }
 
 func TestClockThatIsSetBackMakesEveryTimerDue(t *testing.T) {
-	q := new(Board).Queue()
+	q := new(ChangeFeed).NewQueue()
 	q.Add(partition(1))
 	visit(q, epoch, epoch.Add(time.Minute))
 	require.Equal(t, []int32{1}, visit(q, epoch.Add(-time.Hour), Never))
 }
 
 func TestQueueAgreesWithAScan(t *testing.T) {
-	var b Board
-	q, rng, now := b.Queue(), rand.New(rand.NewPCG(1, 1)), epoch
+	var b ChangeFeed
+	q, rng, now := b.NewQueue(), rand.New(rand.NewPCG(1, 1)), epoch
 	model := map[int32]time.Time{}
 	for range 2000 {
 		now = now.Add(time.Second)
@@ -83,11 +83,11 @@ func TestQueueAgreesWithAScan(t *testing.T) {
 
 func TestRestEndsWithAChangeOrATimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b Board
-		q, other := b.Queue(), b.Queue()
+		var b ChangeFeed
+		q, other := b.NewQueue(), b.NewQueue()
 		rest := func() time.Duration {
 			began := time.Now()
-			q.Rest(t.Context(), began, time.Hour)
+			q.WaitUntilDue(t.Context(), began, time.Hour)
 			return time.Since(began)
 		}
 		require.Equal(t, time.Hour, rest())
@@ -103,14 +103,14 @@ func TestRestEndsWithAChangeOrATimer(t *testing.T) {
 }
 
 func TestFirstSkipsNever(t *testing.T) {
-	require.Equal(t, epoch, First(Never, epoch.Add(1), epoch, Never))
-	require.Zero(t, First(Never))
+	require.Equal(t, epoch, Earliest(Never, epoch.Add(1), epoch, Never))
+	require.Zero(t, Earliest(Never))
 }
 
 func TestVisitKeepsATopicTogetherAndStartsAnywhere(t *testing.T) {
 	const topics, each = 5, 20
-	var b Board
-	q, starts := b.Queue(), map[cluster.TopicPartition]bool{}
+	var b ChangeFeed
+	q, starts := b.NewQueue(), map[cluster.TopicPartition]bool{}
 	for range 20 {
 		for n := range topics * each {
 			q.Add(cluster.TopicPartition{Topic: cluster.TopicID{byte(n % topics)}, Partition: int32(n / topics)})

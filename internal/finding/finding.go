@@ -35,8 +35,8 @@ func Texts(all []Finding) []string {
 // describe all topics.
 type Filter func(topic string) bool
 
-// Show returns a finding as the caller may see it.
-func (hides Filter) Show(f Finding) Finding {
+// Redact returns a finding as the caller may see it.
+func (hides Filter) Redact(f Finding) Finding {
 	if hides == nil {
 		return f
 	}
@@ -51,17 +51,17 @@ func (hides Filter) Show(f Finding) Finding {
 }
 
 // RedactAll redacts each finding, and merges adjacent findings that become identical.
-func (hides Filter) ShowAll(all []Finding) (shown []Finding) {
+func (hides Filter) RedactAll(all []Finding) (shown []Finding) {
 	for _, f := range all {
-		shown = append(shown, hides.Show(f))
+		shown = append(shown, hides.Redact(f))
 	}
 	return slices.CompactFunc(shown, func(a, b Finding) bool { return a.Text == b.Text })
 }
 
 // RedactText returns free text as the caller may see it. An empty text stays empty.
-func (hides Filter) Text(code Code, text string) string {
+func (hides Filter) RedactText(code Code, text string) string {
 	if text == "" {
 		return ""
 	}
-	return hides.Show(Finding{Code: code, Text: text}).Text
+	return hides.Redact(Finding{Code: code, Text: text}).Text
 }

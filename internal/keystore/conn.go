@@ -11,12 +11,12 @@ import (
 )
 
 // writeBatchBytes is the most plaintext that goes into one write to the socket.
-const gatherBytes = 256 << 10
+const writeBatchBytes = 256 << 10
 
 // buffers pools space for writeBatchBytes plus TLS record overhead. An idle connection holds no buffer.
-var buffers = sync.Pool{New: func() any { return new([gatherBytes + gatherBytes/64]byte) }}
+var buffers = sync.Pool{New: func() any { return new([writeBatchBytes + writeBatchBytes/64]byte) }}
 
-type buffer = *[gatherBytes + gatherBytes/64]byte
+type buffer = *[writeBatchBytes + writeBatchBytes/64]byte
 
 // Conn is a TLS connection whose handshake is complete. crypto/tls makes a system call
 // for each record of 16 KiB; Conn makes one for many.
@@ -51,8 +51,8 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 	}
 	space := buffers.Get().(buffer)
 	defer buffers.Put(space)
-	for chunk := range slices.Chunk(b, gatherBytes) {
-		c.socket.gather(space[:0])
+	for chunk := range slices.Chunk(b, writeBatchBytes) {
+		c.socket.startBuffering(space[:0])
 		_, err := c.Conn.Write(chunk)
 		if failed := c.socket.flush(); failed != nil {
 			err = failed
@@ -123,7 +123,7 @@ func (s *socket) Write(b []byte) (n int, err error) {
 		s.gathered = append(s.gathered, b...)
 		return len(b), nil
 	case s.closing.Load():
-		s.offer(b)
+		s.writeNonBlocking(b)
 		s.failed = net.ErrClosed
 		return 0, s.failed
 	}
@@ -131,8 +131,8 @@ func (s *socket) Write(b []byte) (n int, err error) {
 	return n, s.failed
 }
 
-// offer writes what the socket takes without waiting.
-func (s *socket) offer(b []byte) {
+// writeNonBlocking writes what the socket takes without waiting.
+func (s *socket) writeNonBlocking(b []byte) {
 	if tcp, ok := s.Conn.(syscall.Conn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { _, _ = syscall.Write(int(fd), b) })
@@ -148,7 +148,7 @@ func (s *socket) SetWriteDeadline(t time.Time) error {
 	return s.Conn.SetWriteDeadline(t)
 }
 
-func (s *socket) gather(space []byte) {
+func (s *socket) startBuffering(space []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gathered = space

@@ -17,8 +17,8 @@ import (
 	"strandline/internal/textfile"
 )
 
-// contents is what a store holds, in any format.
-type contents struct {
+// storeContents is what a store holds, in any format.
+type storeContents struct {
 	key   crypto.PrivateKey // nil in a trust store
 	certs []*x509.Certificate
 }
@@ -27,7 +27,7 @@ const jksMagic = "\xfe\xed\xfe\xed"
 
 // decode detects the format of a store by its content. It decrypts a private key
 // only if withKey is true.
-func decode(data []byte, s Source, withKey bool) (c contents, err error) {
+func decode(data []byte, s Source, withKey bool) (c storeContents, err error) {
 	defer func() {
 		if recover() != nil { // the decrypting libraries panic on some damaged input
 			err = errors.New("it is damaged, or the password is wrong")
@@ -46,25 +46,25 @@ func decode(data []byte, s Source, withKey bool) (c contents, err error) {
 	return c, errors.New("it is not in PEM, PKCS12 or JKS format")
 }
 
-func decodePKCS12(data []byte, password string, withKey bool) (contents, error) {
+func decodePKCS12(data []byte, password string, withKey bool) (storeContents, error) {
 	if !withKey {
 		if certs, err := pkcs12.DecodeTrustStore(data, password); err == nil {
-			return contents{certs: certs}, nil
+			return storeContents{certs: certs}, nil
 		}
 	}
 	key, first, rest, err := pkcs12.DecodeChain(data, password) // a key store may serve as a trust store
 	switch {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return contents{}, errors.New("the store's password is wrong or missing")
+		return storeContents{}, errors.New("the store's password is wrong or missing")
 	case err != nil && !withKey:
-		return contents{}, errors.New("it is not a PKCS12 trust store: write it with keytool -importcert, or use the certificates in PEM format")
+		return storeContents{}, errors.New("it is not a PKCS12 trust store: write it with keytool -importcert, or use the certificates in PEM format")
 	case err != nil:
-		return contents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
+		return storeContents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
 	}
-	return contents{key, append([]*x509.Certificate{first}, rest...)}, nil
+	return storeContents{key, append([]*x509.Certificate{first}, rest...)}, nil
 }
 
-func decodeJKS(data []byte, s Source, withKey bool) (c contents, err error) {
+func decodeJKS(data []byte, s Source, withKey bool) (c storeContents, err error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
 	if err := store.Load(bytes.NewReader(data), latin1(s.Password)); err != nil {
 		// As in Java, a trust store opens without a password. Its checksum is then not verified.
@@ -117,9 +117,9 @@ func latin1(password string) []byte {
 	return b
 }
 
-// pair finds the key's certificate and puts its issuers behind it. A store may list
+// keyPair finds the key's certificate and puts its issuers behind it. A store may list
 // them in any order, beside unrelated certificates.
-func (c contents) pair() (*tls.Certificate, error) {
+func (c storeContents) keyPair() (*tls.Certificate, error) {
 	signer, ok := c.key.(crypto.Signer)
 	if !ok {
 		return nil, errors.New("it holds no RSA, EC or Ed25519 private key")

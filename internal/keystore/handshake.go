@@ -34,7 +34,7 @@ func (s *Store) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 }
 
 func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
-	busy := fail(Busy, "more than %d TLS handshakes are unfinished on this listener", handshakesMax)
+	busy := newFailure(Busy, "more than %d TLS handshakes are unfinished on this listener", handshakesMax)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	leave, ok := s.unfinished.Add(handshakesMax, handshakeGrace, func() { cancel(busy) })
@@ -44,11 +44,11 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	defer leave()
 	c := &Conn{socket: &socket{Conn: nc}}
 	c.Conn = tls.Server(c.socket, s.current.Load().server)
-	err := c.shake(ctx, "the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
+	err := c.runHandshake(ctx, "the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
 	if err == nil {
 		c.principal, err = s.Principal(c.ConnectionState())
 	} else if f := explain(err); f != nil && f.Cause == WrongProtocol {
-		c.socket.offer([]byte(wrongProtocolAlert))
+		c.socket.writeNonBlocking([]byte(wrongProtocolAlert))
 	}
 	return c, err
 }
@@ -56,8 +56,8 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 // Connect runs the client's side of a handshake with host. It closes nc if that fails.
 func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, error) {
 	c := &Conn{socket: &socket{Conn: nc}}
-	c.Conn = tls.Client(c.socket, s.Client(host))
-	if err := c.shake(ctx, "the server closed the connection during the TLS handshake: its listener may not speak TLS, "+
+	c.Conn = tls.Client(c.socket, s.ClientConfig(host))
+	if err := c.runHandshake(ctx, "the server closed the connection during the TLS handshake: its listener may not speak TLS, "+
 		"so check that the security protocol is the listener's"); err != nil {
 		_ = nc.Close()
 		return nil, err
@@ -66,8 +66,8 @@ func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, e
 }
 
 // runHandshake runs the TLS handshake. It returns ctx's cause if ctx ends first, else a *Failure or nil.
-func (c *Conn) shake(ctx context.Context, ifClosed string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, fail(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
+func (c *Conn) runHandshake(ctx context.Context, ifClosed string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, newFailure(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
 	defer cancel()
 	err := c.HandshakeContext(ctx)
 	if err == nil {
@@ -81,9 +81,9 @@ func (c *Conn) shake(ctx context.Context, ifClosed string) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case op != nil && op.Timeout():
-		return fail(TimedOut, "the TLS handshake did not finish in time")
+		return newFailure(TimedOut, "the TLS handshake did not finish in time")
 	case op != nil && op.Op != "local error", errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.ErrClosedPipe):
-		return fail(Closed, "%s", ifClosed)
+		return newFailure(Closed, "%s", ifClosed)
 	}
-	return fail(Other, "the TLS handshake failed: %v", err)
+	return newFailure(Other, "the TLS handshake failed: %v", err)
 }

@@ -150,7 +150,7 @@ func TestLargeWritesAndAClosingThatDoesNotWait(t *testing.T) {
 	store := open(t, ca, issue(t, ca, "node"))
 	s, c, _, err := meet(t, store, store, "host")
 	require.NoError(t, err)
-	sent, got := make([]byte, 8*gatherBytes), make([]byte, 8*gatherBytes)
+	sent, got := make([]byte, 8*writeBatchBytes), make([]byte, 8*writeBatchBytes)
 	_, _ = rand.Read(sent)
 	socket := s.NetConn().(*counted)
 	socket.writes.Store(0)
@@ -212,7 +212,7 @@ func TestABadRenewalIsKeptOut(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(text(first)), 0o600))
 	s, err := Open(Settings{KeyStore: Source{Location: file}, TrustStore: ca.store(), ClientAuth: ClientAuthRequired})
 	require.NoError(t, err)
-	s.Client("host")
+	s.ClientConfig("host")
 	for why, content := range map[string]string{
 		"not in PEM":         "",
 		"has no end":         text(first)[:len(text(first))-40],

@@ -16,20 +16,20 @@ import (
 // storeBytesMax bounds what is read of a store's file.
 const storeBytesMax = 16 << 20
 
-// material is one loaded version of a key store and a trust store. It is immutable.
-type material struct {
+// loadedStores is one loaded version of a key store and a trust store. It is immutable.
+type loadedStores struct {
 	settings Settings
 	digest   [2][sha256.Size]byte // hashes of the key store and the trust store
 	pair     *tls.Certificate     // nil without a key store
 	trusted  []*x509.Certificate
 	roots    *x509.CertPool // nil selects the system's CAs
-	rules    []rule
+	rules    []mappingRule
 	base     *tls.Config
 	server   *tls.Config
 }
 
-// read returns the bytes of a store, or nil if none is configured.
-func read(s Source) ([]byte, error) {
+// readSource returns the bytes of a store, or nil if none is configured.
+func readSource(s Source) ([]byte, error) {
 	if s.Location == "" {
 		if s.Key+s.Certificates == "" {
 			return nil, nil
@@ -44,30 +44,30 @@ func read(s Source) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, storeBytesMax))
 }
 
-// load reads the stores. It returns old, which may be nil, if nothing has changed.
-func load(settings Settings, old *material) (*material, error) {
+// loadStores reads the stores. It returns old, which may be nil, if nothing has changed.
+func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 	keyErr := func(err error) error {
 		return fmt.Errorf("the key store %s cannot be used: %w", cmp.Or(settings.KeyStore.Location, "in ssl.keystore.key"), err)
 	}
 	trustErr := func(err error) error {
 		return fmt.Errorf("the trust store %s cannot be used: %w", cmp.Or(settings.TrustStore.Location, "in ssl.truststore.certificates"), err)
 	}
-	keys, err := read(settings.KeyStore)
+	keys, err := readSource(settings.KeyStore)
 	if err != nil {
 		return nil, keyErr(err)
 	}
-	trust, err := read(settings.TrustStore)
+	trust, err := readSource(settings.TrustStore)
 	if err != nil {
 		return nil, trustErr(err)
 	}
-	m := &material{settings: settings, digest: [2][sha256.Size]byte{sha256.Sum256(keys), sha256.Sum256(trust)}}
+	m := &loadedStores{settings: settings, digest: [2][sha256.Size]byte{sha256.Sum256(keys), sha256.Sum256(trust)}}
 	if old != nil && old.digest == m.digest {
 		return old, nil
 	}
 	if keys != nil {
 		c, err := decode(keys, settings.KeyStore, true)
 		if err == nil {
-			m.pair, err = c.pair()
+			m.pair, err = c.keyPair()
 		}
 		if err != nil {
 			return nil, keyErr(err)
@@ -107,7 +107,7 @@ func load(settings Settings, old *material) (*material, error) {
 }
 
 // chain returns the key store's certificate and its issuers.
-func (m *material) chain() []*x509.Certificate {
+func (m *loadedStores) chain() []*x509.Certificate {
 	var chain []*x509.Certificate
 	for _, der := range m.pair.Certificate {
 		cert, _ := x509.ParseCertificate(der) // cannot fail: the certificate was parsed when it was loaded
@@ -116,7 +116,7 @@ func (m *material) chain() []*x509.Certificate {
 	return chain
 }
 
-func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
 	for _, cert := range chain[1:] {
 		options.Intermediates.AddCert(cert)
@@ -126,22 +126,22 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 }
 
 // checkOwnCert checks the dates and key usage of the key store's certificate, but not its CA.
-func (m *material) usable(now time.Time) error {
+func (m *loadedStores) checkOwnCert(now time.Time) error {
 	itself := x509.NewCertPool()
 	itself.AddCert(m.pair.Leaf)
-	return Explain(verify([]*x509.Certificate{m.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
+	return Explain(verifyChain([]*x509.Certificate{m.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
 }
 
 // checkRenewal refuses a renewal that peers would refuse. Nodes check each other with similar
 // trust stores, so a store that dials must go on trusting its own certificate.
-func (m *material) mayReplace(old *material, dials bool, now time.Time) error {
+func (m *loadedStores) checkRenewal(old *loadedStores, dials bool, now time.Time) error {
 	if m.pair == nil || old.pair == nil {
 		return nil
 	}
-	if err := m.usable(now); err != nil && !m.pair.Leaf.Equal(old.pair.Leaf) {
+	if err := m.checkOwnCert(now); err != nil && !m.pair.Leaf.Equal(old.pair.Leaf) {
 		return err
 	}
-	was, is := names(old.pair.Leaf), names(m.pair.Leaf)
+	was, is := certHosts(old.pair.Leaf), certHosts(m.pair.Leaf)
 	if len(was) > 0 && !m.settings.AllowSANChanges && !slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
 		return fmt.Errorf("the new certificate has none of the names %v, so it is probably another node's: keep one, or set ssl.allow.san.changes=true", was)
 	}
@@ -150,8 +150,8 @@ func (m *material) mayReplace(old *material, dials bool, now time.Time) error {
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {
-		if dials && verify(old.chain(), old.roots, usage, now) == nil {
-			if err := verify(m.chain(), m.roots, usage, now); err != nil {
+		if dials && verifyChain(old.chain(), old.roots, usage, now) == nil {
+			if err := verifyChain(m.chain(), m.roots, usage, now); err != nil {
 				return fmt.Errorf("other nodes would refuse this node: %w", Explain(err))
 			}
 		}

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Check reports whether a listener may change to other stores at run time. As in Kafka,
+// CheckOverride reports whether a listener may change to other stores at run time. As in Kafka,
 // the new certificate must keep the subject and the names, unless the settings allow more.
-func (s *Set) Check(listener string, settings Settings) error {
+func (s *Set) CheckOverride(listener string, settings Settings) error {
 	store := s.stores[listener]
-	m, err := load(settings, nil)
+	m, err := loadStores(settings, nil)
 	if err != nil {
 		return err
 	}
@@ -19,24 +19,24 @@ func (s *Set) Check(listener string, settings Settings) error {
 	if !settings.AllowDNChanges && Subject(was) != Subject(is) {
 		return fmt.Errorf("the new certificate's subject %q is not %q: keep it, or set ssl.allow.dn.changes=true", Subject(is), Subject(was))
 	}
-	for _, name := range names(was) {
-		if !settings.AllowSANChanges && !slices.Contains(names(is), name) {
+	for _, name := range certHosts(was) {
+		if !settings.AllowSANChanges && !slices.Contains(certHosts(is), name) {
 			return fmt.Errorf("the new certificate lacks the name %s: keep it, or set ssl.allow.san.changes=true", name)
 		}
 	}
-	return m.mayReplace(old, store.dials.Load(), time.Now())
+	return m.checkRenewal(old, store.dials.Load(), time.Now())
 }
 
-// Use makes a listener use other stores, and poll their files from now on.
-func (s *Set) Use(listener string, settings Settings) error {
+// Override makes a listener use other stores, and poll their files from now on.
+func (s *Set) Override(listener string, settings Settings) error {
 	store := s.stores[listener]
 	store.replacing.Lock()
 	defer store.replacing.Unlock()
-	m, err := load(settings, nil)
+	m, err := loadStores(settings, nil)
 	if err != nil {
 		return err
 	}
 	store.current.Store(m)
-	s.loaded(listener)
+	s.reportLoaded(listener)
 	return nil
 }

@@ -31,16 +31,16 @@ func decryptTripleDES(der []byte, password string) ([]byte, error) {
 		return nil, errOtherScheme
 	}
 	p, data := info.Scheme.Parameters, info.Data
-	block, err := des.NewTripleDESCipher(derive(1, password, p.Salt, p.Rounds)[:24])
+	block, err := des.NewTripleDESCipher(derivePKCS12(1, password, p.Salt, p.Rounds)[:24])
 	if err != nil || len(data) == 0 || len(data)%des.BlockSize != 0 {
 		return nil, errKeyPassword
 	}
-	cipher.NewCBCDecrypter(block, derive(2, password, p.Salt, p.Rounds)[:des.BlockSize]).CryptBlocks(data, data)
+	cipher.NewCBCDecrypter(block, derivePKCS12(2, password, p.Salt, p.Rounds)[:des.BlockSize]).CryptBlocks(data, data)
 	return data[:max(0, len(data)-int(data[len(data)-1]))], nil
 }
 
-// derive returns 40 bytes of a key (purpose 1) or an IV (2), by RFC 7292, appendix B.2.
-func derive(purpose byte, password string, salt []byte, rounds int) []byte {
+// derivePKCS12 returns 40 bytes of a key (purpose 1) or an IV (2), by RFC 7292, appendix B.2.
+func derivePKCS12(purpose byte, password string, salt []byte, rounds int) []byte {
 	const size = sha1.BlockSize
 	fill := func(b []byte) []byte { return bytes.Repeat(b, size)[:(len(b)+size-1)/size*size] }
 	var wide, out []byte

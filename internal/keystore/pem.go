@@ -19,7 +19,7 @@ var errKeyPassword = errors.New("the private key does not decrypt: ssl.key.passw
 // pemBlock also matches a block without line breaks, which a properties file removes.
 var pemBlock = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END [A-Z0-9 ]+-----`)
 
-func decodePEM(data []byte, password string, withKey bool) (c contents, err error) {
+func decodePEM(data []byte, password string, withKey bool) (c storeContents, err error) {
 	matches := pemBlock.FindAllSubmatch(data, -1)
 	if len(matches) != bytes.Count(data, []byte("-----BEGIN ")) {
 		return c, errors.New("a PEM block has no end")

@@ -13,8 +13,8 @@ import (
 // Anonymous is the principal of a peer without a certificate.
 const Anonymous = "User:ANONYMOUS"
 
-// keywords are the attributes that Java's RFC 2253 form writes by name.
-var keywords = map[string]string{
+// attributeNames are the attributes that Java's RFC 2253 form writes by name.
+var attributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
@@ -37,7 +37,7 @@ func Subject(cert *x509.Certificate) string {
 		var attributes []string
 		for _, a := range set {
 			var text string
-			keyword, named := keywords[a.Type.String()]
+			keyword, named := attributeNames[a.Type.String()]
 			if !named {
 				keyword = a.Type.String()
 			}
@@ -69,30 +69,30 @@ func escape(value string) string {
 	return b.String()
 }
 
-// rule is one entry of ssl.principal.mapping.rules. DEFAULT has no pattern.
-type rule struct {
+// mappingRule is one entry of ssl.principal.mapping.rules. DEFAULT has no pattern.
+type mappingRule struct {
 	whole, pattern *regexp.Regexp
 	template       string
 	letterCase     string // L, U or empty
 }
 
 var (
-	ruleSyntax = regexp.MustCompile(`^\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)[^,]*)\s*(?:,|$)`)
-	reference  = regexp.MustCompile(`\\.|\$\{\w+\}|\$[0-9]*`)
+	ruleSyntax     = regexp.MustCompile(`^\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)[^,]*)\s*(?:,|$)`)
+	groupReference = regexp.MustCompile(`\\.|\$\{\w+\}|\$[0-9]*`)
 )
 
-func parseRules(text string) ([]rule, error) {
+func parseRules(text string) ([]mappingRule, error) {
 	if strings.TrimSpace(text) == "" {
-		return []rule{{}}, nil
+		return []mappingRule{{}}, nil
 	}
-	var rules []rule
+	var rules []mappingRule
 	for strings.TrimSpace(text) != "" {
 		m := ruleSyntax.FindStringSubmatch(text)
 		if m == nil {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U", text)
 		}
 		text = text[len(m[0]):]
-		r := rule{letterCase: m[3]}
+		r := mappingRule{letterCase: m[3]}
 		if strings.HasPrefix(strings.TrimSpace(m[0]), "RULE:") {
 			var err error
 			if r.pattern, err = regexp.Compile(m[1]); err == nil {
@@ -101,17 +101,17 @@ func parseRules(text string) ([]rule, error) {
 			if err != nil {
 				return nil, fmt.Errorf("ssl.principal.mapping.rules: patterns have RE2's syntax, without lookarounds and backreferences: %w", err)
 			}
-			r.template = template(m[2], r.pattern.NumSubexp())
+			r.template = translateReplacement(m[2], r.pattern.NumSubexp())
 		}
 		rules = append(rules, r)
 	}
 	return rules, nil
 }
 
-// template translates Java's replacement syntax to Go's. A reference takes as many
+// translateReplacement translates Java's replacement syntax to Go's. A reference takes as many
 // digits as still name a group. One that names no group is literal text.
-func template(replacement string, groups int) string {
-	return reference.ReplaceAllStringFunc(replacement, func(ref string) string {
+func translateReplacement(replacement string, groups int) string {
+	return groupReference.ReplaceAllStringFunc(replacement, func(ref string) string {
 		switch {
 		case ref[0] == '\\':
 			return strings.ReplaceAll(ref[1:], "$", "$$")
@@ -128,7 +128,7 @@ func template(replacement string, groups int) string {
 }
 
 // mapSubject applies the first rule that matches the whole subject.
-func mapSubject(rules []rule, subject string) (name string, ok bool) {
+func mapSubject(rules []mappingRule, subject string) (name string, ok bool) {
 	for _, r := range rules {
 		if r.pattern == nil {
 			return subject, true

@@ -50,7 +50,7 @@ func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheu
 		store.failed = func(cause Cause) { failures.WithLabelValues(name, string(cause)).Inc() }
 		failures.WithLabelValues(name, string(Other))
 		s.stores[name] = store
-		s.loaded(name)
+		s.reportLoaded(name)
 	}
 	if len(s.stores) == 0 {
 		return nil, nil
@@ -61,8 +61,8 @@ func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheu
 	return s, nil
 }
 
-// Of returns a listener's store, or nil if the listener has no TLS.
-func (s *Set) Of(listener string) *Store {
+// ForListener returns a listener's store, or nil if the listener has no TLS.
+func (s *Set) ForListener(listener string) *Store {
 	if s == nil {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (s *Set) poll(ctx context.Context) {
 		for name, store := range s.stores {
 			changed, err := store.Reload()
 			if changed {
-				s.loaded(name)
+				s.reportLoaded(name)
 			}
 			if err == nil {
 				delete(logged, name)
@@ -103,7 +103,7 @@ func (s *Set) poll(ctx context.Context) {
 }
 
 // reportLoaded reports the certificates that a listener now uses.
-func (s *Set) loaded(name string) {
+func (s *Set) reportLoaded(name string) {
 	m := s.stores[name].current.Load()
 	s.failing.WithLabelValues(name).Set(0)
 	if len(m.trusted) > 0 {
@@ -115,8 +115,8 @@ func (s *Set) loaded(name string) {
 	}
 	leaf := m.pair.Leaf
 	s.expiry.WithLabelValues(name, "key").Set(float64(leaf.NotAfter.Unix()))
-	s.log.Info("certificate loaded", "listener", name, "subject", Subject(leaf), "names", names(leaf), "expires", leaf.NotAfter)
-	if err := m.usable(time.Now()); err != nil {
+	s.log.Info("certificate loaded", "listener", name, "subject", Subject(leaf), "names", certHosts(leaf), "expires", leaf.NotAfter)
+	if err := m.checkOwnCert(time.Now()); err != nil {
 		s.log.Error("clients will refuse this listener's certificate", "listener", name, "error", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // Store holds the key store and the trust store of one listener or client. It is safe
 // for concurrent use.
 type Store struct {
-	current    atomic.Pointer[material]
+	current    atomic.Pointer[loadedStores]
 	replacing  sync.Mutex
 	dials      atomic.Bool
 	unfinished connlimit.List // TLS handshakes in progress
@@ -23,7 +23,7 @@ type Store struct {
 // Open loads the stores that the settings name. A client may lack either. Without a
 // trust store, the system's CAs are trusted.
 func Open(settings Settings) (*Store, error) {
-	m, err := load(settings, nil)
+	m, err := loadStores(settings, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -37,26 +37,26 @@ func (s *Store) Reload() (changed bool, err error) {
 	s.replacing.Lock()
 	defer s.replacing.Unlock()
 	old := s.current.Load()
-	m, err := load(old.settings, old)
+	m, err := loadStores(old.settings, old)
 	if err != nil || m == old {
 		return false, err
 	}
-	if err := m.mayReplace(old, s.dials.Load(), time.Now()); err != nil {
+	if err := m.checkRenewal(old, s.dials.Load(), time.Now()); err != nil {
 		return false, err
 	}
 	s.current.Store(m)
 	return true, nil
 }
 
-// Server returns a server's configuration, which follows reloads.
-func (s *Store) Server() *tls.Config {
+// ServerConfig returns a server's configuration, which follows reloads.
+func (s *Store) ServerConfig() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return s.current.Load().server, nil
 	}}
 }
 
-// Client returns the configuration for one connection to host.
-func (s *Store) Client(host string) *tls.Config {
+// ClientConfig returns the configuration for one connection to host.
+func (s *Store) ClientConfig(host string) *tls.Config {
 	s.dials.Store(true)
 	m := s.current.Load()
 	c := m.base.Clone()
@@ -68,7 +68,7 @@ func (s *Store) Client(host string) *tls.Config {
 	if !m.settings.VerifyHost {
 		c.InsecureSkipVerify = true // only the host name goes unchecked; the chain is still verified
 		c.VerifyConnection = func(state tls.ConnectionState) error {
-			return verify(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth, time.Now())
+			return verifyChain(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth, time.Now())
 		}
 	}
 	return c
@@ -79,23 +79,23 @@ func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	if len(state.VerifiedChains) == 0 {
 		return Anonymous, nil
 	}
-	return s.mapped(state.PeerCertificates[0])
+	return s.mapPrincipal(state.PeerCertificates[0])
 }
 
 // PrincipalOf returns the principal of a client that has proved its certificate in a handshake
 // with another store. It fails if this store would refuse the chain.
 func (s *Store) PrincipalOf(chain []*x509.Certificate) (string, error) {
-	if err := verify(chain, s.current.Load().roots, x509.ExtKeyUsageClientAuth, time.Now()); err != nil {
+	if err := verifyChain(chain, s.current.Load().roots, x509.ExtKeyUsageClientAuth, time.Now()); err != nil {
 		return "", err
 	}
-	return s.mapped(chain[0])
+	return s.mapPrincipal(chain[0])
 }
 
-func (s *Store) mapped(cert *x509.Certificate) (string, error) {
+func (s *Store) mapPrincipal(cert *x509.Certificate) (string, error) {
 	subject := Subject(cert)
 	name, ok := mapSubject(s.current.Load().rules, subject)
 	if !ok {
-		return "", fail(Unmapped, "no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT", subject)
+		return "", newFailure(Unmapped, "no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT", subject)
 	}
 	return "User:" + name, nil
 }

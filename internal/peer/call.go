@@ -67,9 +67,9 @@ func Call[Reply any](ctx context.Context, m *Mesh, to Endpoint, name string, req
 	return reply, err
 }
 
-// line is a connection that carries calls. It reads all the time, so it notices a
+// callConn is a connection that carries calls. It reads all the time, so it notices a
 // close while it is idle or while a handler runs.
-type line struct {
+type callConn struct {
 	conn   net.Conn
 	self   Identity // the identity that this node presented, on an outgoing connection
 	frames chan message
@@ -77,15 +77,15 @@ type line struct {
 	end    context.CancelCauseFunc
 }
 
-func (m *Mesh) newLine(c net.Conn) *line {
-	l := &line{conn: c, frames: make(chan message)}
+func (m *Mesh) newCallConn(c net.Conn) *callConn {
+	l := &callConn{conn: c, frames: make(chan message)}
 	l.ctx, l.end = context.WithCancelCause(m.ctx)
 	context.AfterFunc(l.ctx, func() { _ = c.Close() })
 	m.spawn(l.read)
 	return l
 }
 
-func (l *line) read() {
+func (l *callConn) read() {
 	r := bufio.NewReader(l.conn)
 	for {
 		var msg message
@@ -102,25 +102,25 @@ func (l *line) read() {
 }
 
 func (m *Mesh) serveCalls(c net.Conn, from Identity, scope Scope) {
-	l := m.newLine(c)
+	l := m.newCallConn(c)
 	for {
 		select {
 		case <-l.ctx.Done():
 			return
 		case msg := <-l.frames:
-			if err := writeFrame(c, m.answer(l.ctx, from, scope, msg)); err != nil {
+			if err := writeFrame(c, m.dispatchCall(l.ctx, from, scope, msg)); err != nil {
 				l.end(err)
 			}
 		}
 	}
 }
 
-func (m *Mesh) answer(ctx context.Context, from Identity, scope Scope, msg message) message {
+func (m *Mesh) dispatchCall(ctx context.Context, from Identity, scope Scope, msg message) message {
 	m.mu.Lock()
 	self, h := m.self, m.methods[msg.Method]
 	m.mu.Unlock()
 	// This node may have joined a cluster since the greeting.
-	if h.scope&scope == 0 || self.foreign(from) {
+	if h.scope&scope == 0 || self.inOtherCluster(from) {
 		return message{Err: &RemoteError{Message: fmt.Sprintf("node %d does not serve %q on this listener", self.Node, msg.Method), Unserved: true}}
 	}
 	body, err := h.serve(ctx, from, msg.Body)

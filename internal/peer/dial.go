@@ -16,7 +16,7 @@ import (
 // Open opens a stream, which the caller then owns. ctx bounds only the opening.
 // Every error is a *DialError.
 func (m *Mesh) Open(ctx context.Context, to Endpoint, kind string) (net.Conn, Identity, error) {
-	ctx, cancel := context.WithTimeout(ctx, greetingMax)
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	c, found, err := m.open(ctx, to, kind)
@@ -30,13 +30,13 @@ func (m *Mesh) Open(ctx context.Context, to Endpoint, kind string) (net.Conn, Id
 }
 
 func (m *Mesh) open(ctx context.Context, to Endpoint, kind string) (net.Conn, Identity, error) {
-	for offers := m.offersOf(to); offers != nil; {
-		raw, err := m.takeOffer(ctx, to, offers)
+	for offers := m.reverseConnsOf(to); offers != nil; {
+		raw, err := m.takeReverseConn(ctx, to, offers)
 		if err != nil {
 			return nil, Identity{}, err
 		}
 		// A closed reverse connection may be left over from the node's earlier process.
-		if c, found, err := m.introduce(ctx, raw, Credentials{}, to, kind); !isHangUp(err) {
+		if c, found, err := m.handshakeOrClose(ctx, raw, Credentials{}, to, kind); !isHangUp(err) {
 			return c, found, err
 		}
 	}
@@ -49,20 +49,20 @@ func (m *Mesh) open(ctx context.Context, to Endpoint, kind string) (net.Conn, Id
 	if err != nil {
 		return nil, Identity{}, err
 	}
-	c, found, err := m.introduce(ctx, raw, creds, to, kind)
+	c, found, err := m.handshakeOrClose(ctx, raw, creds, to, kind)
 	switch {
 	case err == nil && controller && m.security.Reverse != nil && kind != reverseStream:
-		m.keepOffering(Endpoint{Node: found.Node, Address: to.Address})
+		m.runReverseConns(Endpoint{Node: found.Node, Address: to.Address})
 	case err != nil && !creds.plaintext() && isHangUp(err):
-		err = m.whyHungUp(ctx, to, creds)
+		err = m.diagnoseHangUp(ctx, to, creds)
 	}
 	return c, found, err
 }
 
-// introduce runs TLS, the login and the greeting on raw. It closes raw on an error.
-func (m *Mesh) introduce(ctx context.Context, raw net.Conn, creds Credentials, to Endpoint, kind string) (net.Conn, Identity, error) {
+// handshakeOrClose runs TLS, the login and the greeting on raw. It closes raw on an error.
+func (m *Mesh) handshakeOrClose(ctx context.Context, raw net.Conn, creds Credentials, to Endpoint, kind string) (net.Conn, Identity, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c, found, err := m.shakeHands(ctx, raw, creds, to, kind)
+	c, found, err := m.handshake(ctx, raw, creds, to, kind)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -73,14 +73,14 @@ func (m *Mesh) introduce(ctx context.Context, raw net.Conn, creds Credentials, t
 	return c, found, nil
 }
 
-func (m *Mesh) shakeHands(ctx context.Context, c net.Conn, creds Credentials, to Endpoint, kind string) (_ net.Conn, found Identity, err error) {
+func (m *Mesh) handshake(ctx context.Context, c net.Conn, creds Credentials, to Endpoint, kind string) (_ net.Conn, found Identity, err error) {
 	if creds.TLS != nil {
 		host, _, _ := net.SplitHostPort(to.Address) // cannot fail: the address has been dialled
 		if c, err = creds.TLS(ctx, c, host); err != nil {
-			return nil, found, m.failedTLS(err)
+			return nil, found, m.tlsError(err)
 		}
 	}
-	d := dialogue{conn: c, prefix: []byte{magic}}
+	d := clientHandshake{conn: c, prefix: []byte{magic}}
 	if creds.Login != nil {
 		err = d.logIn(ctx, creds.Login, to.Address)
 	}
@@ -89,12 +89,12 @@ func (m *Mesh) shakeHands(ctx context.Context, c net.Conn, creds Credentials, to
 	}
 	// TLS 1.3 reports a refused client certificate at the first read.
 	if creds.TLS != nil && errors.Is(err, ErrNoGreeting) {
-		err = m.failedTLS(err)
+		err = m.tlsError(err)
 	}
 	return c, found, err
 }
 
-func (m *Mesh) failedTLS(err error) error {
+func (m *Mesh) tlsError(err error) error {
 	if isHangUp(err) {
 		return err
 	}
@@ -111,15 +111,15 @@ func isHangUp(err error) bool {
 // diagnoseHangUp tells a node that broke off a handshake from a proxy before a dead one. A live
 // node of any release answers a plaintext greeting, if only to refuse it. The greeting
 // names no cluster and no stream.
-func (m *Mesh) whyHungUp(ctx context.Context, to Endpoint, creds Credentials) error {
+func (m *Mesh) diagnoseHangUp(ctx context.Context, to Endpoint, creds Credentials) error {
 	c, err := m.network.Dial(ctx, to.Address)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	d := dialogue{conn: c, prefix: []byte{magic}}
-	switch _, err = d.ask(greeting{Identity: Identity{Node: cluster.NoBroker}}); {
+	d := clientHandshake{conn: c, prefix: []byte{magic}}
+	switch _, err = d.roundTrip(greeting{Identity: Identity{Node: cluster.NoBroker}}); {
 	case errors.Is(err, ErrNoGreeting):
 		return err
 	case err == nil && creds.TLS != nil:
@@ -128,16 +128,16 @@ func (m *Mesh) whyHungUp(ctx context.Context, to Endpoint, creds Credentials) er
 	return &HandshakeError{"the node closed the connection, perhaps because it refused this node's certificate; its log names the cause"}
 }
 
-func (m *Mesh) greet(d *dialogue, to Endpoint, kind string) (Identity, error) {
+func (m *Mesh) greet(d *clientHandshake, to Endpoint, kind string) (Identity, error) {
 	self := m.Self()
 	hello := greeting{Identity: self, Stream: kind}
 	if m.security.Reverse != nil {
 		hello.Reverse = m.security.Reverse()
 	}
-	answer, err := d.ask(hello)
+	answer, err := d.roundTrip(hello)
 	switch {
 	case err != nil:
-	case self.foreign(answer.Identity):
+	case self.inOtherCluster(answer.Identity):
 		err = fmt.Errorf("%w: %s, not %s", ErrOtherCluster, answer.ClusterID, self.ClusterID)
 	case to.Node != cluster.NoBroker && answer.Node != to.Node:
 		err = fmt.Errorf("%w: node %d, not %d", ErrOtherNode, answer.Node, to.Node)
@@ -147,13 +147,13 @@ func (m *Mesh) greet(d *dialogue, to Endpoint, kind string) (Identity, error) {
 	return answer.Identity, err
 }
 
-// dialogue is the dialling end's exchange of frames before a stream starts.
-type dialogue struct {
+// clientHandshake is the dialling end's exchange of frames before a stream starts.
+type clientHandshake struct {
 	conn   net.Conn
 	prefix []byte // bytes to send before the next frame
 }
 
-func (d *dialogue) ask(g greeting) (answer greeting, err error) {
+func (d *clientHandshake) roundTrip(g greeting) (answer greeting, err error) {
 	b, err := appendFrame(d.prefix, g)
 	d.prefix = nil
 	if err == nil {
@@ -171,11 +171,11 @@ func (d *dialogue) ask(g greeting) (answer greeting, err error) {
 	return answer, nil
 }
 
-func (d *dialogue) logIn(ctx context.Context, mechanism sasl.Mechanism, address string) error {
+func (d *clientHandshake) logIn(ctx context.Context, mechanism sasl.Mechanism, address string) error {
 	session, token, err := mechanism.Authenticate(ctx, address)
 	for done := false; err == nil && !done; {
 		var answer greeting
-		if answer, err = d.ask(greeting{Login: &login{Mechanism: mechanism.Name(), Token: token}}); err != nil {
+		if answer, err = d.roundTrip(greeting{Login: &loginStep{Mechanism: mechanism.Name(), Token: token}}); err != nil {
 			return err
 		}
 		if answer.Login == nil { // the other node runs a release without SASL between nodes

@@ -14,7 +14,7 @@ import (
 )
 
 // greetingTimeout bounds the connect, TLS, the login and the exchange of greetings.
-const greetingMax = 5 * time.Second
+const greetingTimeout = 5 * time.Second
 
 // Causes of a DialError, besides those of the network.
 var (
@@ -42,7 +42,7 @@ type Identity struct {
 	Version   string              `json:"version"`
 }
 
-func (id Identity) foreign(other Identity) bool {
+func (id Identity) inOtherCluster(other Identity) bool {
 	return id.ClusterID != "" && other.ClusterID != "" && id.ClusterID != other.ClusterID
 }
 
@@ -70,7 +70,7 @@ type greeting struct {
 	// Stream is the kind of stream. The answer repeats it, or is "" for a refusal.
 	Stream string `json:"stream"`
 	// Login makes the frame a step of a SASL exchange, without an identity.
-	Login *login `json:"login,omitempty"`
+	Login *loginStep `json:"login,omitempty"`
 	// Refusal says why the dialling end may not act as a node.
 	Refusal string `json:"refusal,omitempty"`
 	// Reverse is the address of the dialling node, if it offers reverse connections (see reverse.go).
@@ -92,7 +92,7 @@ type Mesh struct {
 
 	security           Security
 	resolve            func(cluster.BrokerID) (Endpoint, bool)
-	strangersMax       func() int
+	pendingLimit       func() int
 	dialLog, acceptLog *rate.Limiter
 	offering           sync.Map // the Endpoints that this node offers reverse connections to
 
@@ -107,7 +107,7 @@ type Mesh struct {
 // New returns a mesh that listens nowhere yet.
 func New(network Network, self Identity) *Mesh {
 	m := &Mesh{
-		network: network, self: self, strangersMax: func() int { return strangersMax },
+		network: network, self: self, pendingLimit: func() int { return pendingConnsMax },
 		streams: map[string]streamHandler{}, methods: map[string]method{}, pools: map[poolKey]*pool{},
 		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogLimit(), acceptLog: newLogLimit(),
 	}

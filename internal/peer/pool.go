@@ -23,7 +23,7 @@ type pool struct {
 	mesh  *Mesh
 	to    Endpoint
 	slots chan struct{}
-	idle  chan *line
+	idle  chan *callConn
 }
 
 func (m *Mesh) pool(key poolKey) *pool {
@@ -31,7 +31,7 @@ func (m *Mesh) pool(key poolKey) *pool {
 	defer m.mu.Unlock()
 	p := m.pools[key]
 	if p == nil {
-		p = &pool{mesh: m, to: key.to, slots: make(chan struct{}, callsMax), idle: make(chan *line, idleMax)}
+		p = &pool{mesh: m, to: key.to, slots: make(chan struct{}, callsMax), idle: make(chan *callConn, idleMax)}
 		m.pools[key] = p
 	}
 	return p
@@ -44,7 +44,7 @@ func (p *pool) exchange(ctx context.Context, msg message) (message, error) {
 	case <-ctx.Done():
 		return message{}, &DialError{To: p.to, Err: ctx.Err()}
 	}
-	l, err := p.take(ctx)
+	l, err := p.acquireConn(ctx)
 	if err != nil {
 		return message{}, err
 	}
@@ -56,21 +56,21 @@ func (p *pool) exchange(ctx context.Context, msg message) (message, error) {
 	select {
 	case answer := <-l.frames:
 		if stop() {
-			p.put(l)
+			p.releaseConn(l)
 		}
 		return answer, nil
 	case <-l.ctx.Done():
 		// A network failure silently breaks the idle connections too.
-		for idle := p.next(); idle != nil; idle = p.next() {
+		for idle := p.nextIdle(); idle != nil; idle = p.nextIdle() {
 			idle.end(net.ErrClosed)
 		}
 		return message{}, fmt.Errorf("calling %s: %w", p.to.Address, context.Cause(l.ctx))
 	}
 }
 
-func (p *pool) take(ctx context.Context) (*line, error) {
+func (p *pool) acquireConn(ctx context.Context) (*callConn, error) {
 	self := p.mesh.Self()
-	for l := p.next(); l != nil; l = p.next() {
+	for l := p.nextIdle(); l != nil; l = p.nextIdle() {
 		if l.ctx.Err() == nil && l.self == self {
 			return l, nil
 		}
@@ -80,13 +80,13 @@ func (p *pool) take(ctx context.Context) (*line, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := p.mesh.newLine(c)
+	l := p.mesh.newCallConn(c)
 	l.self = self
 	return l, nil
 }
 
-// next returns an idle connection, or nil.
-func (p *pool) next() *line {
+// nextIdle returns an idle connection, or nil.
+func (p *pool) nextIdle() *callConn {
 	select {
 	case l := <-p.idle:
 		return l
@@ -95,7 +95,7 @@ func (p *pool) next() *line {
 	}
 }
 
-func (p *pool) put(l *line) {
+func (p *pool) releaseConn(l *callConn) {
 	select {
 	case p.idle <- l:
 	default:

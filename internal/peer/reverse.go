@@ -18,7 +18,7 @@ const reverseStream = "reverse"
 
 const (
 	// offerTimeout is how long a reverse connection waits for the controller to use it.
-	offerMax = 30 * time.Second
+	offerTimeout = 30 * time.Second
 	// offerPause is the wait after a reverse connection fails, and offerTries bounds such failures in a row.
 	offerPause = 250 * time.Millisecond
 	offerTries = 240
@@ -26,14 +26,14 @@ const (
 
 // runReverseConns offers reverse connections to a controller until that has failed for a while. The
 // next stream that this node opens to the controller starts it again.
-func (m *Mesh) keepOffering(to Endpoint) {
+func (m *Mesh) runReverseConns(to Endpoint) {
 	if _, running := m.offering.LoadOrStore(to, true); running {
 		return
 	}
 	m.spawn(func() {
 		defer m.offering.Delete(to)
 		for failed := 0; failed < offerTries; {
-			if m.offer(to) {
+			if m.offerReverseConn(to) {
 				failed = 0
 				continue
 			}
@@ -45,17 +45,17 @@ func (m *Mesh) keepOffering(to Endpoint) {
 	})
 }
 
-// offer makes one connection to a controller, and reports whether the controller took it.
-func (m *Mesh) offer(to Endpoint) bool {
+// offerReverseConn makes one connection to a controller, and reports whether the controller took it.
+func (m *Mesh) offerReverseConn(to Endpoint) bool {
 	raw, _, err := m.Open(m.ctx, to, reverseStream)
 	if err != nil {
 		return false
 	}
 	stop := context.AfterFunc(m.ctx, func() { _ = raw.Close() })
-	c, first, err := peekWithin(raw, offerMax+greetingMax)
+	c, first, err := peekWithin(raw, offerTimeout+greetingTimeout)
 	stop()
 	if err != nil || first != magic || !m.spawn(func() {
-		if serve := m.welcome(m.ctx, caller{conn: c}, Controller, &Guard{}); serve != nil {
+		if serve := m.acceptNode(m.ctx, incomingConn{conn: c}, Controller, &Guard{}); serve != nil {
 			serve()
 		}
 	}) {
@@ -67,7 +67,7 @@ func (m *Mesh) offer(to Endpoint) bool {
 
 // expectReverseConns records whether a node offers reverse connections, as its latest greeting says. Without
 // an address it offers none.
-func (m *Mesh) expectOffers(from Endpoint) {
+func (m *Mesh) expectReverseConns(from Endpoint) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if from.Address == "" {
@@ -78,7 +78,7 @@ func (m *Mesh) expectOffers(from Endpoint) {
 }
 
 // reverseConnsOf returns the connections that are offered for an endpoint, or nil if it has to be dialled.
-func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
+func (m *Mesh) reverseConnsOf(to Endpoint) chan net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if to.Node == cluster.NoBroker {
@@ -93,11 +93,11 @@ func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
 
 // holdReverseConn keeps an offered connection until it is taken. It closes one that has waited
 // for offerTimeout, so that a network failure does not leave a dead connection behind.
-func (m *Mesh) holdOffer(c net.Conn, from Endpoint) {
+func (m *Mesh) holdReverseConn(c net.Conn, from Endpoint) {
 	select {
-	case m.offersOf(from) <- c:
+	case m.reverseConnsOf(from) <- c:
 		return
-	case <-time.After(offerMax):
+	case <-time.After(offerTimeout):
 	case <-m.ctx.Done():
 	}
 	_ = c.Close()
@@ -105,7 +105,7 @@ func (m *Mesh) holdOffer(c net.Conn, from Endpoint) {
 
 // takeReverseConn waits for an offered connection. If none is ready, it first dials the node's port,
 // so that the end of its process shows at once.
-func (m *Mesh) takeOffer(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
+func (m *Mesh) takeReverseConn(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
 	select {
 	case c := <-offers:
 		return c, nil

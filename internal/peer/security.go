@@ -21,13 +21,13 @@ type Guard struct {
 	// nil: the listener has no TLS.
 	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
 	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
-	Login func(mechanism string) (Exchange, error)
+	Login func(mechanism string) (SASLExchange, error)
 	// Watch follows a completed login. It calls revoke if the login ends before stop is called.
 	// It returns no stop for a login that cannot end. Watch may be nil.
 	Watch func(mechanism, principal string, revoke func()) (stop func(), err error)
 	// Audit gets each attempt to act as a node, except one that the listener admits without
 	// credentials. It may be nil.
-	Audit func(Attempt)
+	Audit func(AuthAttempt)
 	// Admits reports whether a principal may act as a node. nil: every one may.
 	Admits func(ctx context.Context, principal string) bool
 	// Plaintext also admits nodes that use neither TLS nor SASL.
@@ -37,16 +37,16 @@ type Guard struct {
 }
 
 // AuthAttempt is one attempt of a caller to authenticate as a node.
-type Attempt struct {
+type AuthAttempt struct {
 	Remote    string
 	Principal string // empty if the caller has shown none
 	Mechanism string // the SASL mechanism, "SSL" for a certificate, or "none"
 	Err       error  // nil if the caller was admitted
 }
 
-// Exchange takes each token of a SASL login. The login is complete once it returns a principal
+// SASLExchange takes each token of a SASL login. The login is complete once it returns a principal
 // and no error. It delays a failure, against the guessing of passwords.
-type Exchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
+type SASLExchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // Credentials is how a node connects to one kind of listener. The zero value is plaintext.
 type Credentials struct {
@@ -73,8 +73,8 @@ type Security struct {
 	Logger *slog.Logger
 }
 
-// Secure sets how the mesh connects. Call it before any other method.
-func (m *Mesh) Secure(s Security) { m.security = s }
+// SetSecurity sets how the mesh connects. Call it before any other method.
+func (m *Mesh) SetSecurity(s Security) { m.security = s }
 
 // HandshakeError means that a live process answered, but TLS, the login or the check of
 // the principal failed. It wraps no error, so that a closed connection cannot pass for
@@ -83,8 +83,8 @@ type HandshakeError struct{ Cause string }
 
 func (e *HandshakeError) Error() string { return "the handshake between nodes failed: " + e.Cause }
 
-// login is one step of a SASL exchange, in either direction.
-type login struct {
+// loginStep is one step of a SASL exchange, in either direction.
+type loginStep struct {
 	Mechanism string `json:"mechanism,omitempty"`
 	Token     []byte `json:"token,omitempty"`
 	Done      bool   `json:"done,omitempty"`

@@ -17,7 +17,7 @@ import (
 
 // passwords admits User:node. Every user's password is "secret".
 var passwords = Guard{
-	Login: func(string) (Exchange, error) {
+	Login: func(string) (SASLExchange, error) {
 		return func(_ context.Context, token []byte) ([]byte, string, error) {
 			if parts := strings.Split(string(token), "\x00"); len(parts) == 3 && parts[2] == "secret" {
 				return nil, "User:" + parts[1], nil
@@ -42,7 +42,7 @@ func guarded(t *testing.T, self Identity, scope Scope, g Guard, creds Credential
 	if reverse {
 		s.Reverse = l.Addr().String
 	}
-	m.Secure(s)
+	m.SetSecurity(s)
 	Handle(m, "node", Controller, func(context.Context, Identity, int) (int, error) { return int(self.Node), nil })
 	m.Split(l, scope, g)
 	return m, Endpoint{Node: self.Node, Address: l.Addr().String()}
@@ -121,13 +121,13 @@ func TestControllerReachesABrokerWithoutCredentialsForIt(t *testing.T) {
 }
 
 func TestOldestStrangerGivesWay(t *testing.T) {
-	var s strangers
+	var s pendingConns
 	c, _ := net.Pipe()
-	oldest, leave := s.enter(t.Context(), c, 3)
+	oldest, leave := s.track(t.Context(), c, 3)
 	defer leave()
 	for range 3 {
 		require.NoError(t, oldest.Err())
-		_, leave := s.enter(t.Context(), io.NopCloser(nil), 3)
+		_, leave := s.track(t.Context(), io.NopCloser(nil), 3)
 		defer leave()
 	}
 	require.Error(t, oldest.Err())
@@ -152,13 +152,13 @@ func (*script) SetReadDeadline(time.Time) error { return nil }
 // audited login may open a stream or show the cluster id.
 func FuzzGreeting(f *testing.F) {
 	hello := greeting{Stream: callStream}
-	token := func(s string) greeting { return greeting{Login: &login{Mechanism: "PLAIN", Token: []byte(s)}} }
+	token := func(s string) greeting { return greeting{Login: &loginStep{Mechanism: "PLAIN", Token: []byte(s)}} }
 	for _, frames := range [][]greeting{
 		{hello},
 		{token("\x00node\x00secret"), hello},
 		{token("\x00node\x00guess"), hello},
 		{token("\x00alice\x00secret"), hello},
-		{{Stream: callStream, Login: &login{Done: true}}, hello},
+		{{Stream: callStream, Login: &loginStep{Done: true}}, hello},
 		{{Stream: reverseStream, Reverse: "a:1"}},
 	} {
 		b := []byte{magic}
@@ -172,7 +172,7 @@ func FuzzGreeting(f *testing.F) {
 		m := New(TCP{}, Identity{ClusterID: "hidden-cluster"})
 		defer m.Close()
 		g, admitted := passwords, false
-		g.Login = func(mechanism string) (Exchange, error) {
+		g.Login = func(mechanism string) (SASLExchange, error) {
 			exchange, err := passwords.Login(mechanism)
 			return func(ctx context.Context, token []byte) ([]byte, string, error) {
 				reply, principal, err := exchange(ctx, token)
@@ -182,8 +182,8 @@ func FuzzGreeting(f *testing.F) {
 		}
 		c := &script{in: bytes.NewReader(input)}
 		audited := false
-		g.NodesOnly, g.Audit = true, func(at Attempt) { audited = at.Err == nil }
-		serve := (&split{mesh: m, scope: Controller, guard: g}).identify(t.Context(), c)
+		g.NodesOnly, g.Audit = true, func(at AuthAttempt) { audited = at.Err == nil }
+		serve := (&splitListener{mesh: m, scope: Controller, guard: g}).identify(t.Context(), c)
 		require.True(t, serve == nil || audited)
 		if !admitted {
 			require.Nil(t, serve)

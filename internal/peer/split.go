@@ -14,15 +14,15 @@ import (
 
 const (
 	// crowdedFirstByteTimeout is how long a new connection may be silent on a crowded listener.
-	crowdedSilence = 500 * time.Millisecond
+	crowdedFirstByteTimeout = 500 * time.Millisecond
 	// startupWaitMax is how long a Kafka client waits for a node that is starting. It is
 	// then disconnected, so that it tries another broker.
-	unservedMax = time.Second
+	startupWaitMax = time.Second
 	// unroutedMax bounds a listener's connections that no server has taken yet. More
 	// wait in the listen queue.
-	unsortedMax = 256
+	unroutedMax = 256
 	// handshakeTimeout bounds a TLS handshake, from the connect on.
-	handshakeMax = 10 * time.Second
+	handshakeTimeout = 10 * time.Second
 	// tlsHandshake is the first byte that a TLS client sends.
 	tlsHandshake = 0x16
 	acceptPause  = 20 * time.Millisecond
@@ -32,7 +32,7 @@ const (
 // remaining (client) connections. The mesh owns l: closing the result turns away only clients.
 // With TLS, they have finished their handshake, and have the methods Principal and NetConn.
 func (m *Mesh) Split(l net.Listener, scope Scope, g Guard) net.Listener {
-	s := &split{mesh: m, guard: g, socket: l, scope: scope, others: make(chan net.Conn), unsorted: make(chan struct{}, unsortedMax)}
+	s := &splitListener{mesh: m, guard: g, socket: l, scope: scope, clients: make(chan net.Conn), unrouted: make(chan struct{}, unroutedMax)}
 	s.ctx, s.cancel = context.WithCancel(m.ctx)
 	if !m.spawn(func() {
 		m.spawn(s.run)
@@ -44,37 +44,37 @@ func (m *Mesh) Split(l net.Listener, scope Scope, g Guard) net.Listener {
 	return s
 }
 
-type split struct {
-	mesh      *Mesh
-	socket    net.Listener
-	scope     Scope
-	guard     Guard
-	strangers strangers
-	others    chan net.Conn
-	unsorted  chan struct{}
-	served    atomic.Bool     // Accept has been called
-	ctx       context.Context // ends with Close
-	cancel    context.CancelFunc
+type splitListener struct {
+	mesh     *Mesh
+	socket   net.Listener
+	scope    Scope
+	guard    Guard
+	pending  pendingConns
+	clients  chan net.Conn
+	unrouted chan struct{}
+	served   atomic.Bool     // Accept has been called
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
 }
 
-func (s *split) Addr() net.Addr { return s.socket.Addr() }
+func (s *splitListener) Addr() net.Addr { return s.socket.Addr() }
 
-func (s *split) Close() error {
+func (s *splitListener) Close() error {
 	s.cancel()
 	return nil
 }
 
-func (s *split) Accept() (net.Conn, error) {
+func (s *splitListener) Accept() (net.Conn, error) {
 	s.served.Store(true)
 	select {
-	case c := <-s.others:
+	case c := <-s.clients:
 		return c, nil
 	case <-s.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
-func (s *split) run() {
+func (s *splitListener) run() {
 	for s.mesh.ctx.Err() == nil {
 		c, err := s.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -84,10 +84,10 @@ func (s *split) run() {
 			time.Sleep(acceptPause)
 			continue
 		}
-		s.unsorted <- struct{}{}
-		ctx, leave := s.strangers.enter(s.mesh.ctx, c, s.mesh.strangersMax())
+		s.unrouted <- struct{}{}
+		ctx, leave := s.pending.track(s.mesh.ctx, c, s.mesh.pendingLimit())
 		if !s.mesh.spawn(func() {
-			serve := s.sort(ctx, c)
+			serve := s.routeConn(ctx, c)
 			if leave(); serve != nil {
 				serve()
 			}
@@ -98,13 +98,13 @@ func (s *split) run() {
 	}
 }
 
-// sort passes a connection to the mesh or to Accept, by its first byte. For a node, it
+// routeConn passes a connection to the mesh or to Accept, by its first byte. For a node, it
 // returns the function that serves its stream.
-func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
+func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	limit := greetingMax
+	limit := greetingTimeout
 	if s.guard.TLS != nil || s.guard.NodesOnly {
-		limit = crowdedSilence // after this timeout, identify continues to wait for the first byte
+		limit = crowdedFirstByteTimeout // after this timeout, identify continues to wait for the first byte
 	}
 	c, first, err := s.firstByte(raw, limit)
 	kept := stop()
@@ -113,7 +113,7 @@ func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 	case !kept || err != nil && !silent:
 		_ = c.Close()
 	case first == magic || s.guard.TLS != nil || s.guard.NodesOnly:
-		<-s.unsorted
+		<-s.unrouted
 		return s.identify(ctx, c)
 	case first == tlsHandshake && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
 		// A starting or stopping broker hangs up on clients. The command line then probes for TLS,
@@ -123,19 +123,19 @@ func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 		if first == tlsHandshake {
 			s.mesh.logRefusal(c, &s.guard, errNoTLS)
 		}
-		if !s.pass(ctx, c) {
+		if !s.passToAccept(ctx, c) {
 			_ = c.Close()
 		}
 	}
-	<-s.unsorted
+	<-s.unrouted
 	return nil
 }
 
 // identify runs the handshakes of a connection. For a node, it returns the function that
 // serves its stream. It passes on or closes any other connection.
-func (s *split) identify(ctx context.Context, raw net.Conn) (serve func()) {
+func (s *splitListener) identify(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c, first, err := s.decrypt(ctx, raw)
+	c, first, err := s.acceptTLS(ctx, raw)
 	switch {
 	case !stop():
 	case err != nil:
@@ -143,60 +143,60 @@ func (s *split) identify(ctx context.Context, raw net.Conn) (serve func()) {
 			s.mesh.logRefusal(raw, &s.guard, err)
 		}
 	case first == magic:
-		return s.mesh.welcome(ctx, c, s.scope, &s.guard)
+		return s.mesh.acceptNode(ctx, c, s.scope, &s.guard)
 	case s.guard.NodesOnly && first == tlsHandshake:
 		s.mesh.logRefusal(raw, &s.guard, errNoTLS)
 	case s.guard.NodesOnly:
 		s.mesh.logRefusal(raw, &s.guard, errNodesOnly)
-	case s.pass(ctx, c.conn):
+	case s.passToAccept(ctx, c.conn):
 		return nil
 	}
 	_ = raw.Close()
 	return nil
 }
 
-// decrypt runs TLS where the listener has it, and returns the first byte inside. That is
+// acceptTLS runs TLS where the listener has it, and returns the first byte inside. That is
 // 0 for a client that stays silent. A node in plaintext is returned too, since it gets an answer.
-func (s *split) decrypt(ctx context.Context, raw net.Conn) (caller, byte, error) {
-	c, first, err := peekWithin(raw, handshakeMax)
+func (s *splitListener) acceptTLS(ctx context.Context, raw net.Conn) (incomingConn, byte, error) {
+	c, first, err := peekWithin(raw, handshakeTimeout)
 	if err != nil || first == magic || s.guard.TLS == nil {
-		return caller{conn: c, principal: Anonymous}, first, err
+		return incomingConn{conn: c, principal: Anonymous}, first, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeMax)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	inner, principal, err := s.guard.TLS(ctx, c)
 	if err != nil {
 		if s.guard.NodesOnly { // on other listeners the caller may be a Kafka client
-			s.guard.audit(raw, "", certificate, err)
+			s.guard.audit(raw, "", certificateMechanism, err)
 		}
-		return caller{}, 0, err
+		return incomingConn{}, 0, err
 	}
-	if c, first, err = s.firstByte(inner, greetingMax); errors.Is(err, os.ErrDeadlineExceeded) {
+	if c, first, err = s.firstByte(inner, greetingTimeout); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = nil
 	}
-	return caller{conn: encrypted{c, raw, principal}, encrypted: true, principal: principal}, first, err
+	return incomingConn{conn: encryptedConn{c, raw, principal}, encrypted: true, principal: principal}, first, err
 }
 
-// encrypted is a connection whose TLS handshake is complete.
-type encrypted struct {
+// encryptedConn is a connection whose TLS handshake is complete.
+type encryptedConn struct {
 	net.Conn
 	socket    net.Conn
 	principal string
 }
 
 // Principal returns the principal of the other end's certificate.
-func (e encrypted) Principal() string { return e.principal }
+func (e encryptedConn) Principal() string { return e.principal }
 
 // NetConn returns the socket under TLS.
-func (e encrypted) NetConn() net.Conn { return e.socket }
+func (e encryptedConn) NetConn() net.Conn { return e.socket }
 
 // firstByte waits for a connection's first byte. A node gives up after greetingTimeout, so only
 // a Kafka client is silent for longer. On a crowded listener the wait ends early, so
 // that silent clients neither delay other connections nor get evicted.
-func (s *split) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
-	for range limit / crowdedSilence {
-		c, first, err = peekWithin(raw, crowdedSilence)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.strangers.Len() > min(s.mesh.strangersMax(), unsortedMax)/2 {
+func (s *splitListener) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
+	for range limit / crowdedFirstByteTimeout {
+		c, first, err = peekWithin(raw, crowdedFirstByteTimeout)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedMax)/2 {
 			break
 		}
 	}
@@ -215,19 +215,19 @@ func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
 	return c, first, err
 }
 
-// pass waits for Accept to take c. A server at its connection limit may take long.
+// passToAccept waits for Accept to take c. A server at its connection limit may take long.
 // A full queue would then lock the other nodes out, so c is dropped in that case.
-func (s *split) pass(ctx context.Context, c net.Conn) bool {
+func (s *splitListener) passToAccept(ctx context.Context, c net.Conn) bool {
 	for {
 		select {
-		case s.others <- c:
+		case s.clients <- c:
 			return true
 		case <-ctx.Done():
 			return false
 		case <-s.ctx.Done():
 			return false
-		case <-time.After(unservedMax):
-			if !s.served.Load() || len(s.unsorted) == unsortedMax {
+		case <-time.After(startupWaitMax):
+			if !s.served.Load() || len(s.unrouted) == unroutedMax {
 				return false
 			}
 		}
@@ -243,7 +243,7 @@ func peek(c net.Conn) (net.Conn, byte, error) {
 		r := bufio.NewReaderSize(c, 16)
 		b, err := r.Peek(1)
 		copy(first[:], b)
-		return buffered{c, r}, first[0], err
+		return bufferedConn{c, r}, first[0], err
 	}
 	closed := false
 	raw, err := socket.SyscallConn()
@@ -261,9 +261,9 @@ func peek(c net.Conn) (net.Conn, byte, error) {
 	return c, first[0], err
 }
 
-type buffered struct {
+type bufferedConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-func (b buffered) Read(p []byte) (int, error) { return b.r.Read(p) }
+func (b bufferedConn) Read(p []byte) (int, error) { return b.r.Read(p) }

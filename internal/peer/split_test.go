@@ -35,19 +35,19 @@ func TestALateGreetingIsStillANodes(t *testing.T) {
 		return c, Anonymous, err
 	}
 	for _, g := range []Guard{{}, {NodesOnly: true}, {TLS: oneByte}} {
-		for _, late := range []time.Duration{700 * time.Millisecond, greetingMax - time.Millisecond} {
+		for _, late := range []time.Duration{700 * time.Millisecond, greetingTimeout - time.Millisecond} {
 			synctest.Test(t, func(t *testing.T) {
 				m, l := New(nil, Identity{Node: 1}), make(pipes)
 				defer m.Close()
 				m.Split(l, InterBroker, g)
-				d := dialogue{conn: l.dial(), prefix: []byte{magic}}
+				d := clientHandshake{conn: l.dial(), prefix: []byte{magic}}
 				defer d.conn.Close()
 				if g.TLS != nil {
 					_, err := d.conn.Write([]byte{tlsHandshake})
 					require.NoError(t, err)
 				}
 				time.Sleep(late)
-				answer, err := d.ask(greeting{Stream: callStream})
+				answer, err := d.roundTrip(greeting{Stream: callStream})
 				require.NoError(t, err)
 				require.Equal(t, callStream, answer.Stream)
 			})
@@ -59,7 +59,7 @@ func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, l := New(nil, Identity{Node: 1}), make(pipes)
 		defer m.Close()
-		others, served := m.Split(l, InterBroker, Guard{}), make(chan net.Conn, 2*unsortedMax)
+		others, served := m.Split(l, InterBroker, Guard{}), make(chan net.Conn, 2*unroutedMax)
 		go func() {
 			for c, err := others.Accept(); err == nil; c, err = others.Accept() {
 				served <- c
@@ -69,12 +69,12 @@ func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
 		for range cap(served) {
 			l.dial()
 		}
-		d := dialogue{conn: l.dial(), prefix: []byte{magic}}
+		d := clientHandshake{conn: l.dial(), prefix: []byte{magic}}
 		defer d.conn.Close()
-		_, err := d.ask(greeting{Stream: callStream})
+		_, err := d.roundTrip(greeting{Stream: callStream})
 		require.NoError(t, err)
-		require.Less(t, time.Since(began), greetingMax/2)
-		time.Sleep(2 * greetingMax)
+		require.Less(t, time.Since(began), greetingTimeout/2)
+		time.Sleep(2 * greetingTimeout)
 		require.Len(t, served, cap(served))
 	})
 }

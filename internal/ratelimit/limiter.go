@@ -137,15 +137,15 @@ func (t *Turn) Wait(ctx context.Context) error {
 	}
 	err := ctx.Err()
 	if err != nil {
-		t.Settle(0)
+		t.ChargeActual(0)
 	}
 	return err
 }
 
-// Settle charges the bytes that were moved instead of those that the turn was taken
+// ChargeActual charges the bytes that were moved instead of those that the turn was taken
 // for. A turn that still waits leaves the queue. Only the first call counts, and a turn
 // that moved exactly its requested bytes needs no call.
-func (t *Turn) Settle(moved int64) {
+func (t *Turn) ChargeActual(moved int64) {
 	l := t.limiter
 	l.update(func() {
 		if t.settled {

@@ -15,39 +15,39 @@ type Log struct {
 	ResetWhenFull bool
 
 	mu    sync.Mutex
-	kinds map[string]*logged
+	kinds map[string]*kindState
 }
 
-type logged struct {
+type kindState struct {
 	next       time.Time
 	suppressed int
 }
 
 // Allow reports whether to log a line now. It allows one of each kind in each interval.
 func (l *Log) Allow(kind string, every time.Duration) bool {
-	_, ok := l.Count(kind, every)
+	_, ok := l.AllowWithCount(kind, every)
 	return ok
 }
 
-// Count is like Allow, and also returns how many lines were suppressed since the last one.
-func (l *Log) Count(kind string, every time.Duration) (suppressed int, ok bool) {
+// AllowWithCount is like Allow, and also returns how many lines were suppressed since the last one.
+func (l *Log) AllowWithCount(kind string, every time.Duration) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
 	switch k := l.kinds[kind]; {
 	case l.kinds == nil:
-		l.kinds = map[string]*logged{}
+		l.kinds = map[string]*kindState{}
 	case k != nil && now.Before(k.next):
 		k.suppressed++
 		return 0, false
 	case k != nil:
 		suppressed = k.suppressed
 	case l.KindsMax > 0 && len(l.kinds) >= l.KindsMax:
-		maps.DeleteFunc(l.kinds, func(_ string, old *logged) bool { return l.ResetWhenFull || !now.Before(old.next) })
+		maps.DeleteFunc(l.kinds, func(_ string, old *kindState) bool { return l.ResetWhenFull || !now.Before(old.next) })
 		if len(l.kinds) >= l.KindsMax {
 			return 0, false
 		}
 	}
-	l.kinds[kind] = &logged{next: now.Add(every)}
+	l.kinds[kind] = &kindState{next: now.Add(every)}
 	return suppressed, true
 }

@@ -16,7 +16,7 @@ func TestLogAllowsEachKindOnceInAnInterval(t *testing.T) {
 		require.False(t, l.Allow("a", time.Minute))
 		require.True(t, l.Allow("b", time.Minute))
 		time.Sleep(1)
-		suppressed, ok := l.Count("a", time.Minute)
+		suppressed, ok := l.AllowWithCount("a", time.Minute)
 		require.True(t, ok)
 		require.Equal(t, 1, suppressed)
 	})

@@ -50,9 +50,9 @@ func Decode(data []byte) (string, error) {
 
 var blankLines = regexp.MustCompile(`\A(?:[ \t]*\n)+|(?:\n[ \t]*)+\z`)
 
-// Value returns the text of a file that holds one value, without the blank lines around
+// TrimBlankLines returns the text of a file that holds one value, without the blank lines around
 // it. Blanks in the value's own lines stay.
-func Value(text string) string { return blankLines.ReplaceAllString(text, "") }
+func TrimBlankLines(text string) string { return blankLines.ReplaceAllString(text, "") }
 
 // Text decodes a text file to UTF-8 with \n as the line end. It also drops the
 // byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
@@ -103,13 +103,13 @@ type reader struct {
 
 func (r *reader) Read(p []byte) (int, error) {
 	if r.decoded == nil {
-		r.decoded = detect(bufio.NewReader(r.source))
+		r.decoded = detectEncoding(bufio.NewReader(r.source))
 	}
 	return r.decoded.Read(p)
 }
 
-// detect looks at the start of in and returns the reader that decodes it.
-func detect(in *bufio.Reader) io.Reader {
+// detectEncoding looks at the start of in and returns the reader that decodes it.
+func detectEncoding(in *bufio.Reader) io.Reader {
 	for n := 1; ; n++ {
 		peeked, err := in.Peek(n)
 		if err != nil {

@@ -38,8 +38,8 @@ func NewReader(b []byte) *Reader { return &Reader{b: b} }
 // Position is where the next byte is read, or where the first error happened.
 func (r *Reader) Position() int { return r.pos }
 
-// Rest is the number of bytes not yet read.
-func (r *Reader) Rest() int { return len(r.b) - r.pos }
+// Remaining is the number of bytes not yet read.
+func (r *Reader) Remaining() int { return len(r.b) - r.pos }
 
 // Failed tells whether an error happened.
 func (r *Reader) Failed() bool { return r.cause != "" }
@@ -54,9 +54,9 @@ func (r *Reader) Fail(cause string) {
 	}
 }
 
-// End records an error if bytes are left.
-func (r *Reader) End() {
-	if r.Rest() != 0 {
+// ExpectEnd records an error if bytes are left.
+func (r *Reader) ExpectEnd() {
+	if r.Remaining() != 0 {
 		r.Fail("bytes after the end")
 	}
 }
@@ -117,7 +117,7 @@ func (r *Reader) Uint32() uint32 {
 
 // Byte reads one byte.
 func (r *Reader) Byte() byte {
-	if !r.Failed() && r.Rest() < 1 {
+	if !r.Failed() && r.Remaining() < 1 {
 		r.Fail("ends too early")
 	}
 	if r.Failed() {
@@ -138,7 +138,7 @@ func (r *Reader) Bool() bool {
 
 // Bytes reads n bytes, a view of the input.
 func (r *Reader) Bytes(n int) []byte {
-	if !r.Failed() && (n < 0 || r.Rest() < n) {
+	if !r.Failed() && (n < 0 || r.Remaining() < n) {
 		r.Fail("ends too early")
 	}
 	if r.Failed() {
@@ -157,7 +157,7 @@ func (r *Reader) ID() (id [16]byte) {
 // String reads a string, copied.
 func (r *Reader) String() string {
 	n := r.Uint()
-	if n > uint64(r.Rest()) {
+	if n > uint64(r.Remaining()) {
 		r.Fail("ends too early")
 		return ""
 	}
@@ -169,7 +169,7 @@ func (r *Reader) String() string {
 // the size of the input justifies.
 func (r *Reader) Count(elementBytes int) int {
 	n := r.Uint()
-	if n > uint64(r.Rest()/elementBytes) {
+	if n > uint64(r.Remaining()/elementBytes) {
 		r.Fail("list is longer than its bytes")
 		return 0
 	}

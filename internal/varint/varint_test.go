@@ -11,19 +11,19 @@ func TestRoundTrip(t *testing.T) {
 	for _, v := range []int64{0, 1, -1, 63, 64, math.MaxInt64, math.MinInt64, math.MaxInt32} {
 		r := NewReader(Int(nil, v))
 		require.Equal(t, v, r.Int())
-		r.End()
+		r.ExpectEnd()
 		require.False(t, r.Failed(), r.Cause())
 	}
 	for _, v := range []uint64{0, 1, 127, 128, math.MaxUint64} {
 		r := NewReader(Uint(nil, v))
 		require.Equal(t, v, r.Uint())
-		r.End()
+		r.ExpectEnd()
 		require.False(t, r.Failed(), r.Cause())
 	}
 	r := NewReader(Bool(String(nil, "häh"), true))
 	require.Equal(t, "häh", r.String())
 	require.True(t, r.Bool())
-	require.Zero(t, r.Rest())
+	require.Zero(t, r.Remaining())
 }
 
 func TestRefuses(t *testing.T) {
@@ -33,7 +33,7 @@ func TestRefuses(t *testing.T) {
 		"list":           func(r *Reader) { r.Count(1) },
 		"not shortest":   func(r *Reader) { r.Bytes(3); r.Uint() },
 		"boolean":        func(r *Reader) { r.Bool() },
-		"bytes left":     func(r *Reader) { r.End() },
+		"bytes left":     func(r *Reader) { r.ExpectEnd() },
 		"negative count": func(r *Reader) { r.Bytes(-1) },
 	} {
 		r := NewReader([]byte{9, 0x7f, 0, 0x80, 0})

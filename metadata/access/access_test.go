@@ -83,7 +83,7 @@ func TestFilters(t *testing.T) {
 
 func TestDamageIsRefusedWithoutShowingKeys(t *testing.T) {
 	good := Credential{User: "a", Mechanism: SCRAMSHA256, StoredKey: []byte("secret")}.Row()
-	for _, r := range []Row{{}, {"Z", present}, {good.Key + "x", good.Value}, {good.Key, good.Value + "x"}, {good.Key, "\x02" + good.Value[1:]}} {
+	for _, r := range []Row{{}, {"Z", valueVersion}, {good.Key + "x", good.Value}, {good.Key, good.Value + "x"}, {good.Key, "\x02" + good.Value[1:]}} {
 		_, err := Tables{}.Apply([]Row{r})
 		require.ErrorIs(t, err, ErrCorrupt)
 		require.NotContains(t, err.Error(), "secret")

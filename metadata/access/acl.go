@@ -81,19 +81,19 @@ var (
 		"AlterConfigs IdempotentWrite CreateTokens DescribeTokens TwoPhaseCommit")
 )
 
-func known[T ~int8](names []string, v T) bool { return v >= 1 && int(v) <= len(names) }
+func isKnownEnum[T ~int8](names []string, v T) bool { return v >= 1 && int(v) <= len(names) }
 
-func nameOf[T ~int8](names []string, v T) string {
-	if !known(names, v) {
+func enumName[T ~int8](names []string, v T) string {
+	if !isKnownEnum(names, v) {
 		return "Unknown"
 	}
 	return names[v-1]
 }
 
-func (r ResourceType) String() string { return nameOf(resourceNames, r) }
-func (p PatternType) String() string  { return nameOf(patternNames, p) }
-func (o Operation) String() string    { return nameOf(operationNames, o) }
-func (p Permission) String() string   { return nameOf(permissionNames, p) }
+func (r ResourceType) String() string { return enumName(resourceNames, r) }
+func (p PatternType) String() string  { return enumName(patternNames, p) }
+func (o Operation) String() string    { return enumName(operationNames, o) }
+func (p Permission) String() string   { return enumName(permissionNames, p) }
 
 // ParseOperation finds an operation other than AnyOperation. It ignores case, hyphens and
 // underscores.
@@ -133,7 +133,7 @@ func (a ACL) Covers(name string) bool {
 // Row returns the row that stores the ACL.
 func (a ACL) Row() Row {
 	key := varint.String(varint.String(patternKey(a.Resource, a.Pattern, a.Name), a.Principal), a.Host)
-	return Row{Key: string(append(key, byte(a.Operation), byte(a.Permission))), Value: present}
+	return Row{Key: string(append(key, byte(a.Operation), byte(a.Permission))), Value: valueVersion}
 }
 
 func patternKey(resource ResourceType, pattern PatternType, name string) []byte {
@@ -156,8 +156,8 @@ type Filter struct {
 
 // Known reports whether this build knows all of the filter's enum values.
 func (f Filter) Known() bool {
-	return known(resourceNames, f.Resource) && known(patternNames, f.Pattern) &&
-		known(operationNames, f.Operation) && known(permissionNames, f.Permission)
+	return isKnownEnum(resourceNames, f.Resource) && isKnownEnum(patternNames, f.Pattern) &&
+		isKnownEnum(operationNames, f.Operation) && isKnownEnum(permissionNames, f.Permission)
 }
 
 // Matches reports whether the filter selects an ACL.

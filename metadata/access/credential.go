@@ -39,10 +39,10 @@ func ParseMechanism(name string) (Mechanism, bool) {
 	return m, m.Known()
 }
 
-func (m Mechanism) String() string { return nameOf(mechanismNames, m) }
+func (m Mechanism) String() string { return enumName(mechanismNames, m) }
 
 // Known reports whether m is one of Mechanisms.
-func (m Mechanism) Known() bool { return known(mechanismNames, m) }
+func (m Mechanism) Known() bool { return isKnownEnum(mechanismNames, m) }
 
 // Hash returns the hash function of a known mechanism.
 func (m Mechanism) Hash() func() hash.Hash {
@@ -86,7 +86,7 @@ func (c Credential) String() string { return c.Mechanism.String() + " credential
 
 // Row returns the row that stores the credential.
 func (c Credential) Row() Row {
-	value := varint.Int([]byte(present), int64(c.Iterations))
+	value := varint.Int([]byte(valueVersion), int64(c.Iterations))
 	for _, b := range [][]byte{c.Salt, c.StoredKey, c.ServerKey} {
 		value = varint.String(value, string(b))
 	}

@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// saltForm says how a salt looks, and so which tool made it: kafkaForm, or an alphabet and a length.
-type saltForm string
+// saltFormat says how a salt looks, and so which tool made it: kafkaSaltFormat, or an alphabet and a length.
+type saltFormat string
 
 const (
-	// kafkaForm is a number of 130 bits in base 36, as Kafka's tools make it. Its length varies.
-	kafkaForm saltForm = "kafka"
-	ownForm   saltForm = "base32:26" // the format that NewSalt produces
+	// kafkaSaltFormat is a number of 130 bits in base 36, as Kafka's tools make it. Its length varies.
+	kafkaSaltFormat saltFormat = "kafka"
+	ownSaltFormat   saltFormat = "base32:26" // the format that NewSalt produces
 	// saltMax bounds the length of a decoy salt, and saltFormatsMax the salt formats in a seed.
-	saltMax  = 1024
-	formsMax = 64
+	saltMax        = 1024
+	saltFormatsMax = 64
 )
 
 var kafkaSalt = regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{21,24})$`)
@@ -34,7 +34,7 @@ var alphabets = []struct{ name, letters string }{
 	{"text", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"},
 }
 
-func formOf(salt []byte) saltForm {
+func saltFormatOf(salt []byte) saltFormat {
 	name := "bytes"
 	for _, a := range slices.Backward(alphabets) {
 		if len(bytes.Trim(salt, a.letters)) == 0 {
@@ -42,14 +42,14 @@ func formOf(salt []byte) saltForm {
 		}
 	}
 	if name == "text" && kafkaSalt.Match(salt) {
-		return kafkaForm
+		return kafkaSaltFormat
 	}
-	return saltForm(fmt.Sprintf("%s:%d", name, min(len(salt), saltMax)))
+	return saltFormat(fmt.Sprintf("%s:%d", name, min(len(salt), saltMax)))
 }
 
-// salt makes a salt of this form. random returns as many bytes as it is asked for.
-func (f saltForm) salt(random func(n int) []byte) []byte {
-	if f == kafkaForm {
+// generate makes a salt of this form. random returns as many bytes as it is asked for.
+func (f saltFormat) generate(random func(n int) []byte) []byte {
+	if f == kafkaSaltFormat {
 		number := new(big.Int).SetBytes(random(17))
 		return number.Rsh(number, 17*8-130).Append(nil, 36)
 	}
@@ -67,34 +67,34 @@ func (f saltForm) salt(random func(n int) []byte) []byte {
 	return salt
 }
 
-// NewDecoySeed returns the text that a cluster stores once for NewDecoys: a random secret,
+// NewDecoySeed returns the text that a cluster stores once for NewDecoyCredentials: a random secret,
 // then the forms of the present salts. Neither depends on a password.
 func NewDecoySeed(t Table[Credential]) string {
 	words := []string{rand.Text()}
-	forms := NewDecoys("", t).forms
-	for _, f := range forms[:min(len(forms), formsMax)] {
+	forms := NewDecoyCredentials("", t).forms
+	for _, f := range forms[:min(len(forms), saltFormatsMax)] {
 		words = append(words, string(f))
 	}
 	return strings.Join(words, " ")
 }
 
-// Decoys makes up credentials for unknown users, so that SCRAM's first answer does not tell
+// DecoyCredentials makes up credentials for unknown users, so that SCRAM's first answer does not tell
 // which users exist. A decoy has the form of salt and the iterations of a real credential.
 //
 // A name keeps its salt while users come and go. Only when no real salt has that form any
 // more does it take another, because the old form would then give the name away.
-type Decoys struct {
+type DecoyCredentials struct {
 	secret     []byte
-	forms      []saltForm
-	iterations map[saltForm]map[Mechanism][]int32
+	forms      []saltFormat
+	iterations map[saltFormat]map[Mechanism][]int32
 }
 
-// NewDecoys reads every credential. Equal arguments give equal decoys.
-func NewDecoys(seed string, t Table[Credential]) Decoys {
+// NewDecoyCredentials reads every credential. Equal arguments give equal decoys.
+func NewDecoyCredentials(seed string, t Table[Credential]) DecoyCredentials {
 	secret, seeded, _ := strings.Cut(seed, " ")
-	d := Decoys{secret: []byte(secret), iterations: map[saltForm]map[Mechanism][]int32{}}
+	d := DecoyCredentials{secret: []byte(secret), iterations: map[saltFormat]map[Mechanism][]int32{}}
 	for c := range t.All() {
-		form := formOf(c.Salt)
+		form := saltFormatOf(c.Salt)
 		if d.iterations[form] == nil {
 			d.iterations[form] = map[Mechanism][]int32{}
 		}
@@ -103,7 +103,7 @@ func NewDecoys(seed string, t Table[Credential]) Decoys {
 		}
 	}
 	for word := range strings.FieldsSeq(seeded) {
-		if form := saltForm(word); d.iterations[form] != nil || t.Len() == 0 {
+		if form := saltFormat(word); d.iterations[form] != nil || t.Len() == 0 {
 			d.forms = append(d.forms, form)
 		}
 	}
@@ -114,27 +114,27 @@ func NewDecoys(seed string, t Table[Credential]) Decoys {
 }
 
 // Credential returns the fake credential of an unknown user. No password matches it.
-func (d Decoys) Credential(user string, m Mechanism) Credential {
+func (d DecoyCredentials) Credential(user string, m Mechanism) Credential {
 	name := sha256.Sum256([]byte(user))
 	random := func(purpose any, n int) []byte {
 		b, _ := hkdf.Key(sha256.New, d.secret, name[:], fmt.Sprint(purpose), n) // fails only above 8160 bytes
 		return b
 	}
-	form := choose(d.forms, ownForm, random)
+	form := chooseByHash(d.forms, ownSaltFormat, random)
 	counts := d.iterations[form][m]
 	if counts == nil {
 		counts = slices.Concat(slices.Collect(maps.Values(d.iterations[form]))...)
 	}
 	none := make([]byte, m.Hash()().Size())
 	return Credential{
-		Mechanism: m, Iterations: choose(counts, MinIterations, random), StoredKey: none, ServerKey: none,
-		Salt: form.salt(func(n int) []byte { return random(m.String()+string(form), n) }),
+		Mechanism: m, Iterations: chooseByHash(counts, MinIterations, random), StoredKey: none, ServerKey: none,
+		Salt: form.generate(func(n int) []byte { return random(m.String()+string(form), n) }),
 	}
 }
 
-// choose returns the option with the highest hash (rendezvous hashing). The result does
+// chooseByHash returns the option with the highest hash (rendezvous hashing). The result does
 // not depend on the options' order, or on the removal of another option.
-func choose[T any](options []T, otherwise T, random func(purpose any, n int) []byte) T {
+func chooseByHash[T any](options []T, otherwise T, random func(purpose any, n int) []byte) T {
 	var highest []byte
 	for _, o := range options {
 		if draw := random(o, 8); bytes.Compare(draw, highest) > 0 {

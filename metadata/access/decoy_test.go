@@ -32,11 +32,11 @@ func fixedSeed(users Table[Credential]) string {
 }
 
 func decoysOf(seed string, users Table[Credential]) (salts []string, looks map[string]int) {
-	d, looks := NewDecoys(seed, users), map[string]int{}
+	d, looks := NewDecoyCredentials(seed, users), map[string]int{}
 	for n := range 100 {
 		c := d.Credential(fmt.Sprint("unknown", n), SCRAMSHA256)
 		salts = append(salts, string(c.Salt))
-		looks[fmt.Sprint(formOf(c.Salt), " ", c.Iterations)]++
+		looks[fmt.Sprint(saltFormatOf(c.Salt), " ", c.Iterations)]++
 	}
 	return salts, looks
 }
@@ -46,7 +46,7 @@ func TestDecoysDependOnTheSecretAndOnNoPassword(t *testing.T) {
 	seed := NewDecoySeed(users)
 	salts, _ := decoysOf(seed, users)
 	require.NotEqual(t, salts[0], salts[1])
-	d := NewDecoys(seed, users)
+	d := NewDecoyCredentials(seed, users)
 	require.NotEqual(t, d.Credential("x", SCRAMSHA256).Salt, d.Credential("x", SCRAMSHA512).Salt)
 
 	same, _ := decoysOf(seed, credentialsOf(t, NewCredential("a", SCRAMSHA256, 4096, NewSalt(), []byte("another")).Row()))
@@ -76,7 +76,7 @@ func TestDecoysLookLikeRealUsers(t *testing.T) {
 		seeded, now []Row
 		want        []string
 	}{
-		"no user":           {nil, nil, []string{string(formOf(NewSalt())) + " 4096"}},
+		"no user":           {nil, nil, []string{string(saltFormatOf(NewSalt())) + " 4096"}},
 		"several tools":     {[]Row{own, java, franz}, []Row{own, java, franz}, []string{"base32:26 4096", "kafka 8192", "bytes:24 5000"}},
 		"more iterations":   {[]Row{own}, []Row{scramUser("a", ownSalt, 8192)}, []string{"base32:26 8192"}},
 		"two counts":        {[]Row{own}, []Row{own, scramUser("z", ownSalt, 8192)}, []string{"base32:26 4096", "base32:26 8192"}},

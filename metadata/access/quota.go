@@ -51,7 +51,7 @@ type Quota struct {
 
 // Row returns the row that stores the quota.
 func (q Quota) Row() Row {
-	return Row{Key: string(quotaKey(q.Entity, q.Key)), Value: string(varint.Uint([]byte(present), math.Float64bits(q.Value)))}
+	return Row{Key: string(quotaKey(q.Entity, q.Key)), Value: string(varint.Uint([]byte(valueVersion), math.Float64bits(q.Value)))}
 }
 
 func quotaKey(e Entity, key string) []byte {

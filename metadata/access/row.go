@@ -22,8 +22,8 @@ const (
 )
 
 const (
-	// present is the version byte that starts every value.
-	present      = "\x01"
+	// valueVersion is the version byte that starts every value.
+	valueVersion = "\x01"
 	exportFormat = 1
 )
 
@@ -31,7 +31,7 @@ const (
 type Row struct{ Key, Value string }
 
 // SeededRow returns the row that sets Tables.Seeded.
-func SeededRow() Row { return Row{Key: string(seededRow), Value: present} }
+func SeededRow() Row { return Row{Key: string(seededRow), Value: valueVersion} }
 
 // Deletion returns the row that deletes r's entry.
 func (r Row) Deletion() Row { return Row{Key: r.Key} }
@@ -39,8 +39,8 @@ func (r Row) Deletion() Row { return Row{Key: r.Key} }
 // String leaves out the value, which may hold keys.
 func (r Row) String() string { return fmt.Sprintf("row %q", r.Key) }
 
-// Restricts reports whether the row adds an ACL that denies or deletes one that allows.
-func (r Row) Restricts() bool {
+// RemovesRights reports whether the row adds an ACL that denies or deletes one that allows.
+func (r Row) RemovesRights() bool {
 	return r.table() == aclRow && (Permission(r.Key[len(r.Key)-1]) == Deny) == (r.Value != "")
 }
 
@@ -88,7 +88,7 @@ func Import(b []byte) ([]Row, error) {
 	}
 	r := varint.NewReader(b[1:end])
 	rows := ReadRows(r)
-	if r.End(); r.Failed() {
+	if r.ExpectEnd(); r.Failed() {
 		return nil, fmt.Errorf("%w: %s", ErrCorrupt, r.Cause())
 	}
 	return rows, nil

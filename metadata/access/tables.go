@@ -20,7 +20,7 @@ type Tables struct {
 
 // Apply returns the tables after some rows, in their order.
 func (t Tables) Apply(rows []Row) (Tables, error) {
-	acls, credentials, quotas := edit(t.ACLs, readACL), edit(t.Credentials, readCredential), edit(t.Quotas, readQuota)
+	acls, credentials, quotas := newEditor(t.ACLs, readACL), newEditor(t.Credentials, readCredential), newEditor(t.Quotas, readQuota)
 	for _, r := range rows {
 		var ok bool
 		switch r.table() {
@@ -41,8 +41,8 @@ func (t Tables) Apply(rows []Row) (Tables, error) {
 	return t, nil
 }
 
-// Stored returns the row that the tables hold under r's key, or else r's deletion.
-func (t Tables) Stored(r Row) Row {
+// StoredRow returns the row that the tables hold under r's key, or else r's deletion.
+func (t Tables) StoredRow(r Row) Row {
 	switch {
 	case r.table() == aclRow:
 		return t.ACLs.stored(r)
@@ -69,7 +69,7 @@ func (t Tables) Rows() iter.Seq[Row] {
 func Diff(from, to Tables) []Row {
 	rows := diff(diff(diff(nil, from.ACLs, to.ACLs), from.Credentials, to.Credentials), from.Quotas, to.Quotas)
 	if from.Seeded != to.Seeded {
-		rows = append(rows, to.Stored(SeededRow()))
+		rows = append(rows, to.StoredRow(SeededRow()))
 	}
 	return rows
 }
@@ -160,7 +160,7 @@ type editor[T entry] struct {
 	txn  *iradix.Txn[*T] // nil before the first change
 }
 
-func edit[T entry](t Table[T], read func(key, value *varint.Reader) T) *editor[T] {
+func newEditor[T entry](t Table[T], read func(key, value *varint.Reader) T) *editor[T] {
 	return &editor[T]{from: t, read: read}
 }
 

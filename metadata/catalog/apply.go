@@ -10,9 +10,9 @@ import (
 
 // Limits per partition and per event.
 const (
-	MaxStarted    = 1024 // unfinished uploads of a partition
-	MaxRemovedIDs = 4096 // ids of one RemovedEvent
-	MaxSwapInputs = 1024 // inputs of one SwappedEvent
+	MaxStartedUploads = 1024 // unfinished uploads of a partition
+	MaxRemovedIDs     = 4096 // ids of one RemovedEvent
+	MaxSwapInputs     = 1024 // inputs of one SwappedEvent
 )
 
 // Apply validates one event against a partition and returns the resulting writes.
@@ -21,7 +21,7 @@ const (
 //
 // Every event can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
-	if err := checkEpoch(ctx, ev.epoch()); err != nil && !plantedSwap(ctx, ev) {
+	if err := checkEpoch(ctx, ev.epoch()); err != nil && !plantedBugAllowsSwap(ctx, ev) {
 		return Edit{}, err
 	}
 	if ctx.Deleted {
@@ -31,31 +31,31 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	}
 	switch ev := ev.(type) {
 	case StartedEvent:
-		return start(ctx, sum, r, ev)
+		return applyStarted(ctx, sum, r, ev)
 	case PublishedEvent:
-		return publish(ctx, sum, r, ev)
+		return applyPublished(ctx, sum, r, ev)
 	case AbandonedEvent:
-		return abandon(ctx, sum, r, ev)
+		return applyAbandoned(ctx, sum, r, ev)
 	case LogStartEvent:
 		return advanceLogStart(ctx, sum, r, ev)
 	case RemovedEvent:
-		return remove(ctx, sum, r, ev)
+		return applyRemoved(ctx, sum, r, ev)
 	case SwappedEvent:
-		return swap(ctx, sum, r, ev)
+		return applySwapped(ctx, sum, r, ev)
 	case CleanPointEvent:
 		return recordCleanPoint(ctx, sum, ev)
 	case ImportEvent:
 		return beginImport(ctx, sum, r, ev)
 	case ResetEvent:
-		return reset(ctx, sum, r, ev)
+		return applyReset(ctx, sum, r, ev)
 	case RestoredEvent:
-		return restore(ctx, sum, r, ev)
+		return applyRestored(ctx, sum, r, ev)
 	}
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
 }
 
-// plantedSwap reports whether the deliberate test bug planted.SwapByDeposedLeader accepts an event.
-func plantedSwap(ctx Context, ev Event) bool {
+// plantedBugAllowsSwap reports whether the deliberate test bug planted.SwapByDeposedLeader accepts an event.
+func plantedBugAllowsSwap(ctx Context, ev Event) bool {
 	started, _ := ev.(StartedEvent)
 	_, swapped := ev.(SwappedEvent)
 	return planted.On(planted.SwapByDeposedLeader) && (started.Rewrite || swapped) && !ctx.Deleted && ev.epoch() < ctx.LeaderEpoch
@@ -77,7 +77,7 @@ func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {
 		"leader epoch %d is not known here yet, the partition is at %d", asked, ctx.LeaderEpoch)
 }
 
-func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
+func applyStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	sp := ev.Span
 	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch || ev.Rewrite && ev.Ahead {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
@@ -105,7 +105,7 @@ func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	if ev.DeadlineMs <= ctx.NowMs {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest, "the deadline of the upload has passed")
 	}
-	if sum.StartedCount >= MaxStarted {
+	if sum.StartedCount >= MaxStartedUploads {
 		return Edit{}, request.Refuse(request.ErrTooManySegments,
 			"%d uploads of this partition are unfinished; the sweeper removes them once their deadline has passed",
 			sum.StartedCount)
@@ -133,15 +133,15 @@ func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch,
 	return nil
 }
 
-func publish(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
-	s, err := announced(r, ev.ID)
+func applyPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
+	s, err := requireSegment(r, ev.ID)
 	if err != nil {
 		return Edit{}, err
 	}
 	if s.State == Live && s.Object == ev.Object && s.StartEpoch == ev.LeaderEpoch {
 		return Edit{Summary: sum}, nil
 	}
-	if err := checkIntent(ctx, s, ev.LeaderEpoch); err != nil {
+	if err := checkPublishable(ctx, s, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
 	if err := checkUpload(sum, s.SegmentSpan, ev.LeaderEpoch, false); err != nil {
@@ -152,17 +152,17 @@ func publish(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error
 			ev.ID, ev.Object.Rewritten, ev.Object.Imported, sum.Importing())
 	}
 	e := Edit{Summary: sum}
-	e.Summary.count(s, -1)
+	e.Summary.addToTotals(s, -1)
 	s.Object, s.UploadedMs = ev.Object, ctx.NowMs
-	if err := e.extend(ctx, s, ev.LeaderEpoch); err != nil {
+	if err := e.appendLive(ctx, s, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
 	e.Summary.endImportIfDone()
 	return e, nil
 }
 
-// extend makes s the last live segment.
-func (e *Edit) extend(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
+// appendLive makes s the last live segment.
+func (e *Edit) appendLive(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	sum := &e.Summary
 	if err := checkObject(s.ID, s.Object, epoch); err != nil {
 		return err
@@ -178,7 +178,7 @@ func (e *Edit) extend(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-func announced(r Reader, id cluster.SegmentID) (Segment, error) {
+func requireSegment(r Reader, id cluster.SegmentID) (Segment, error) {
 	s, ok, err := r.Segment(id)
 	if err == nil && !ok {
 		err = request.Refuse(request.ErrUnknownSegment, "segment %s was never announced", id)
@@ -186,8 +186,8 @@ func announced(r Reader, id cluster.SegmentID) (Segment, error) {
 	return s, err
 }
 
-// checkIntent refuses a segment that this leader epoch may not make live any more.
-func checkIntent(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
+// checkPublishable refuses a segment that this leader epoch may not make live any more.
+func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	switch {
 	case s.State != Started || s.Abandoned:
 		return request.Refuse(request.ErrInvalidSegmentState, "segment %s is %s, given up: %t", s.ID, s.State, s.Abandoned)
@@ -213,7 +213,7 @@ func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.Le
 	return nil
 }
 
-func abandon(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error) {
+func applyAbandoned(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error) {
 	s, ok, err := r.Segment(ev.ID)
 	switch {
 	case err != nil:
@@ -259,7 +259,7 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 	return e, nil
 }
 
-func remove(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
+func applyRemoved(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
 	if len(ev.IDs) > MaxRemovedIDs {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"%d segments are too many for one request, the bound is %d", len(ev.IDs), MaxRemovedIDs)
@@ -279,7 +279,7 @@ func remove(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
 			return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
 				"segment %s is %s and its object may still be needed or written", id, s.State)
 		}
-		sum.count(s, -1)
+		sum.addToTotals(s, -1)
 		e.Delete = append(e.Delete, id)
 		e.Changed = true
 	}

@@ -133,8 +133,8 @@ func (s Summary) Readable() Summary {
 	return s
 }
 
-// count adds a segment to the totals of its state n times.
-func (s *Summary) count(seg Segment, n int64) {
+// addToTotals adds a segment to the totals of its state n times.
+func (s *Summary) addToTotals(seg Segment, n int64) {
 	switch seg.State {
 	case Started:
 		s.StartedCount += n
@@ -181,7 +181,7 @@ type Edit struct {
 
 // retire takes a live segment out of the log.
 func (e *Edit) retire(s Segment, to State, nowMs int64) {
-	e.Summary.count(s, -1)
+	e.Summary.addToTotals(s, -1)
 	s.State, s.ChangedMs, s.UploadedMs = to, nowMs, 0
 	if to == Replaced {
 		s.Generation = e.Summary.Generation
@@ -191,7 +191,7 @@ func (e *Edit) retire(s Segment, to State, nowMs int64) {
 
 // put stores a segment that the totals do not count yet.
 func (e *Edit) put(s Segment) {
-	e.Summary.count(s, 1)
+	e.Summary.addToTotals(s, 1)
 	e.Put, e.Changed = append(e.Put, s), true
 }
 
@@ -258,8 +258,8 @@ type DeletedTopic struct {
 	DeletedMs  int64
 }
 
-// Effective returns s with the state that it has after the topic's deletion.
-func (d DeletedTopic) Effective(s Segment) Segment {
+// EffectiveSegment returns s with the state that it has after the topic's deletion.
+func (d DeletedTopic) EffectiveSegment(s Segment) Segment {
 	if s.State == Live || s.State == Replaced {
 		s.ChangedMs = max(s.ChangedMs, d.DeletedMs)
 		s.State = Expired

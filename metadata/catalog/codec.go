@@ -26,8 +26,8 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt catalog %s at byte %d: %s", e.What, e.Position, e.Cause)
 }
 
-// plainUploadedMs is the UploadedMs that version 1 implies.
-func (s Segment) plainUploadedMs() int64 {
+// version1UploadedMs is the UploadedMs that version 1 implies.
+func (s Segment) version1UploadedMs() int64 {
 	if s.State == Live {
 		return s.ChangedMs
 	}
@@ -35,7 +35,7 @@ func (s Segment) plainUploadedMs() int64 {
 }
 
 func (s Segment) version() byte {
-	if s.Object.Rewritten || s.Object.Imported || s.FilteredAt != 0 || s.Generation != 0 || s.UploadedMs != s.plainUploadedMs() {
+	if s.Object.Rewritten || s.Object.Imported || s.FilteredAt != 0 || s.Generation != 0 || s.UploadedMs != s.version1UploadedMs() {
 		return compactedVersion
 	}
 	return plainVersion
@@ -61,13 +61,13 @@ func AppendSegment(b []byte, s Segment) []byte {
 
 // DecodeSegment reads what AppendSegment wrote.
 func DecodeSegment(b []byte) (Segment, error) {
-	r, version := open(b, compactedVersion)
+	r, version := beginDecode(b, compactedVersion)
 	s := Segment{SegmentSpan: ReadSpan(r)}
 	s.StartEpoch = cluster.LeaderEpoch(r.Int32())
 	s.State = State(r.Byte())
 	s.Abandoned = r.Bool()
 	s.DeadlineMs, s.ChangedMs, s.PrefixMaxTimestamp = r.Int(), r.Int(), r.Int()
-	s.Object, s.UploadedMs = ReadObject(r), s.plainUploadedMs()
+	s.Object, s.UploadedMs = ReadObject(r), s.version1UploadedMs()
 	if version == compactedVersion {
 		s.Object = ReadFlags(r, s.Object)
 		s.FilteredAt, s.Generation, s.UploadedMs = cluster.Offset(r.Int()), r.Int(), r.Int()
@@ -75,18 +75,18 @@ func DecodeSegment(b []byte) (Segment, error) {
 	if s.State < Started || s.State > Expired {
 		r.Fail("unknown state")
 	}
-	return s, done("segment", r, version, s.version())
+	return s, endDecode("segment", r, version, s.version())
 }
 
-// extension returns the fields that version 2 adds.
-func (s Summary) extension() [7]int64 {
+// version2Fields returns the fields that version 2 adds.
+func (s Summary) version2Fields() [7]int64 {
 	return [7]int64{
 		s.Generation, int64(s.Floor), int64(s.CleanPoint), s.CleanPointMs, int64(s.PurgePoint), int64(s.ImportEnd), int64(s.ImportEpoch),
 	}
 }
 
 func (s Summary) version() byte {
-	if s.extension() != [7]int64{} {
+	if s.version2Fields() != [7]int64{} {
 		return compactedVersion
 	}
 	return plainVersion
@@ -105,7 +105,7 @@ func AppendSummary(b []byte, s Summary) []byte {
 	}
 	b = varint.Int(b, int64(s.LastEpoch))
 	if s.version() == compactedVersion {
-		for _, v := range s.extension() {
+		for _, v := range s.version2Fields() {
 			b = varint.Int(b, v)
 		}
 	}
@@ -114,7 +114,7 @@ func AppendSummary(b []byte, s Summary) []byte {
 
 // DecodeSummary reads what AppendSummary wrote.
 func DecodeSummary(b []byte) (Summary, error) {
-	r, version := open(b, compactedVersion)
+	r, version := beginDecode(b, compactedVersion)
 	s := Summary{LogStart: cluster.Offset(r.Int()), RemoteEnd: cluster.Offset(r.Int()), Location: r.String()}
 	for _, v := range []*int64{
 		&s.LiveCount, &s.LiveBytes, &s.LiveSegmentBytes, &s.StartedCount, &s.DeadCount, &s.DeadBytes, &s.MaxTimestamp,
@@ -127,7 +127,7 @@ func DecodeSummary(b []byte) (Summary, error) {
 		s.CleanPoint, s.CleanPointMs, s.PurgePoint = cluster.Offset(r.Int()), r.Int(), cluster.Offset(r.Int())
 		s.ImportEnd, s.ImportEpoch = cluster.Offset(r.Int()), cluster.LeaderEpoch(r.Int32())
 	}
-	return s, done("summary", r, version, s.version())
+	return s, endDecode("summary", r, version, s.version())
 }
 
 // AppendDeletedTopic appends the stored form of d, without its topic id, to b.
@@ -140,9 +140,9 @@ func AppendDeletedTopic(b []byte, d DeletedTopic) []byte {
 
 // DecodeDeletedTopic reads what AppendDeletedTopic wrote.
 func DecodeDeletedTopic(topic cluster.TopicID, b []byte) (DeletedTopic, error) {
-	r, version := open(b, plainVersion)
+	r, version := beginDecode(b, plainVersion)
 	d := DeletedTopic{Topic: topic, Name: r.String(), Partitions: r.Int32(), DeletedMs: r.Int()}
-	return d, done("deleted topic", r, version, plainVersion)
+	return d, endDecode("deleted topic", r, version, plainVersion)
 }
 
 // AppendSpan appends the stored form of a segment's span. The command codec uses it too.
@@ -200,7 +200,7 @@ func ReadFlags(r *varint.Reader, o request.ObjectSummary) request.ObjectSummary 
 	return o
 }
 
-func open(b []byte, newest byte) (*varint.Reader, byte) {
+func beginDecode(b []byte, newest byte) (*varint.Reader, byte) {
 	r := varint.NewReader(b)
 	v := r.Byte()
 	if !r.Failed() && (v < plainVersion || v > newest) {
@@ -209,11 +209,11 @@ func open(b []byte, newest byte) (*varint.Reader, byte) {
 	return r, v
 }
 
-func done(what string, r *varint.Reader, version, needed byte) error {
+func endDecode(what string, r *varint.Reader, version, needed byte) error {
 	if !r.Failed() && version != needed {
 		r.Fail(fmt.Sprintf("version %d does not fit its content", version))
 	}
-	r.End()
+	r.ExpectEnd()
 	if r.Failed() {
 		return &CorruptError{What: what, Position: r.Position(), Cause: r.Cause()}
 	}

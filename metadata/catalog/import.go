@@ -32,7 +32,7 @@ func beginImport(ctx Context, sum Summary, r Reader, ev ImportEvent) (Edit, erro
 		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
 			"an import would lose the offsets [%d, %d), which only the tier has", sum.LogStart, max(sum.Floor, ev.Base))
 	}
-	e, err := discard(ctx, sum, r, sum.Generation+1, ev.Base)
+	e, err := retireAllSegments(ctx, sum, r, sum.Generation+1, ev.Base)
 	if err == nil && ev.End > 0 {
 		e.Summary.ImportEnd, e.Summary.ImportEpoch = ev.End, epoch
 		e.Summary.endImportIfDone()
@@ -40,8 +40,8 @@ func beginImport(ctx Context, sum Summary, r Reader, ev ImportEvent) (Edit, erro
 	return e, err
 }
 
-// discard retires every live segment, and leaves an empty tier that continues at base.
-func discard(ctx Context, sum Summary, r Reader, generation int64, base cluster.Offset) (Edit, error) {
+// retireAllSegments retires every live segment, and leaves an empty tier that continues at base.
+func retireAllSegments(ctx Context, sum Summary, r Reader, generation int64, base cluster.Offset) (Edit, error) {
 	e := Edit{Summary: sum, Changed: true}
 	next := &e.Summary
 	next.Generation = generation

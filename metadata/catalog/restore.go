@@ -25,7 +25,7 @@ type RestoredEvent struct {
 func (e ResetEvent) epoch() cluster.LeaderEpoch    { return e.LeaderEpoch }
 func (e RestoredEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
 
-func reset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error) {
+func applyReset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error) {
 	switch {
 	case ev.Generation == sum.Generation:
 		return Edit{Summary: sum}, nil
@@ -33,12 +33,12 @@ func reset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error) {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"generation %d from offset %d with floor %d cannot follow generation %d", ev.Generation, ev.Base, ev.Floor, sum.Generation)
 	}
-	e, err := discard(ctx, sum, r, ev.Generation, ev.Base)
+	e, err := retireAllSegments(ctx, sum, r, ev.Generation, ev.Base)
 	e.Summary.Floor = ev.Floor
 	return e, err
 }
 
-func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error) {
+func applyRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error) {
 	found := ev.Segment
 	old, known, err := r.Segment(found.ID)
 	switch {
@@ -63,9 +63,9 @@ func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error)
 	}
 	e := Edit{Summary: sum}
 	if known {
-		e.Summary.count(old, -1)
+		e.Summary.addToTotals(old, -1)
 	}
-	err = e.extend(ctx, Segment{
+	err = e.appendLive(ctx, Segment{
 		SegmentSpan: found.SegmentSpan, StartEpoch: ev.LeaderEpoch, Object: found.Object, DeadlineMs: ctx.NowMs,
 		UploadedMs: cmp.Or(found.UploadedMs, ctx.NowMs), FilteredAt: found.FilteredAt, Generation: found.Generation,
 	}, ev.LeaderEpoch)
@@ -75,18 +75,18 @@ func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error)
 	return e, nil
 }
 
-// MoveLeftover gives an object that is about to be retired a range and epochs that continue
+// RelocateForRetirement gives an object that is about to be retired a range and epochs that continue
 // the tier. It keeps the object's own end in FilteredAt, which no dead segment uses, and marks
 // that with NoLeaderEpoch.
-func MoveLeftover(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
+func RelocateForRetirement(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
 	s.Base, s.End, s.FilteredAt = base, end, s.End
 	s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = cluster.NoLeaderEpoch, epoch, epoch
 	return s
 }
 
-// ObjectLast returns the last offset of the segment's object, given the base offset in its
+// ObjectLastOffset returns the last offset of the segment's object, given the base offset in its
 // key. It is NoOffset for a retired object to which an earlier release gave a made-up range.
-func (s Segment) ObjectLast(base cluster.Offset) cluster.Offset {
+func (s Segment) ObjectLastOffset(base cluster.Offset) cluster.Offset {
 	switch {
 	case s.State == Replaced && s.LeaderEpoch == cluster.NoLeaderEpoch:
 		return s.FilteredAt - 1

@@ -42,15 +42,15 @@ func checkRewrite(sum Summary, r Reader, sp request.SegmentSpan) error {
 	return nil
 }
 
-func swap(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
-	out, err := announced(r, ev.Output)
+func applySwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
+	out, err := requireSegment(r, ev.Output)
 	if err != nil {
 		return Edit{}, err
 	}
 	if out.Generation > 0 && out.Object == ev.Object && out.StartEpoch == ev.LeaderEpoch {
 		return Edit{Summary: sum}, nil
 	}
-	if err := checkIntent(ctx, out, ev.LeaderEpoch); err != nil {
+	if err := checkPublishable(ctx, out, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
 	inputs, err := swapInputs(sum, r, ev.Inputs, out.SegmentSpan)
@@ -78,7 +78,7 @@ func swap(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
 	for _, s := range inputs {
 		e.retire(s, Replaced, ctx.NowMs)
 	}
-	e.Summary.count(out, -1)
+	e.Summary.addToTotals(out, -1)
 	out.State, out.Object, out.ChangedMs = Live, ev.Object, ctx.NowMs
 	out.FilteredAt, out.Generation = ev.FilteredAt, e.Summary.Generation
 	out.UploadedMs, out.PrefixMaxTimestamp = last.UploadedMs, last.PrefixMaxTimestamp

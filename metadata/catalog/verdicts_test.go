@@ -228,7 +228,7 @@ func TestReplacedSegmentsAreRemoved(t *testing.T) {
 
 func TestUploadsAreBounded(t *testing.T) {
 	table := verdictTable(t)
-	table.Summary.StartedCount = MaxStarted - 1
+	table.Summary.StartedCount = MaxStartedUploads - 1
 	accepted(t, table, verdictContext, started(9, 20, 30))
 	_, err := Apply(verdictContext, table.Summary, table, started(10, 20, 30))
 	require.ErrorIs(t, err, request.ErrTooManySegments)

@@ -95,7 +95,7 @@ func Decode(b []byte) (Command, error) {
 		}
 		c.Records = append(c.Records, rec)
 	}
-	r.End()
+	r.ExpectEnd()
 	if r.Failed() {
 		return Command{}, &CorruptError{Position: r.Position(), Cause: r.Cause()}
 	}
@@ -108,17 +108,17 @@ func decodeRecord(r *varint.Reader, level cluster.FeatureLevel) (Record, error) 
 	if r.Failed() {
 		return nil, nil
 	}
-	if kind > math.MaxUint16 || !(form{Kind(kind), version}).known() {
+	if kind > math.MaxUint16 || !(recordVersion{Kind(kind), version}).known() {
 		return nil, &UnknownRecordError{Kind: Kind(kind), Version: version, Needs: Level + 1}
 	}
-	rec := readers[Kind(kind)](payload)
+	rec := recordReaders[Kind(kind)](payload)
 	if version > 1 {
 		rec = readExtension(payload, rec)
 	}
 	if !payload.Failed() && (versionOf(rec) != version || LevelOf(rec) > max(1, level)) {
 		payload.Fail(fmt.Sprintf("version %d does not fit its content or level %d", version, level))
 	}
-	payload.End()
+	payload.ExpectEnd()
 	if payload.Failed() {
 		r.Fail(fmt.Sprintf("record of kind %d, byte %d: %s", kind, payload.Position(), payload.Cause()))
 	}
@@ -192,7 +192,7 @@ func appendPayload(b []byte, rec Record) []byte {
 	return b
 }
 
-var readers = map[Kind]func(*varint.Reader) Record{
+var recordReaders = map[Kind]func(*varint.Reader) Record{
 	KindControllerStarted: func(r *varint.Reader) Record { return ControllerStarted{Node: readBroker(r)} },
 	KindClusterCreated:    func(r *varint.Reader) Record { return ClusterCreated{ClusterID: r.String()} },
 	KindFeatureSet: func(r *varint.Reader) Record {
@@ -225,7 +225,7 @@ var readers = map[Kind]func(*varint.Reader) Record{
 		return GroupConfigsChanged{Group: r.String(), Changes: readChanges(r)}
 	},
 	KindAccessChanged:  func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
-	KindTopicHeld:      func(r *varint.Reader) Record { return TopicHeld{Topic: r.ID(), Hold: cluster.Hold(r.Byte())} },
+	KindTopicHeld:      func(r *varint.Reader) Record { return TopicHeld{Topic: r.ID(), Hold: cluster.RecoveryHold(r.Byte())} },
 	KindRecoveryMarked: func(r *varint.Reader) Record { return RecoveryMarked{Running: r.Bool()} },
 	KindMovementSet:    func(r *varint.Reader) Record { return MovementSet{Movement: ReadMovement(r)} },
 	KindProducerIDsAllocated: func(r *varint.Reader) Record {

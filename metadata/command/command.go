@@ -245,7 +245,7 @@ type AccessChanged struct{ Rows []access.Row }
 // TopicHeld sets the recovery hold of a topic, whose creation may be unfinished. It needs metadata level 4.
 type TopicHeld struct {
 	Topic cluster.TopicID
-	Hold  cluster.Hold
+	Hold  cluster.RecoveryHold
 }
 
 // RecoveryMarked begins or ends the recovery of a whole cluster. It needs metadata level 4.

@@ -153,7 +153,7 @@ func TestGolden(t *testing.T) {
 		require.Equal(t, wrap(r), c, name)
 		require.Equal(t, len(AppendRecord(nil, r)), Size(r), name)
 	}
-	require.Len(t, kinds, len(readers), "one sample of every kind")
+	require.Len(t, kinds, len(recordReaders), "one sample of every kind")
 }
 
 // TestLevels pins the records of each level. A new kind or version needs a new level.
@@ -161,8 +161,8 @@ func TestLevels(t *testing.T) {
 	got := map[cluster.FeatureLevel]string{}
 	for kind := range Kind(1000) {
 		for version := range uint64(10) {
-			if f := (form{kind, version}); f.known() {
-				got[max(1, levels[f])] += fmt.Sprintf(" %d.%d", kind, version)
+			if f := (recordVersion{kind, version}); f.known() {
+				got[max(1, levelByRecordVersion[f])] += fmt.Sprintf(" %d.%d", kind, version)
 			}
 		}
 	}

@@ -15,15 +15,15 @@ const Level cluster.FeatureLevel = 6
 // ErrAboveLevel is returned by Encode for a record that the command's level lacks.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")
 
-// form is one version of one kind of record.
-type form struct {
+// recordVersion is one version of one kind of record.
+type recordVersion struct {
 	kind    Kind
 	version uint64
 }
 
-// levels has the metadata level that introduced each record version after level 1. A
+// levelByRecordVersion has the metadata level that introduced each record version after level 1. A
 // released level never gains a record version.
-var levels = map[form]cluster.FeatureLevel{
+var levelByRecordVersion = map[recordVersion]cluster.FeatureLevel{
 	{KindNodeRegistered, 1}:    2,
 	{KindNodeUnregistered, 1}:  2,
 	{KindBrokerRegistered, 2}:  2,
@@ -46,7 +46,9 @@ var levels = map[form]cluster.FeatureLevel{
 }
 
 // LevelOf returns the lowest level that can hold a record.
-func LevelOf(r Record) cluster.FeatureLevel { return max(1, levels[form{r.kind(), versionOf(r)}]) }
+func LevelOf(r Record) cluster.FeatureLevel {
+	return max(1, levelByRecordVersion[recordVersion{r.kind(), versionOf(r)}])
+}
 
 // versionOf returns the lowest version that holds all of a record.
 func versionOf(r Record) uint64 {
@@ -75,4 +77,6 @@ func versionOf(r Record) uint64 {
 }
 
 // known reports whether this build can read the record version.
-func (f form) known() bool { return readers[f.kind] != nil && (f.version == 1 || levels[f] != 0) }
+func (f recordVersion) known() bool {
+	return recordReaders[f.kind] != nil && (f.version == 1 || levelByRecordVersion[f] != 0)
+}

@@ -7,16 +7,16 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 
 func authorizerKeys() []Key {
 	return []Key{
-		def("authorizer.class.name", String, "", nil,
+		defineKey("authorizer.class.name", String, "", nil,
 			"Set it to "+StandardAuthorizer+" to check every request against the ACLs. If empty, every client may do everything."),
-		def("super.users", String, "", nil, "Principals that may do everything, separated by semicolons, such as User:admin;User:CN=node,O=acme."),
-		def("allow.everyone.if.no.acl.found", Bool, "false", nil, "Whether a resource that no ACL matches is open to every principal."),
-		def("authorizer.report.only", Bool, "false", nil,
-			"Whether the authorizer allows every request, and only reports those that it would deny. `strandline acl suggest` lists them.").ours(),
+		defineKey("super.users", String, "", nil, "Principals that may do everything, separated by semicolons, such as User:admin;User:CN=node,O=acme."),
+		defineKey("allow.everyone.if.no.acl.found", Bool, "false", nil, "Whether a resource that no ACL matches is open to every principal."),
+		defineKey("authorizer.report.only", Bool, "false", nil,
+			"Whether the authorizer allows every request, and only reports those that it would deny. `strandline acl suggest` lists them.").notInKafka(),
 	}
 }
 
-func authorizer(b *Broker, v values) error {
+func parseAuthorizer(b *Broker, v values) error {
 	switch class := v.text("authorizer.class.name"); class {
 	case "":
 	case StandardAuthorizer:

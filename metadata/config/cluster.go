@@ -58,7 +58,7 @@ func (b *Broker) Peers() []string {
 	return append(peers, b.BootstrapServers...)
 }
 
-func named(list []Endpoint, names ...string) (Endpoint, bool) {
+func findEndpoint(list []Endpoint, names ...string) (Endpoint, bool) {
 	for _, name := range names {
 		if i := slices.IndexFunc(list, func(e Endpoint) bool { return e.Name == name }); i >= 0 {
 			return list[i], true
@@ -69,14 +69,14 @@ func named(list []Endpoint, names ...string) (Endpoint, bool) {
 
 // ControllerListener returns the controller listener that this node binds, if any.
 func (b *Broker) ControllerListener() (Endpoint, bool) {
-	return named(b.Listeners, b.ControllerListeners...)
+	return findEndpoint(b.Listeners, b.ControllerListeners...)
 }
 
 // ControllerEndpoint is where other nodes reach this node's metadata plane. That is
 // the inter-broker listener if there is no controller listener. Host is empty if
 // the configuration does not give one.
 func (b *Broker) ControllerEndpoint() Endpoint {
-	interBroker, _ := named(b.AdvertisedListeners, b.InterBrokerListener)
+	interBroker, _ := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener)
 	e, ok := b.ControllerListener()
 	if !ok {
 		return interBroker
@@ -88,9 +88,9 @@ func (b *Broker) ControllerEndpoint() Endpoint {
 		e.Port = b.AdvertisedController.Port
 	}
 	switch {
-	case !everyAddress(b.AdvertisedController.Host):
+	case !isWildcardHost(b.AdvertisedController.Host):
 		e.Host = b.AdvertisedController.Host
-	case everyAddress(e.Host):
+	case isWildcardHost(e.Host):
 		e.Host = interBroker.Host
 	}
 	return e
@@ -99,9 +99,9 @@ func (b *Broker) ControllerEndpoint() Endpoint {
 // ControllerAddress is ControllerEndpoint as host:port.
 func (b *Broker) ControllerAddress() string { return b.ControllerEndpoint().Address() }
 
-func loopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
-func voters(b *Broker, v values) error {
+func parseVoters(b *Broker, v values) error {
 	for _, s := range v.list(votersKey) {
 		id, at, ok := strings.Cut(s, "@")
 		var voter Voter
@@ -124,9 +124,9 @@ func voters(b *Broker, v values) error {
 	return nil
 }
 
-// bootstrapServers reads controller.quorum.bootstrap.servers. It ignores a list that names
+// parseBootstrapServers reads controller.quorum.bootstrap.servers. It ignores a list that names
 // only this node, as Apache Kafka's sample configuration does.
-func bootstrapServers(b *Broker, v values, advertised []Endpoint) error {
+func parseBootstrapServers(b *Broker, v values, advertised []Endpoint) error {
 	var servers []string
 	others := false
 	for _, s := range v.list(bootstrapKey) {
@@ -162,23 +162,23 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 	if listens && l.Port != server.Port {
 		return false
 	}
-	if !everyAddress(l.Host) {
-		return l.Host == server.Host || loopback(l.Host) && loopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost")
+	if !isWildcardHost(l.Host) {
+		return l.Host == server.Host || isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost")
 	}
 	machine, _ := os.Hostname() // after an error the name is empty, which is harmless
-	return loopback(server.Host) || everyAddress(server.Host) || server.Host == machine ||
+	return isLoopback(server.Host) || isWildcardHost(server.Host) || server.Host == machine ||
 		slices.ContainsFunc(advertised, func(e Endpoint) bool { return e.Host == server.Host })
 }
 
-// clusterAgrees checks roles, voters and listeners against each other.
-func clusterAgrees(b *Broker) error {
+// checkClusterSettings checks roles, voters and listeners against each other.
+func checkClusterSettings(b *Broker) error {
 	own, votes := b.Voter(b.NodeID)
 	_, listens := b.ControllerListener()
 	switch {
 	case votes && !b.HasRole(RoleController):
 		return keyErr("process.roles", "process.roles=broker, but node.id=%d is in %s: use broker,controller, or a node.id that is not a voter's", b.NodeID, votersKey)
 	case listens || b.HasRole(RoleBroker) && (!votes || len(b.Voters) == 1):
-		return reachable(b)
+		return checkReachableAddresses(b)
 	case !votes:
 		own.Port = 9093
 	}
@@ -190,19 +190,19 @@ func clusterAgrees(b *Broker) error {
 		b.ControllerListeners[0], own.Port)
 }
 
-// reachable refuses addresses that nodes on other machines cannot use.
-func reachable(b *Broker) error {
+// checkReachableAddresses refuses addresses that nodes on other machines cannot use.
+func checkReachableAddresses(b *Broker) error {
 	own := b.ControllerEndpoint()
-	interBroker, _ := named(b.AdvertisedListeners, b.InterBrokerListener)
+	interBroker, _ := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener)
 	for _, v := range b.Voters {
-		if everyAddress(v.Host) && len(b.Peers()) > 0 {
+		if isWildcardHost(v.Host) && len(b.Peers()) > 0 {
 			return keyErr(votersKey, "%s: %s is no address to connect to; name the host of node %d", votersKey, v.Host, v.ID)
 		}
-		if v.ID == b.NodeID || loopback(v.Host) || v.Host == own.Host {
+		if v.ID == b.NodeID || isLoopback(v.Host) || v.Host == own.Host {
 			continue
 		}
 		for _, e := range []Endpoint{own, interBroker} {
-			if loopback(e.Host) {
+			if isLoopback(e.Host) {
 				return keyErr("advertised.listeners", "listener %s is advertised as %s, which node %d on %s cannot reach: "+
 					"name this machine's address in listeners, advertised.listeners and %s", e.Name, e.Address(), v.ID, v.Host, votersKey)
 			}

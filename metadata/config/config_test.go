@@ -195,11 +195,11 @@ func m(kv ...string) map[string]string {
 }
 
 func TestTierOfNewTopics(t *testing.T) {
-	require.True(t, TierOf(Layers{}, true, false))
-	require.False(t, TierOf(Layers{}, false, true))
-	require.False(t, TierOf(Layers{Topic: m("cleanup.policy", "compact")}, true, false))
-	require.True(t, TierOf(Layers{Topic: m("cleanup.policy", "compact,delete")}, false, true))
-	require.False(t, TierOf(Layers{Static: m("log.cleanup.policy", "compact,delete")}, true, true))
+	require.True(t, IsTieredByDefault(Layers{}, true, false))
+	require.False(t, IsTieredByDefault(Layers{}, false, true))
+	require.False(t, IsTieredByDefault(Layers{Topic: m("cleanup.policy", "compact")}, true, false))
+	require.True(t, IsTieredByDefault(Layers{Topic: m("cleanup.policy", "compact,delete")}, false, true))
+	require.False(t, IsTieredByDefault(Layers{Static: m("log.cleanup.policy", "compact,delete")}, true, true))
 }
 
 func TestOnlyTheTopicsOwnPolicyCompactsInTheTier(t *testing.T) {

@@ -34,15 +34,15 @@ type ConnectionLimit struct {
 
 func connectionKeys() []Key {
 	return []Key{
-		def("connections.max.idle.ms", Long, "600000", nil, "How long an idle connection stays open. -1 means no limit. 0 is refused, as in Kafka."),
-		clusterWide(def(maxConnections, Int, "2147483647", atLeast(0),
+		defineKey("connections.max.idle.ms", Long, "600000", nil, "How long an idle connection stays open. -1 means no limit. 0 is refused, as in Kafka."),
+		clusterWide(defineKey(maxConnections, Int, "2147483647", atLeast(0),
 			"Maximum number of open connections. Further clients wait, and 0 admits none. Lowering it closes the least recently used connections. "+
 				"With the prefix `listener.name.NAME.` it limits one listener.")),
-		clusterWide(def(connectionRate, Int, "2147483647", atLeast(0),
+		clusterWide(defineKey(connectionRate, Int, "2147483647", atLeast(0),
 			"Maximum number of new connections per second; 0 counts as 1. With the prefix `listener.name.NAME.` it limits one listener.")),
-		clusterWide(def(maxPerIP, Int, "2147483647", atLeast(0),
+		clusterWide(defineKey(maxPerIP, Int, "2147483647", atLeast(0),
 			"Maximum number of open connections from one IP address. Further ones are closed. 0 admits only the hosts in max.connections.per.ip.overrides.")),
-		clusterWide(def(perIPOverrides, String, "", hostLimits{},
+		clusterWide(defineKey(perIPOverrides, String, "", hostLimitsRule{},
 			"Limits that replace max.connections.per.ip for some hosts, as host:count separated by commas.")),
 	}
 }
@@ -61,7 +61,7 @@ func EffectiveConnections(l Layers, listeners []Endpoint) Connections {
 	return c
 }
 
-func connections(b *Broker, v values) error {
+func parseConnectionLimits(b *Broker, v values) error {
 	if b.ConnectionsMaxIdle == 0 {
 		return keyErr("connections.max.idle.ms", "connections.max.idle.ms=0 would close every connection at once: set a positive value, or -1 for no limit")
 	}
@@ -76,10 +76,10 @@ func checkPerIP(l Layers) error {
 	return nil
 }
 
-// hostLimits is the rule for a list of host:count.
-type hostLimits struct{}
+// hostLimitsRule is the rule for a list of host:count.
+type hostLimitsRule struct{}
 
-func (hostLimits) why(_ string, v any) string {
+func (hostLimitsRule) violation(_ string, v any) string {
 	if _, ok := parseHostLimits(v.(string)); !ok {
 		return "Expected host:count pairs separated by commas"
 	}

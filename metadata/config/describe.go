@@ -22,8 +22,8 @@ const (
 	SourceGroup         Source = 8
 )
 
-// Place returns a readable name for the source of a topic's value.
-func (s Source) Place() string {
+// Description returns a readable name for the source of a topic's value.
+func (s Source) Description() string {
 	switch s {
 	case SourceTopic:
 		return "topic"
@@ -73,7 +73,7 @@ func DescribeTopic(l Layers) []Value {
 		}
 		set := len(v.Synonyms)
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, setAt(lv, k.Synonyms)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, k.Synonyms)...)
 		}
 		names := k.Synonyms
 		if len(v.Synonyms) == set && len(names) > 0 && !brokerTable.byName[names[0]].HasDefault {
@@ -94,11 +94,11 @@ func DescribeTopic(l Layers) []Value {
 	return out
 }
 
-// setAt returns the values that one level sets for the given names.
-func setAt(lv level, names []string) []Synonym {
+// synonymsSetAt returns the values that one level sets for the given names.
+func synonymsSetAt(lv level, names []string) []Synonym {
 	var out []Synonym
 	for _, name := range names {
-		k, raw := anyBrokerKey(name), lv.values[name]
+		k, raw := brokerKeyOrUnknown(name), lv.values[name]
 		if _, ok := lv.values[name]; !ok {
 			continue
 		}
@@ -150,7 +150,7 @@ func DescribeBroker(l Layers) []Value {
 	keys := slices.Clone(brokerTable.sorted)
 	for _, name := range l.names() {
 		if _, listed := BrokerKey(name); !listed {
-			keys = append(keys, anyBrokerKey(name))
+			keys = append(keys, brokerKeyOrUnknown(name))
 		}
 	}
 	var out []Value
@@ -161,7 +161,7 @@ func DescribeBroker(l Layers) []Value {
 		}
 		v := Value{Key: k, Name: k.Name, Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Source: SourceDefault}
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, setAt(lv, names)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, names)...)
 		}
 		for _, name := range names {
 			if b := brokerTable.byName[name]; b.HasDefault {
@@ -210,8 +210,8 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 func DescribeCluster(overrides map[string]string) []Value {
 	var out []Value
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		k := anyBrokerKey(name)
-		for _, s := range setAt(level{overrides, SourceDynamicAll}, []string{name}) {
+		k := brokerKeyOrUnknown(name)
+		for _, s := range synonymsSetAt(level{overrides, SourceDynamicAll}, []string{name}) {
 			out = append(out, Value{
 				Key: k, Name: name, Value: s.Value, Null: s.Null, Source: s.Source,
 				Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Synonyms: []Synonym{s},

@@ -22,7 +22,7 @@ func findBrokerKey(name string) (Key, bool) {
 	if !ok {
 		// SASL keys also name a mechanism: listener.name.NAME.MECHANISM.KEY.
 		_, base, _ = strings.Cut(base, ".")
-		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe && !perMechanism(base) {
+		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe && !isPerMechanismKey(base) {
 			return Key{}, false
 		}
 	}
@@ -31,16 +31,16 @@ func findBrokerKey(name string) (Key, bool) {
 		k.Dynamic = PerBroker
 	} else if base != maxConnections && base != connectionRate && base != "num.network.threads" {
 		k.Dynamic = PerBroker
-		if k.Effect == Effective && !perMechanism(base) {
+		if k.Effect == Effective && !isPerMechanismKey(base) {
 			k = k.ignored(base + " cannot be set for a single listener")
 		}
 	}
 	return k, true
 }
 
-// anyBrokerKey is findBrokerKey for dynamic overrides, which may have any name.
+// brokerKeyOrUnknown is findBrokerKey for dynamic overrides, which may have any name.
 // An unknown key has no type, so its value is treated as a secret.
-func anyBrokerKey(name string) Key {
+func brokerKeyOrUnknown(name string) Key {
 	k, ok := findBrokerKey(name)
 	if !ok {
 		k = Key{Name: name, Scope: BrokerScope, Dynamic: ClusterWide, Effect: Ignored}
@@ -80,8 +80,8 @@ func (l Layers) DynamicDuration(name string, static time.Duration) time.Duration
 // workersMax caps the size of a worker pool, because every worker is a goroutine.
 const workersMax = 4096
 
-// SizePools sets the sizes of the worker pools. They are read once, at startup.
-func (b *Broker) SizePools(l Layers) {
+// SetPoolSizes sets the sizes of the worker pools. They are read once, at startup.
+func (b *Broker) SetPoolSizes(l Layers) {
 	size := func(name string) int32 { return int32(min(l.BrokerInt(name), workersMax)) }
 	b.RecoveryThreads = size("num.recovery.threads.per.data.dir")
 	b.TierCopiers = size("remote.log.manager.copier.thread.pool.size")
@@ -102,7 +102,7 @@ func ValidateDynamicBroker(l Layers, changed []string, cluster bool) error {
 	var keys []Key
 	for _, name := range changed {
 		if _, set := l.Broker[name]; set {
-			keys = append(keys, anyBrokerKey(name))
+			keys = append(keys, brokerKeyOrUnknown(name))
 		}
 	}
 	if err := checkUpdateModes(keys, cluster); err != nil {
@@ -160,11 +160,11 @@ func checkDynamicValue(k Key, l Layers) error {
 	case "log.retention.ms":
 		return checkRetention(values{base: text})
 	case "group.share.assignment.interval.ms":
-		k.rule = within{l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms")}
+		k.rule = rangeRule{l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms")}
 	case "group.consumer.assignment.interval.ms":
-		k.rule = within{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
+		k.rule = rangeRule{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
 	case "group.streams.assignment.interval.ms":
-		k.rule = within{l.BrokerInt("group.streams.min.assignment.interval.ms"), l.BrokerInt("group.streams.max.assignment.interval.ms")}
+		k.rule = rangeRule{l.BrokerInt("group.streams.min.assignment.interval.ms"), l.BrokerInt("group.streams.max.assignment.interval.ms")}
 	case "listeners", "listener.security.protocol.map":
 		return checkSameListeners(l.Static, base, text)
 	}
@@ -178,8 +178,8 @@ func checkSameListeners(static values, name, text string) error {
 	changed := values{}
 	maps.Copy(changed, static)
 	changed[name] = text
-	have, _ := endpoints("listeners", static.list("listeners")) // checked at startup
-	want, err := endpoints("listeners", changed.list("listeners"))
+	have, _ := parseEndpoints("listeners", static.list("listeners")) // checked at startup
+	want, err := parseEndpoints("listeners", changed.list("listeners"))
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func checkSameListeners(static values, name, text string) error {
 		return keyErr(name, "listeners cannot change while the broker runs: edit the server configuration and restart")
 	}
 	before, after := Broker{Listeners: have}, Broker{Listeners: want}
-	if err := errors.Join(protocols(&before, static), protocols(&after, changed)); err != nil {
+	if err := errors.Join(parseSecurityProtocols(&before, static), parseSecurityProtocols(&after, changed)); err != nil {
 		return err
 	}
 	for _, l := range want {
@@ -205,15 +205,15 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 	for _, name := range (Layers{Broker: l.Broker, Cluster: l.Cluster}).names() {
 		switch k, known := findBrokerKey(name); {
 		case !known:
-			warnings = append(warnings, noEffect(name, unknownKey(name).Error()))
+			warnings = append(warnings, noEffectWarning(name, unknownKeyError(name).Error()))
 		case k.Effect != Effective:
-			warnings = append(warnings, noEffect(name, k.Reason))
+			warnings = append(warnings, noEffectWarning(name, k.Reason))
 		case strings.HasPrefix(baseName(k), "ssl."):
-			warnings = append(warnings, noEffect(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
+			warnings = append(warnings, noEffectWarning(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
 		case namesMissingListener(name, listeners):
-			warnings = append(warnings, noEffect(name, missingListener))
+			warnings = append(warnings, noEffectWarning(name, missingListener))
 		case isLoginKey(name):
-			warnings = append(warnings, noEffect(name, "SASL is set in the server configuration"))
+			warnings = append(warnings, noEffectWarning(name, "SASL is set in the server configuration"))
 		}
 	}
 	return warnings
@@ -229,7 +229,7 @@ func namesMissingListener(name string, listeners []Endpoint) bool {
 	})
 }
 
-func noEffect(name, reason string) Warning {
+func noEffectWarning(name, reason string) Warning {
 	return Warning{Key: name, Text: name + " has no effect: " + reason, NoEffect: true}
 }
 

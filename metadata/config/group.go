@@ -40,7 +40,7 @@ type Group struct {
 
 var consumerNumbers = []boundedKey{bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("assignment.interval.ms")}
 
-func groups(b *Broker, v values) error {
+func parseGroups(b *Broker, v values) error {
 	protocols := v.list("group.coordinator.rebalance.protocols")
 	// A negative bound is compared as it is. It does not mean "no limit".
 	bound := func(name string) time.Duration { return time.Duration(v.int64(name)) * time.Millisecond }
@@ -120,7 +120,7 @@ func DescribeGroup(overrides map[string]string, broker Layers) []Value {
 			}
 		}
 		for _, lv := range broker.levels() {
-			v.Synonyms = append(v.Synonyms, setAt(lv, k.Synonyms)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, k.Synonyms)...)
 		}
 		for _, name := range k.Synonyms {
 			if b := brokerTable.byName[name]; b.HasDefault {

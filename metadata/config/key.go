@@ -82,7 +82,7 @@ type Key struct {
 	// same value, itself first; nil where there is only itself.
 	Synonyms []string
 
-	rule rule
+	rule validationRule
 }
 
 // Sensitive reports whether the value must never be shown. That includes the
@@ -108,9 +108,9 @@ func keyErr(key, format string, args ...any) error {
 }
 
 var (
-	topicTable  = table(TopicScope, topicKeys())
-	brokerTable = table(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), movementKeys(), ignoredKeys(), unsafeKeys())
-	groupTable  = table(GroupScope, groupKeys())
+	topicTable  = newKeyTable(TopicScope, topicKeys())
+	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), movementKeys(), ignoredKeys(), unsafeKeys())
+	groupTable  = newKeyTable(GroupScope, groupKeys())
 )
 
 type keyTable struct {
@@ -118,7 +118,7 @@ type keyTable struct {
 	sorted []Key
 }
 
-func table(scope Scope, lists ...[]Key) keyTable {
+func newKeyTable(scope Scope, lists ...[]Key) keyTable {
 	t := keyTable{byName: map[string]Key{}}
 	for _, l := range lists {
 		for _, k := range l {
@@ -152,8 +152,8 @@ func BrokerKey(name string) (Key, bool) {
 	return k, ok
 }
 
-// Nearest returns the known key most similar to name, or "" if none is close.
-func Nearest(name string, scope Scope) string {
+// NearestKey returns the known key most similar to name, or "" if none is close.
+func NearestKey(name string, scope Scope) string {
 	t := brokerTable
 	if scope == TopicScope {
 		t = topicTable
@@ -170,30 +170,30 @@ func Nearest(name string, scope Scope) string {
 // ResemblesKey reports whether name is a broker or topic key, or so close to a
 // broker key that it is probably a typo.
 func ResemblesKey(name string) bool {
-	if _, ok := TopicKey(name); ok || strings.HasPrefix(name, listenerPrefix) || foreignReason(name) != "" {
+	if _, ok := TopicKey(name); ok || strings.HasPrefix(name, listenerPrefix) || foreignKeyReason(name) != "" {
 		return true
 	}
 	edits := 1
 	if len(name) > 10 {
 		edits = 2
 	}
-	return slices.ContainsFunc(brokerTable.sorted, func(k Key) bool { return distance(name, k.Name, edits+1) <= edits })
+	return slices.ContainsFunc(brokerTable.sorted, func(k Key) bool { return editDistance(name, k.Name, edits+1) <= edits })
 }
 
 // NearestOf returns the candidate most similar to name, or "" if none is close.
 func NearestOf(name string, candidates []string) string {
 	best, bestCost := "", max(2, len(name)/4)+1
 	for _, each := range candidates {
-		if c := distance(name, each, bestCost); c < bestCost {
+		if c := editDistance(name, each, bestCost); c < bestCost {
 			best, bestCost = each, c
 		}
 	}
 	return best
 }
 
-// distance counts insertions, deletions, changes and swaps of neighbours, up to
+// editDistance counts insertions, deletions, changes and swaps of neighbours, up to
 // bound.
-func distance(a, b string, bound int) int {
+func editDistance(a, b string, bound int) int {
 	if d := len(a) - len(b); d >= bound || -d >= bound {
 		return bound
 	}

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// ignoredGroups are the keys of Kafka that have no effect here, by reason. A
+// ignoredKeysByReason are the keys of Kafka that have no effect here, by reason. A
 // line is: name, type, default ("-" for none, "" for empty). A key that Kafka
 // changes at run time also has its level (cluster, broker or listener) and may have
 // a minimum.
-var ignoredGroups = []struct{ reason, keys string }{
+var ignoredKeysByReason = []struct{ reason, keys string }{
 	{"each group coordinator partition uses one goroutine and batches its writes without a timer", `
 group.consumer.assignor.offload.enable BOOLEAN true cluster
 group.coordinator.append.linger.ms INT -1
@@ -45,11 +45,11 @@ share.coordinator.threads INT 1
 share.coordinator.write.timeout.ms INT 5000
 share.fetch.purgatory.purge.interval.requests INT 1000
 `},
-	{noWarmups, `
+	{noWarmupsReason, `
 group.streams.max.warmup.replicas INT 20
 group.streams.num.warmup.replicas INT 2
 `},
-	{oneAssignor, `
+	{oneAssignorReason, `
 group.streams.assignors LIST sticky
 `},
 	{"the graph of a Streams topology's processors is not stored", `
@@ -183,9 +183,9 @@ producer.purgatory.purge.interval.requests INT 1000
 	{"there are no unstable versions", `unstable.feature.versions.enable BOOLEAN false`},
 }
 
-// unsafeGroups are the keys of Kafka that would weaken safety if they were
+// unsafeKeysByReason are the keys of Kafka that would weaken safety if they were
 // ignored, by reason.
-var unsafeGroups = []struct{ reason, keys string }{
+var unsafeKeysByReason = []struct{ reason, keys string }{
 	{"delegation tokens and Java classes for security are not supported", `
 delegation.token.expiry.check.interval.ms LONG 3600000
 delegation.token.expiry.time.ms LONG 86400000
@@ -219,8 +219,8 @@ controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.includ
 	{"config.providers does not list this provider", "config.providers."},
 }
 
-// foreignReason returns why a key of foreignKeys has no effect, or "" for any other key.
-func foreignReason(key string) string {
+// foreignKeyReason returns why a key of foreignKeys has no effect, or "" for any other key.
+func foreignKeyReason(key string) string {
 	for _, group := range foreignKeys {
 		for name := range strings.FieldsSeq(group.names) {
 			if key == name || strings.HasSuffix(name, ".") && strings.HasPrefix(key, name) {
@@ -231,11 +231,11 @@ func foreignReason(key string) string {
 	return ""
 }
 
-func ignoredKeys() []Key { return readGroups(ignoredGroups, Ignored) }
+func ignoredKeys() []Key { return parseKeyLists(ignoredKeysByReason, Ignored) }
 
-func unsafeKeys() []Key { return readGroups(unsafeGroups, Unsafe) }
+func unsafeKeys() []Key { return parseKeyLists(unsafeKeysByReason, Unsafe) }
 
-func readGroups(groups []struct{ reason, keys string }, effect Effect) []Key {
+func parseKeyLists(groups []struct{ reason, keys string }, effect Effect) []Key {
 	types := map[string]Type{
 		"BOOLEAN": Bool, "STRING": String, "INT": Int, "SHORT": Short, "LONG": Long, "DOUBLE": Double,
 		"LIST": List, "CLASS": Class, "PASSWORD": Password,

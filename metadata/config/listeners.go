@@ -38,7 +38,7 @@ func splitHostPort(s string) (host string, port int32, err error) {
 	return host, int32(n), nil
 }
 
-func endpoints(key string, list []string) ([]Endpoint, error) {
+func parseEndpoints(key string, list []string) ([]Endpoint, error) {
 	var out []Endpoint
 	for _, s := range list {
 		e, err := parseEndpoint(s)
@@ -55,44 +55,44 @@ func endpoints(key string, list []string) ([]Endpoint, error) {
 	return out, nil
 }
 
-// everyAddress reports whether a host stands for every address of the machine.
-func everyAddress(host string) bool {
+// isWildcardHost reports whether a host stands for every address of the machine.
+func isWildcardHost(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-func listeners(b *Broker, v values) error {
-	ls, err := endpoints("listeners", v.list("listeners"))
+func parseListeners(b *Broker, v values) error {
+	ls, err := parseEndpoints("listeners", v.list("listeners"))
 	if err != nil {
 		return err
 	}
 	b.Listeners = ls
 	for i, l := range ls {
 		for _, other := range ls[:i] {
-			if l.Port != 0 && l.Port == other.Port && (l.Host == other.Host || everyAddress(l.Host) || everyAddress(other.Host)) {
+			if l.Port != 0 && l.Port == other.Port && (l.Host == other.Host || isWildcardHost(l.Host) || isWildcardHost(other.Host)) {
 				return keyErr("listeners", "listeners: %s and %s both want port %d", other.Name, l.Name, l.Port)
 			}
 		}
 	}
-	if err := protocols(b, v); err != nil {
+	if err := parseSecurityProtocols(b, v); err != nil {
 		return err
 	}
-	if err := advertised(b, v); err != nil {
+	if err := parseAdvertisedListeners(b, v); err != nil {
 		return err
 	}
-	if err := interBroker(b, v); err != nil {
+	if err := parseInterBrokerListener(b, v); err != nil {
 		return err
 	}
 	if b.AdminListeners, err = httpAddresses(v, "admin.listeners"); err != nil {
 		return err
 	}
-	if err := console(b, v); err != nil {
+	if err := parseConsole(b, v); err != nil {
 		return err
 	}
-	return tlsListeners(b, v)
+	return parseTLSListeners(b, v)
 }
 
-func protocols(b *Broker, v values) error {
+func parseSecurityProtocols(b *Broker, v values) error {
 	for _, name := range v.list("controller.listener.names") {
 		b.ControllerListeners = append(b.ControllerListeners, strings.ToUpper(name))
 	}
@@ -118,18 +118,18 @@ func protocols(b *Broker, v values) error {
 	return nil
 }
 
-func advertised(b *Broker, v values) error {
+func parseAdvertisedListeners(b *Broker, v values) error {
 	isController := func(e Endpoint) bool { return slices.Contains(b.ControllerListeners, e.Name) }
 	clients := slices.DeleteFunc(slices.Clone(b.Listeners), isController)
 	if len(clients) == 0 && slices.Contains(b.Roles, "broker") {
 		return keyErr("listeners", "listeners holds only controller listeners: a broker needs one for clients")
 	}
-	set, err := endpoints("advertised.listeners", v.list("advertised.listeners"))
+	set, err := parseEndpoints("advertised.listeners", v.list("advertised.listeners"))
 	if err != nil {
 		return err
 	}
-	b.AdvertisedController, _ = named(set, b.ControllerListeners...)
-	if err := bootstrapServers(b, v, set); err != nil {
+	b.AdvertisedController, _ = findEndpoint(set, b.ControllerListeners...)
+	if err := parseBootstrapServers(b, v, set); err != nil {
 		return err
 	}
 	if !b.HasRole(RoleBroker) {
@@ -142,7 +142,7 @@ func advertised(b *Broker, v values) error {
 			e.Host, _ = os.Hostname() // on failure the empty host is rejected below
 		}
 		switch {
-		case everyAddress(e.Host):
+		case isWildcardHost(e.Host):
 			return keyErr("advertised.listeners", "advertised.listeners cannot use %q, which is no address to connect to; name a host", e.Host)
 		case !slices.ContainsFunc(b.Listeners, func(l Endpoint) bool { return l.Name == e.Name }):
 			return keyErr("advertised.listeners", "advertised.listeners: there is no listener %s in listeners", e.Name)
@@ -155,7 +155,7 @@ func advertised(b *Broker, v values) error {
 		if own, ok := b.Voter(b.NodeID); ok && l.Host == "" {
 			l.Host = own.Host
 		}
-		if everyAddress(l.Host) && (l.Host != "" || len(b.Peers()) == 0) {
+		if isWildcardHost(l.Host) && (l.Host != "" || len(b.Peers()) == 0) {
 			return keyErr("advertised.listeners",
 				"listener %s binds every address, so clients must be told which to use: add the line advertised.listeners=%s://HOST:%d",
 				l.Name, l.Name, l.Port)
@@ -166,11 +166,11 @@ func advertised(b *Broker, v values) error {
 	return nil
 }
 
-func interBroker(b *Broker, v values) error {
+func parseInterBrokerListener(b *Broker, v values) error {
 	b.InterBrokerListener = strings.ToUpper(v.text("inter.broker.listener.name"))
 	if protocol := v.text("security.inter.broker.protocol"); protocol != Plaintext && b.HasRole(RoleBroker) {
 		b.InterBrokerListener = cmp.Or(b.InterBrokerListener, protocol)
-		if _, ok := named(b.AdvertisedListeners, b.InterBrokerListener); !ok || b.SecurityProtocols[b.InterBrokerListener] != protocol {
+		if _, ok := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener); !ok || b.SecurityProtocols[b.InterBrokerListener] != protocol {
 			return keyErr("security.inter.broker.protocol", "security.inter.broker.protocol=%s, but listeners has no listener %s with that protocol: "+
 				"add one, or set only inter.broker.listener.name", protocol, b.InterBrokerListener)
 		}

@@ -17,12 +17,12 @@ const (
 // movementKeys returns the broker keys that steer where replicas go.
 func movementKeys() []Key {
 	return []Key{
-		perBroker(def(CordonKey, List, "", nil,
+		perBroker(defineKey(CordonKey, List, "", nil,
 			"Entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned gets none.")),
-		clusterWide(def(autoRebalanceKey, Bool, "false", nil,
-			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.")).ours(),
-		clusterWide(def(replaceAfterKey, Long, "1800000", atLeast(-1),
-			"How long a broker must be fenced before auto.rebalance.enable replaces its replicas. -1: never.")).ours(),
+		clusterWide(defineKey(autoRebalanceKey, Bool, "false", nil,
+			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.")).notInKafka(),
+		clusterWide(defineKey(replaceAfterKey, Long, "1800000", atLeast(-1),
+			"How long a broker must be fenced before auto.rebalance.enable replaces its replicas. -1: never.")).notInKafka(),
 	}
 }
 
@@ -42,8 +42,8 @@ func EffectiveAutoRebalance(l Layers) AutoRebalance {
 	return a
 }
 
-// Cordons reports whether cordoned.log.dirs covers a log directory.
-func (l Layers) Cordons(dir string) bool {
+// IsCordoned reports whether cordoned.log.dirs covers a log directory.
+func (l Layers) IsCordoned(dir string) bool {
 	list, _ := l.brokerValue(CordonKey).([]string)
 	return slices.ContainsFunc(list, func(entry string) bool { return entry == "*" || sameDirectory(entry, dir) })
 }

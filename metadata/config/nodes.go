@@ -31,11 +31,11 @@ func (n Nodes) AcceptsPlaintext() bool {
 
 func nodeKeys() []Key {
 	return []Key{
-		def("node.principals", String, "", nil,
-			"Principals that may act as nodes, separated by semicolons. Those in super.users and this node's own principal may too.").ours(),
-		def("node.security.transition", String, TransitionNone, oneOf{TransitionNone, TransitionListeners, TransitionAccept, TransitionDial},
+		defineKey("node.principals", String, "", nil,
+			"Principals that may act as nodes, separated by semicolons. Those in super.users and this node's own principal may too.").notInKafka(),
+		defineKey("node.security.transition", String, TransitionNone, oneOf{TransitionNone, TransitionListeners, TransitionAccept, TransitionDial},
 			"Step of a rolling change to the listeners of nodes. With listeners, every listener takes nodes. With accept and dial, nodes also need no credentials. "+
-				"With accept, this node connects to others in plaintext.").ours(),
+				"With accept, this node connects to others in plaintext.").notInKafka(),
 	}
 }
 
@@ -52,7 +52,7 @@ func (b *Broker) Authenticates(name string) bool {
 	return b.UsesSASL(name) || b.UsesTLS(name) && b.TLS[name].ClientAuth != keystore.ClientAuthNone
 }
 
-func nodes(b *Broker, v values) error {
+func parseNodeSecurity(b *Broker, v values) error {
 	b.Nodes = Nodes{Principals: slices.Clone(b.SuperUsers), Transition: v.text("node.security.transition")}
 	for p := range strings.SplitSeq(v.text("node.principals"), ";") {
 		if p = strings.TrimSpace(p); p == "" {
@@ -63,15 +63,15 @@ func nodes(b *Broker, v values) error {
 		}
 		b.Nodes.Principals = append(b.Nodes.Principals, p)
 	}
-	if open := b.openNodeListeners(); b.Authorizer && len(open) > 0 && !b.Nodes.AcceptsPlaintext() && !slices.Contains(b.Nodes.Principals, anonymous) {
+	if open := b.unprotectedNodeListeners(); b.Authorizer && len(open) > 0 && !b.Nodes.AcceptsPlaintext() && !slices.Contains(b.Nodes.Principals, anonymous) {
 		return keyErr("node.principals", "listener %s takes nodes without a login or a certificate, so any program that reaches it could bypass the ACLs: "+
 			"give it SASL or ssl.client.auth=required, or accept that with node.principals=%s", open[0], anonymous)
 	}
 	return nil
 }
 
-// openNodeListeners returns the listeners on which any program can act as a node.
-func (b *Broker) openNodeListeners() (names []string) {
+// unprotectedNodeListeners returns the listeners on which any program can act as a node.
+func (b *Broker) unprotectedNodeListeners() (names []string) {
 	for _, l := range b.Listeners {
 		if b.IsNodeListener(l.Name) && !b.Authenticates(l.Name) {
 			names = append(names, l.Name)
@@ -91,7 +91,7 @@ func nodeWarnings(b Broker) (warnings []Warning) {
 		return []Warning{{Key: key, Text: fmt.Sprintf("%s=%s: %s; remove the line once the rolling restarts are done", key, b.Nodes.Transition, text)}}
 	}
 	if b.Secured() {
-		for _, name := range b.openNodeListeners() {
+		for _, name := range b.unprotectedNodeListeners() {
 			warnings = append(warnings, Warning{Key: "listener.security.protocol.map", Text: "listener " + name + " takes nodes without a login or a certificate, " +
 				"so any program that reaches it can read and change everything: give it SASL or ssl.client.auth=required, or keep its port behind a firewall"})
 		}

@@ -70,12 +70,12 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if len(errs) > 0 {
 		return Broker{}, warnings, errors.Join(errs...)
 	}
-	b := scalars(set)
-	b.SizePools(Layers{Static: set})
-	if err := node(&b, set); err != nil {
+	b := parseScalarFields(set)
+	b.SetPoolSizes(Layers{Static: set})
+	if err := parseNodeSettings(&b, set); err != nil {
 		return Broker{}, warnings, err // later errors would only follow from this one
 	}
-	for _, step := range []func(*Broker, values) error{directories, voters, listeners, zones, logins, connections, store, apart, cleaner, groups, shareGroups, streamsGroups, offsetsTopic, transactions, defaultsAgree, authorizer} {
+	for _, step := range []func(*Broker, values) error{parseDirectories, parseVoters, parseListeners, parseZones, parseSASL, parseConnectionLimits, parseStore, checkDirsNotNested, parseCleaner, parseGroups, parseShareGroups, parseStreamsGroups, parseOffsetsTopic, parseTransactions, checkTopicDefaults, parseAuthorizer} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}
@@ -83,7 +83,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if len(errs) > 0 {
 		return Broker{}, warnings, errors.Join(errs...)
 	}
-	if err := cmp.Or(clusterAgrees(&b), nodes(&b, set)); err != nil {
+	if err := cmp.Or(checkClusterSettings(&b), parseNodeSecurity(&b, set)); err != nil {
 		return Broker{}, warnings, err
 	}
 	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b), nodeWarnings(b)), nil
@@ -94,11 +94,11 @@ func connectionWarnings(b Broker) []Warning {
 	var warnings []Warning
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
 		switch {
-		case anyBrokerKey(name).Effect != Effective:
+		case brokerKeyOrUnknown(name).Effect != Effective:
 		case isLoginKey(name) && len(b.SASL.Listeners) == 0: // loginWarnings reports these keys
-		case strings.HasPrefix(name, prefixOf(AdminListener)+"ssl."):
-		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, prefixOf(l)) }):
-			warnings = append(warnings, noEffect(name, missingListener))
+		case strings.HasPrefix(name, listenerKeyPrefix(AdminListener)+"ssl."):
+		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, listenerKeyPrefix(l)) }):
+			warnings = append(warnings, noEffectWarning(name, missingListener))
 		case strings.HasSuffix(name, maxConnections) && b.Static[name] == "0":
 			warnings = append(warnings, Warning{Key: name, Text: name + "=0 admits no client; remove the key to allow any number"})
 		}
@@ -115,10 +115,10 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 		switch {
 		case name == "zookeeper.connect" && text != "":
 			errs = append(errs, keyErr(name, "zookeeper.connect: there is no ZooKeeper, the broker keeps its own metadata; delete the line"))
-		case !known && foreignReason(name) != "":
-			warnings = append(warnings, noEffect(name, foreignReason(name)))
+		case !known && foreignKeyReason(name) != "":
+			warnings = append(warnings, noEffectWarning(name, foreignKeyReason(name)))
 		case !known:
-			errs = append(errs, unknownKey(name))
+			errs = append(errs, unknownKeyError(name))
 		case !k.HasDefault && strings.TrimSpace(props[name]) == "":
 		// An empty value leaves a key without a default unset.
 		case err != nil:
@@ -131,7 +131,7 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", setting, k.Reason))
 		case k.Effect == Ignored:
 			set[name] = text
-			warnings = append(warnings, noEffect(name, k.Reason))
+			warnings = append(warnings, noEffectWarning(name, k.Reason))
 		default:
 			set[name] = text
 		}
@@ -139,8 +139,8 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 	return set, warnings, errs
 }
 
-// scalars fills in the fields that depend on a single key.
-func scalars(v values) Broker {
+// parseScalarFields fills in the fields that depend on a single key.
+func parseScalarFields(v values) Broker {
 	b := Broker{
 		Static: v,
 		Roles:  v.list("process.roles"), Rack: v.text("broker.rack"),
@@ -196,7 +196,7 @@ func scalars(v values) Broker {
 	return b
 }
 
-func node(b *Broker, v values) error {
+func parseNodeSettings(b *Broker, v values) error {
 	b.NodeID = v.int32("node.id")
 	if old, ok := v["broker.id"]; ok && old != "-1" {
 		if id, both := v["node.id"]; both && id != old {
@@ -215,7 +215,7 @@ func node(b *Broker, v values) error {
 	return nil
 }
 
-func directories(b *Broker, v values) error {
+func parseDirectories(b *Broker, v values) error {
 	b.LogDirs, b.MetadataLogDir = v.list("log.dirs"), v.text("metadata.log.dir")
 	if _, ok := v["log.dirs"]; !ok && len(v.list("log.dir")) > 0 {
 		b.LogDirs = v.list("log.dir")
@@ -231,7 +231,7 @@ func directories(b *Broker, v values) error {
 	return b.CheckCordons(v[CordonKey])
 }
 
-func store(b *Broker, v values) error {
+func parseStore(b *Broker, v values) error {
 	s := &b.Store
 	s.URL, s.Driver, s.Endpoint = v.text("remote.store.url"), v.text("remote.store.driver"), v.text("remote.store.endpoint")
 	s.Region, s.PathStyle = v.text("remote.store.region"), v.bool("remote.store.path.style")
@@ -297,13 +297,13 @@ func checkRetention(v values) error {
 	return nil
 }
 
-// defaultsAgree checks the broker's defaults of topic keys against each other.
-func defaultsAgree(b *Broker, v values) error {
+// checkTopicDefaults checks the broker's defaults of topic keys against each other.
+func checkTopicDefaults(b *Broker, v values) error {
 	if err := checkRetention(v); err != nil {
 		return err
 	}
 	err := ValidateTopic(TopicCheck{Layers: Layers{Static: v}, TierAvailable: true})
-	if err == nil && b.TierByDefault && !cleanup(Layers{Static: v}).Compact() {
+	if err == nil && b.TierByDefault && !cleanupPolicyOf(Layers{Static: v}).Compact() {
 		err = ValidateTopic(TopicCheck{Layers: Layers{Static: v, TieredByDefault: true}, TierAvailable: true})
 	}
 	var ke *KeyError

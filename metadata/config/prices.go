@@ -16,7 +16,7 @@ const pricePrefix = "remote.price."
 // S3 Standard and EC2 in us-east-1.
 func PriceKeys() []Key {
 	key := func(name, dollars, what string) Key {
-		return def(pricePrefix+name, Double, dollars, price{}, "For the cost estimate: dollars for "+what).ours()
+		return defineKey(pricePrefix+name, Double, dollars, priceRule{}, "For the cost estimate: dollars for "+what).notInKafka()
 	}
 	return []Key{
 		key("storage.per.gib.month", "0.023", "storing one GiB for a month."),
@@ -32,9 +32,9 @@ func PriceKeys() []Key {
 // priceMax keeps every estimate finite.
 const priceMax = 1_000_000
 
-type price struct{}
+type priceRule struct{}
 
-func (price) why(_ string, v any) string {
+func (priceRule) violation(_ string, v any) string {
 	if f, _ := v.(float64); math.Signbit(f) || math.IsNaN(f) || f > priceMax {
 		return fmt.Sprintf("Value must be between 0 and %d", priceMax)
 	}

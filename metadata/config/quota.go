@@ -10,12 +10,12 @@ type QuotaWindow struct {
 
 func quotaKeys() []Key {
 	return []Key{
-		def("controller.quota.window.num", Int, "11", atLeast(1),
+		defineKey("controller.quota.window.num", Int, "11", atLeast(1),
 			"Number of samples in the window of controller_mutation_rate. A client may use a whole window's quota at once."),
-		def("controller.quota.window.size.seconds", Int, "1", atLeast(1), "Length of each sample of controller_mutation_rate."),
-		def("quota.window.num", Int, "11", atLeast(1),
+		defineKey("controller.quota.window.size.seconds", Int, "1", atLeast(1), "Length of each sample of controller_mutation_rate."),
+		defineKey("quota.window.num", Int, "11", atLeast(1),
 			"Number of samples over which the rates of bytes, request time and connections are measured. More samples allow longer bursts."),
-		def("quota.window.size.seconds", Int, "1", atLeast(1),
+		defineKey("quota.window.size.seconds", Int, "1", atLeast(1),
 			"Length of each sample of a client quota. It is also the longest delay for connection_creation_rate, and for request_percentage unless requests are costly."),
 	}
 }

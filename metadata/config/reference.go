@@ -16,7 +16,7 @@ func Reference() string {
 	for _, k := range topicTable.sorted {
 		if k.Effect == Effective {
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n",
-				k.Name, typeWord(k.Type), shownDefault(k), allowed(k), codes(k.Synonyms), k.Doc)
+				k.Name, typeLabel(k.Type), shownDefault(k), describeValidValues(k), formatAsCode(k.Synonyms), k.Doc)
 		}
 	}
 	b.WriteString("\nThese keys are accepted but have no effect. Setting one logs a warning.\n\n" +
@@ -26,7 +26,7 @@ func Reference() string {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", k.Name, k.Reason)
 		}
 	}
-	groupReference(&b)
+	writeGroupReference(&b)
 	for _, ours := range []bool{true, false} {
 		if ours {
 			b.WriteString("\n## Broker keys specific to Strandline\n\n")
@@ -37,42 +37,42 @@ func Reference() string {
 		for _, k := range brokerTable.sorted {
 			if k.Effect == Effective && k.Ours == ours {
 				fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n",
-					k.Name, typeWord(k.Type), shownDefault(k), allowed(k), dynamicWord(k), k.Doc)
+					k.Name, typeLabel(k.Type), shownDefault(k), describeValidValues(k), updateModeLabel(k), k.Doc)
 			}
 		}
 	}
 	b.WriteString("\n## Kafka keys without effect\n\nSetting one logs a warning.\n\n| why | keys |\n|---|---|\n")
-	reasons(&b, Ignored)
+	writeBrokerKeysByReason(&b, Ignored)
 	b.WriteString("\nThese keys of other releases and distributions have no effect either. A name that ends in a dot is a prefix.\n\n| why | keys |\n|---|---|\n")
 	for _, group := range foreignKeys {
-		fmt.Fprintf(&b, "| %s | %s |\n", group.reason, codes(strings.Fields(group.names)))
+		fmt.Fprintf(&b, "| %s | %s |\n", group.reason, formatAsCode(strings.Fields(group.names)))
 	}
 	b.WriteString("\n## Kafka keys that are refused at startup\n\n" +
 		"Ignoring them would weaken safety, so setting one to anything but its default is an error. " +
 		"AlterConfigs stores those that Kafka changes at run time, and the broker logs that they have no effect.\n\n| why | keys |\n|---|---|\n")
-	reasons(&b, Unsafe)
+	writeBrokerKeysByReason(&b, Unsafe)
 	return b.String()
 }
 
-// groupReference writes the keys of one consumer group.
-func groupReference(b *strings.Builder) {
+// writeGroupReference writes the keys of one consumer group.
+func writeGroupReference(b *strings.Builder) {
 	b.WriteString("\n## Group keys\n\n" +
 		"These keys configure one consumer group (resource type GROUP), which need not exist yet. If a key is not set, its broker key applies. " +
 		"Values are clamped to the broker's bounds, even if the bounds change later.\n\n" +
 		"| key | type | default | values | broker key | what it does |\n|---|---|---|---|---|---|\n")
 	for _, k := range groupTable.sorted {
 		if k.Effect == Effective {
-			fmt.Fprintf(b, "| `%s` | %s | %s | %s | %s | %s |\n", k.Name, typeWord(k.Type), shownDefault(k), allowed(k), codes(k.Synonyms), k.Doc)
+			fmt.Fprintf(b, "| `%s` | %s | %s | %s | %s | %s |\n", k.Name, typeLabel(k.Type), shownDefault(k), describeValidValues(k), formatAsCode(k.Synonyms), k.Doc)
 		}
 	}
 	b.WriteString("\nThese keys are accepted but have no effect.\n\n| why | keys |\n|---|---|\n")
-	reasonsOf(b, groupTable, Ignored)
+	writeKeysByReason(b, groupTable, Ignored)
 }
 
-// reasons writes the broker keys of one effect, grouped by reason.
-func reasons(b *strings.Builder, e Effect) { reasonsOf(b, brokerTable, e) }
+// writeBrokerKeysByReason writes the broker keys of one effect, grouped by reason.
+func writeBrokerKeysByReason(b *strings.Builder, e Effect) { writeKeysByReason(b, brokerTable, e) }
 
-func reasonsOf(b *strings.Builder, table keyTable, e Effect) {
+func writeKeysByReason(b *strings.Builder, table keyTable, e Effect) {
 	var order []string
 	keys := map[string][]string{}
 	for _, k := range table.sorted {
@@ -85,11 +85,11 @@ func reasonsOf(b *strings.Builder, table keyTable, e Effect) {
 		keys[k.Reason] = append(keys[k.Reason], k.Name)
 	}
 	for _, r := range order {
-		fmt.Fprintf(b, "| %s | %s |\n", r, codes(keys[r]))
+		fmt.Fprintf(b, "| %s | %s |\n", r, formatAsCode(keys[r]))
 	}
 }
 
-func codes(names []string) string {
+func formatAsCode(names []string) string {
 	out := make([]string, len(names))
 	for i, n := range names {
 		out[i] = "`" + n + "`"
@@ -97,11 +97,11 @@ func codes(names []string) string {
 	return strings.Join(out, ", ")
 }
 
-func typeWord(t Type) string { return strings.ToLower(t.String()) }
+func typeLabel(t Type) string { return strings.ToLower(t.String()) }
 
-// dynamicWord states whether AlterConfigs can change a key that has an effect. The
+// updateModeLabel states whether AlterConfigs can change a key that has an effect. The
 // per-broker ones, except for the cordon, describe listeners and accept only their current value.
-func dynamicWord(k Key) string {
+func updateModeLabel(k Key) string {
 	switch {
 	case k.NextStart:
 		return "stored for the next start"
@@ -123,17 +123,17 @@ func shownDefault(k Key) string {
 	return "`" + k.Default + "`"
 }
 
-// allowed describes the valid values of a key.
-func allowed(k Key) string {
+// describeValidValues describes the valid values of a key.
+func describeValidValues(k Key) string {
 	switch r := k.rule.(type) {
-	case within:
+	case rangeRule:
 		if r.max == 1<<63-1 {
 			return fmt.Sprintf("at least %d", r.min)
 		}
 		return fmt.Sprintf("%d to %d", r.min, r.max)
-	case price:
+	case priceRule:
 		return fmt.Sprintf("0 to %d", priceMax)
-	case gzipLevel:
+	case gzipLevelRule:
 		return "1 to 9, or -1"
 	case oneOf:
 		return strings.Join(r, ", ")

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// rule restricts the values of a key. violation returns Kafka's message for an invalid
+// validationRule restricts the values of a key. violation returns Kafka's message for an invalid
 // value and "" for a valid one. The value is an int64, float64, string or []string.
-type rule interface {
-	why(key string, v any) string
+type validationRule interface {
+	violation(key string, v any) string
 }
 
-// within bounds a number; math.MaxInt64 as max is no bound.
-type within struct{ min, max int64 }
+// rangeRule bounds a number; math.MaxInt64 as max is no bound.
+type rangeRule struct{ min, max int64 }
 
-func (w within) why(_ string, v any) string {
+func (w rangeRule) violation(_ string, v any) string {
 	var f float64
 	switch v := v.(type) {
 	case int64:
@@ -41,10 +41,10 @@ func (w within) why(_ string, v any) string {
 	return ""
 }
 
-// gzipLevel is 1 to 9, or -1 for the codec's own default.
-type gzipLevel struct{}
+// gzipLevelRule is 1 to 9, or -1 for the codec's own default.
+type gzipLevelRule struct{}
 
-func (gzipLevel) why(_ string, v any) string {
+func (gzipLevelRule) violation(_ string, v any) string {
 	if n := v.(int64); n != -1 && (n < 1 || n > 9) {
 		return "Value must be between 1 and 9 or equal to -1"
 	}
@@ -54,7 +54,7 @@ func (gzipLevel) why(_ string, v any) string {
 // oneOf lists the words that a string, or each element of a list, may be.
 type oneOf []string
 
-func (o oneOf) why(_ string, v any) string {
+func (o oneOf) violation(_ string, v any) string {
 	words, ok := v.([]string)
 	if s, single := v.(string); single {
 		words, ok = []string{s}, true
@@ -82,12 +82,12 @@ func (k Key) foldCase(raw string) string {
 	return strings.Join(words, ",")
 }
 
-// throttled is a list of partition:broker, or * for all of them.
-type throttled struct{}
+// throttledReplicasRule is a list of partition:broker, or * for all of them.
+type throttledReplicasRule struct{}
 
 var throttledReplica = regexp.MustCompile(`^[0-9]+:[0-9]+$`)
 
-func (throttled) why(key string, v any) string {
+func (throttledReplicasRule) violation(key string, v any) string {
 	list := v.([]string)
 	if len(list) == 1 && strings.TrimSpace(list[0]) == "*" {
 		return ""
@@ -104,7 +104,7 @@ func (throttled) why(key string, v any) string {
 // notEmpty refuses the empty string and the empty list.
 type notEmpty struct{}
 
-func (notEmpty) why(_ string, v any) string {
+func (notEmpty) violation(_ string, v any) string {
 	switch v := v.(type) {
 	case string:
 		if v == "" {
@@ -148,7 +148,7 @@ func (k Key) parse(raw string) (canonical string, v any, err error) {
 			return "", nil, bad("Not a number of type DOUBLE")
 		}
 		canonical, v = formatDouble(f), f
-		if _, ok := k.rule.(price); ok {
+		if _, ok := k.rule.(priceRule); ok {
 			canonical = strconv.FormatFloat(f, 'f', -1, 64) // 0.0004, not 4.0E-4
 		}
 	case List:
@@ -161,10 +161,10 @@ func (k Key) parse(raw string) (canonical string, v any, err error) {
 		canonical, v = trimmed, trimmed
 	}
 	if k.rule != nil {
-		if why := k.rule.why(k.Name, v); why != "" {
+		if why := k.rule.violation(k.Name, v); why != "" {
 			shown := canonical
 			if list, ok := v.([]string); ok {
-				shown = showList(k.rule, list)
+				shown = formatInvalidList(k.rule, list)
 			}
 			return "", nil, keyErr(k.Name, "Invalid value %s for configuration %s: %s", shown, k.Name, why)
 		}
@@ -172,9 +172,9 @@ func (k Key) parse(raw string) (canonical string, v any, err error) {
 	return canonical, v, nil
 }
 
-// showList formats an invalid list as Kafka does: the first invalid element for a
+// formatInvalidList formats an invalid list as Kafka does: the first invalid element for a
 // oneOf rule, and otherwise the whole list.
-func showList(r rule, list []string) string {
+func formatInvalidList(r validationRule, list []string) string {
 	if words, ok := r.(oneOf); ok {
 		for _, e := range list {
 			if !slices.Contains(words, e) {

@@ -60,8 +60,8 @@ const (
 	oauthPrefix   = "sasl.oauthbearer."
 )
 
-// stockClasses lists, by key, the classes of Kafka whose work is built in.
-var stockClasses = map[string][]string{
+// builtInClasses lists, by key, the classes of Kafka whose work is built in.
+var builtInClasses = map[string][]string{
 	"sasl.server.callback.handler.class": {
 		"plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler", "oauthbearer.OAuthBearerValidatorCallbackHandler",
 	},
@@ -75,35 +75,35 @@ var stockClasses = map[string][]string{
 func saslKeys() []Key {
 	const stock = "Kafka's own classes are accepted, because their work is built in. Any other class is refused."
 	return []Key{
-		perBroker(def("sasl.enabled.mechanisms", List, "GSSAPI", nil,
+		perBroker(defineKey("sasl.enabled.mechanisms", List, "GSSAPI", nil,
 			"Mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. GSSAPI is refused, so a SASL listener needs this key.")),
-		perBroker(null("sasl.jaas.config", Password, nil,
+		perBroker(optionalKey("sasl.jaas.config", Password, nil,
 			"PLAIN users and the node's own login. It counts only with the prefix `listener.name.NAME.MECHANISM.`.")),
-		null("sasl.jaas.file", String, nil,
-			"JAAS file whose KafkaServer section serves where sasl.jaas.config is not set. The default is java.security.auth.login.config in KAFKA_OPTS.").ours(),
-		perBroker(def("sasl.mechanism.inter.broker.protocol", String, "GSSAPI", nil, "Mechanism with which this node logs in at a SASL inter-broker listener.")),
-		def("sasl.mechanism.controller.protocol", String, "GSSAPI", nil, "Mechanism with which this node logs in at a SASL controller listener."),
-		def("sasl.server.max.receive.size", Int, "524288", nil, "Largest request before a login, in bytes."),
-		def("connections.max.reauth.ms", Long, "0", nil, "How long a login lasts before the client must authenticate again. 0 means no limit."),
-		def("connection.failed.authentication.delay.ms", Int, "100", atLeast(0), "How long the answer to a failed login is delayed."),
-		null(oauthPrefix+"jwks.endpoint.url", String, nil, "Where the provider's signing keys are: an https, http or file URL. OAUTHBEARER needs it."),
-		def(oauthPrefix+"jwks.endpoint.refresh.ms", Long, "3600000", nil, "How often the signing keys are read again, at most once a second."),
-		def(oauthPrefix+"jwks.endpoint.retry.backoff.ms", Long, "100", nil, "First pause after the signing keys could not be read."),
-		def(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", Long, "10000", nil, "Longest pause after the signing keys could not be read."),
-		def(oauthPrefix+"expected.audience", List, "", nil, "A token must name one of these audiences. OAUTHBEARER needs it."),
-		null(oauthPrefix+"expected.issuer", String, nil, "A token must name this issuer. OAUTHBEARER needs it."),
-		def(oauthPrefix+"clock.skew.seconds", Int, "30", nil, "How far the provider's clock may be ahead."),
-		def(oauthPrefix+"sub.claim.name", String, "sub", nil, "The claim that holds the user's name."),
-		null(oauthPrefix+"token.endpoint.url", String, nil, "Where this node gets the token for its own OAUTHBEARER login."),
-		null(oauthPrefix+"client.credentials.client.id", String, nil, "Client id for the token endpoint. It replaces the JAAS option clientId."),
-		null(oauthPrefix+"client.credentials.client.secret", Password, nil, "Secret for the token endpoint. It replaces the JAAS option clientSecret."),
-		null(oauthPrefix+"scope", String, nil, "Scope to ask the token endpoint for. It replaces the JAAS option scope."),
-		def(oauthPrefix+"jwt.retriever.class", Class, kafkaSecurity+"oauthbearer.DefaultJwtRetriever", nil, stock),
-		def(oauthPrefix+"jwt.validator.class", Class, kafkaSecurity+"oauthbearer.DefaultJwtValidator", nil, stock),
-		null("sasl.server.callback.handler.class", Class, nil, stock),
-		null("sasl.login.callback.handler.class", Class, nil, stock),
-		null("sasl.client.callback.handler.class", Class, nil, stock),
-		null("sasl.login.class", Class, nil, stock),
+		optionalKey("sasl.jaas.file", String, nil,
+			"JAAS file whose KafkaServer section serves where sasl.jaas.config is not set. The default is java.security.auth.login.config in KAFKA_OPTS.").notInKafka(),
+		perBroker(defineKey("sasl.mechanism.inter.broker.protocol", String, "GSSAPI", nil, "Mechanism with which this node logs in at a SASL inter-broker listener.")),
+		defineKey("sasl.mechanism.controller.protocol", String, "GSSAPI", nil, "Mechanism with which this node logs in at a SASL controller listener."),
+		defineKey("sasl.server.max.receive.size", Int, "524288", nil, "Largest request before a login, in bytes."),
+		defineKey("connections.max.reauth.ms", Long, "0", nil, "How long a login lasts before the client must authenticate again. 0 means no limit."),
+		defineKey("connection.failed.authentication.delay.ms", Int, "100", atLeast(0), "How long the answer to a failed login is delayed."),
+		optionalKey(oauthPrefix+"jwks.endpoint.url", String, nil, "Where the provider's signing keys are: an https, http or file URL. OAUTHBEARER needs it."),
+		defineKey(oauthPrefix+"jwks.endpoint.refresh.ms", Long, "3600000", nil, "How often the signing keys are read again, at most once a second."),
+		defineKey(oauthPrefix+"jwks.endpoint.retry.backoff.ms", Long, "100", nil, "First pause after the signing keys could not be read."),
+		defineKey(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", Long, "10000", nil, "Longest pause after the signing keys could not be read."),
+		defineKey(oauthPrefix+"expected.audience", List, "", nil, "A token must name one of these audiences. OAUTHBEARER needs it."),
+		optionalKey(oauthPrefix+"expected.issuer", String, nil, "A token must name this issuer. OAUTHBEARER needs it."),
+		defineKey(oauthPrefix+"clock.skew.seconds", Int, "30", nil, "How far the provider's clock may be ahead."),
+		defineKey(oauthPrefix+"sub.claim.name", String, "sub", nil, "The claim that holds the user's name."),
+		optionalKey(oauthPrefix+"token.endpoint.url", String, nil, "Where this node gets the token for its own OAUTHBEARER login."),
+		optionalKey(oauthPrefix+"client.credentials.client.id", String, nil, "Client id for the token endpoint. It replaces the JAAS option clientId."),
+		optionalKey(oauthPrefix+"client.credentials.client.secret", Password, nil, "Secret for the token endpoint. It replaces the JAAS option clientSecret."),
+		optionalKey(oauthPrefix+"scope", String, nil, "Scope to ask the token endpoint for. It replaces the JAAS option scope."),
+		defineKey(oauthPrefix+"jwt.retriever.class", Class, kafkaSecurity+"oauthbearer.DefaultJwtRetriever", nil, stock),
+		defineKey(oauthPrefix+"jwt.validator.class", Class, kafkaSecurity+"oauthbearer.DefaultJwtValidator", nil, stock),
+		optionalKey("sasl.server.callback.handler.class", Class, nil, stock),
+		optionalKey("sasl.login.callback.handler.class", Class, nil, stock),
+		optionalKey("sasl.client.callback.handler.class", Class, nil, stock),
+		optionalKey("sasl.login.class", Class, nil, stock),
 	}
 }
 
@@ -114,13 +114,13 @@ func isLoginKey(name string) bool {
 	})
 }
 
-// perMechanism reports whether a key may have the prefix of a listener, or of a listener and a mechanism.
-func perMechanism(name string) bool {
+// isPerMechanismKey reports whether a key may have the prefix of a listener, or of a listener and a mechanism.
+func isPerMechanismKey(name string) bool {
 	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
 }
 
-// under returns v with each key that has the prefix overriding the same key without it.
-func (v values) under(prefix string) values {
+// withPrefixOverrides returns v with each key that has the prefix overriding the same key without it.
+func (v values) withPrefixOverrides(prefix string) values {
 	out := maps.Clone(v)
 	for name, value := range v {
 		if base, ok := strings.CutPrefix(name, prefix); ok {
@@ -130,7 +130,7 @@ func (v values) under(prefix string) values {
 	return out
 }
 
-func logins(b *Broker, v values) error {
+func parseSASL(b *Broker, v values) error {
 	b.SASL = SASL{
 		Listeners:            map[string]SASLListener{},
 		InterBrokerMechanism: v.text("sasl.mechanism.inter.broker.protocol"), ControllerMechanism: v.text("sasl.mechanism.controller.protocol"),
@@ -140,9 +140,9 @@ func logins(b *Broker, v values) error {
 		return keyErr(key, "%s must be less than connections.max.idle.ms", key)
 	}
 	for _, name := range b.listenerNames() {
-		_, bound := named(b.Listeners, name)
+		_, bound := findEndpoint(b.Listeners, name)
 		if b.UsesSASL(name) {
-			l, err := saslListener(b, name, bound, v.under(prefixOf(name)))
+			l, err := parseSASLListener(b, name, bound, v.withPrefixOverrides(listenerKeyPrefix(name)))
 			if err != nil {
 				return err
 			}
@@ -161,14 +161,14 @@ func logins(b *Broker, v values) error {
 // images and templates set such keys whether or not security is on.
 func loginWarnings(b Broker) (warnings []Warning) {
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
-		if len(b.SASL.Listeners) == 0 && isLoginKey(name) && b.Static[name] != "" && b.Static[name] != anyBrokerKey(name).Default {
-			warnings = append(warnings, noEffect(name, "no listener uses SASL"))
+		if len(b.SASL.Listeners) == 0 && isLoginKey(name) && b.Static[name] != "" && b.Static[name] != brokerKeyOrUnknown(name).Default {
+			warnings = append(warnings, noEffectWarning(name, "no listener uses SASL"))
 		}
 	}
 	return warnings
 }
 
-func saslListener(b *Broker, name string, bound bool, v values) (SASLListener, error) {
+func parseSASLListener(b *Broker, name string, bound bool, v values) (SASLListener, error) {
 	l := SASLListener{Mechanisms: map[string]SASLMechanism{}, ReceiveBytes: int(v.int32("sasl.server.max.receive.size"))}
 	wanted := map[string]string{} // from a mechanism to the key that asks for it
 	if bound {
@@ -194,7 +194,7 @@ func saslListener(b *Broker, name string, bound bool, v values) (SASLListener, e
 		case bound && !enabled:
 			return l, keyErr(key, "%s=%s is not in sasl.enabled.mechanisms of listener %s", key, mechanism, name)
 		}
-		m, err := saslMechanism(name, mechanism, v)
+		m, err := parseSASLMechanism(name, mechanism, v)
 		if err == nil && enabled && mechanism == OAuthBearer {
 			err = m.OAuth.check(name)
 		}
@@ -206,12 +206,12 @@ func saslListener(b *Broker, name string, bound bool, v values) (SASLListener, e
 	return l, nil
 }
 
-func saslMechanism(listener, mechanism string, v values) (SASLMechanism, error) {
+func parseSASLMechanism(listener, mechanism string, v values) (SASLMechanism, error) {
 	jaasKey := strings.ToLower(listenerPrefix + listener + "." + mechanism + ".sasl.jaas.config")
-	v = v.under(strings.ToLower(mechanism) + ".")
-	for _, key := range slices.Sorted(maps.Keys(stockClasses)) {
+	v = v.withPrefixOverrides(strings.ToLower(mechanism) + ".")
+	for _, key := range slices.Sorted(maps.Keys(builtInClasses)) {
 		class := v.text(key)
-		if short, kafkas := strings.CutPrefix(class, kafkaSecurity); class != "" && (!kafkas || !slices.Contains(stockClasses[key], short)) {
+		if short, kafkas := strings.CutPrefix(class, kafkaSecurity); class != "" && (!kafkas || !slices.Contains(builtInClasses[key], short)) {
 			return SASLMechanism{}, keyErr(key, "%s of listener %s: the Java class %s cannot run here; remove the line to use the built-in %s", key, listener, class, mechanism)
 		}
 	}

@@ -21,10 +21,10 @@ type SchemaRegistry struct {
 
 func schemaRegistryKeys() []Key {
 	return []Key{
-		def("schema.registry.listeners", List, "", nil,
-			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").ours(),
-		def("schema.registry.listeners.optional", Bool, "false", nil,
-			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use.").ours(),
+		defineKey("schema.registry.listeners", List, "", nil,
+			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").notInKafka(),
+		defineKey("schema.registry.listeners.optional", Bool, "false", nil,
+			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use.").notInKafka(),
 	}
 }
 
@@ -43,7 +43,7 @@ func anyHTTPS(addresses []string) bool {
 	return slices.ContainsFunc(addresses, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") })
 }
 
-func schemaRegistry(b *Broker, v values) (err error) {
+func parseSchemaRegistry(b *Broker, v values) (err error) {
 	b.SchemaRegistry.Optional = v.bool("schema.registry.listeners.optional")
 	b.SchemaRegistry.Listeners, err = httpAddresses(v, "schema.registry.listeners")
 	if err != nil || !anyHTTPS(b.SchemaRegistry.Listeners) {

@@ -41,34 +41,34 @@ var shareNumbers = []boundedKey{
 
 func shareBrokerKeys() []Key {
 	return []Key{
-		def("group.share.session.timeout.ms", Int, "45000", atLeast(1), "How long a share group waits for a member's heartbeat before it removes the member."),
-		def("group.share.min.session.timeout.ms", Int, "45000", atLeast(1), "Lower bound of share.session.timeout.ms."),
-		def("group.share.max.session.timeout.ms", Int, "60000", atLeast(1), "Upper bound of share.session.timeout.ms."),
-		def("group.share.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a share group are told to send heartbeats."),
-		def("group.share.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of share.heartbeat.interval.ms."),
-		def("group.share.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of share.heartbeat.interval.ms."),
-		clusterWide(def("group.share.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a share group.")),
-		def("group.share.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of share.assignment.interval.ms."),
-		def("group.share.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of share.assignment.interval.ms."),
-		def("group.share.record.lock.duration.ms", Int, "30000", within{1000, 3600000}, "How long a member of a share group may hold a record."),
-		def("group.share.min.record.lock.duration.ms", Int, "15000", within{1000, 30000}, "Lower bound of share.record.lock.duration.ms."),
-		def("group.share.max.record.lock.duration.ms", Int, "60000", within{30000, 3600000}, "Upper bound of share.record.lock.duration.ms."),
-		def("group.share.delivery.count.limit", Int, "5", within{2, 10}, "Maximum number of times that a share group delivers a record."),
-		def("group.share.min.delivery.count.limit", Int, "2", within{2, 5}, "Lower bound of share.delivery.count.limit."),
-		def("group.share.max.delivery.count.limit", Int, "10", within{5, 25}, "Upper bound of share.delivery.count.limit."),
-		def("group.share.partition.max.record.locks", Int, "2000", within{100, 10000}, "Maximum number of unfinished records that a share group has delivered from a partition."),
-		def("group.share.min.partition.max.record.locks", Int, "100", within{100, 2000}, "Lower bound of share.partition.max.record.locks."),
-		def("group.share.max.partition.max.record.locks", Int, "4000", within{2000, 10000}, "Upper bound of share.partition.max.record.locks."),
-		def("group.share.retry.backoff.ms", Int, "0", atLeast(0), "How long a released record waits for its next delivery. The wait doubles with each attempt.").ours(),
-		def("group.share.retry.backoff.max.ms", Int, "60000", atLeast(0), "The longest that a released record waits for its next delivery.").ours(),
-		def("group.share.max.size", Int, "200", within{1, 1000}, "Maximum number of members in a share group."),
-		def("group.share.max.share.sessions", Int, "2000", atLeast(1), "Maximum number of share sessions on a broker."),
-		clusterWide(def("errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil, "Required prefix of the name of a dead-letter topic.")),
-		clusterWide(def("errors.deadletterqueue.auto.create.topics.enable", Bool, "false", nil, "Whether a missing dead-letter topic is created.")),
+		defineKey("group.share.session.timeout.ms", Int, "45000", atLeast(1), "How long a share group waits for a member's heartbeat before it removes the member."),
+		defineKey("group.share.min.session.timeout.ms", Int, "45000", atLeast(1), "Lower bound of share.session.timeout.ms."),
+		defineKey("group.share.max.session.timeout.ms", Int, "60000", atLeast(1), "Upper bound of share.session.timeout.ms."),
+		defineKey("group.share.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a share group are told to send heartbeats."),
+		defineKey("group.share.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of share.heartbeat.interval.ms."),
+		defineKey("group.share.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of share.heartbeat.interval.ms."),
+		clusterWide(defineKey("group.share.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a share group.")),
+		defineKey("group.share.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of share.assignment.interval.ms."),
+		defineKey("group.share.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of share.assignment.interval.ms."),
+		defineKey("group.share.record.lock.duration.ms", Int, "30000", rangeRule{1000, 3600000}, "How long a member of a share group may hold a record."),
+		defineKey("group.share.min.record.lock.duration.ms", Int, "15000", rangeRule{1000, 30000}, "Lower bound of share.record.lock.duration.ms."),
+		defineKey("group.share.max.record.lock.duration.ms", Int, "60000", rangeRule{30000, 3600000}, "Upper bound of share.record.lock.duration.ms."),
+		defineKey("group.share.delivery.count.limit", Int, "5", rangeRule{2, 10}, "Maximum number of times that a share group delivers a record."),
+		defineKey("group.share.min.delivery.count.limit", Int, "2", rangeRule{2, 5}, "Lower bound of share.delivery.count.limit."),
+		defineKey("group.share.max.delivery.count.limit", Int, "10", rangeRule{5, 25}, "Upper bound of share.delivery.count.limit."),
+		defineKey("group.share.partition.max.record.locks", Int, "2000", rangeRule{100, 10000}, "Maximum number of unfinished records that a share group has delivered from a partition."),
+		defineKey("group.share.min.partition.max.record.locks", Int, "100", rangeRule{100, 2000}, "Lower bound of share.partition.max.record.locks."),
+		defineKey("group.share.max.partition.max.record.locks", Int, "4000", rangeRule{2000, 10000}, "Upper bound of share.partition.max.record.locks."),
+		defineKey("group.share.retry.backoff.ms", Int, "0", atLeast(0), "How long a released record waits for its next delivery. The wait doubles with each attempt.").notInKafka(),
+		defineKey("group.share.retry.backoff.max.ms", Int, "60000", atLeast(0), "The longest that a released record waits for its next delivery.").notInKafka(),
+		defineKey("group.share.max.size", Int, "200", rangeRule{1, 1000}, "Maximum number of members in a share group."),
+		defineKey("group.share.max.share.sessions", Int, "2000", atLeast(1), "Maximum number of share sessions on a broker."),
+		clusterWide(defineKey("errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil, "Required prefix of the name of a dead-letter topic.")),
+		clusterWide(defineKey("errors.deadletterqueue.auto.create.topics.enable", Bool, "false", nil, "Whether a missing dead-letter topic is created.")),
 	}
 }
 
-func shareGroups(b *Broker, v values) error {
+func parseShareGroups(b *Broker, v values) error {
 	b.Groups.Share = ShareGroups{
 		MaxSize: v.int32("group.share.max.size"), MaxSessions: v.int32("group.share.max.share.sessions"),
 		numbers:          parseKindNumbers("share.", shareNumbers, v),
@@ -112,10 +112,10 @@ func (s ShareGroups) Effective(overrides map[string]string, dynamic Layers) Shar
 	return g
 }
 
-// offsetReset is the rule of share.auto.offset.reset.
-type offsetReset struct{}
+// offsetResetRule is the rule of share.auto.offset.reset.
+type offsetResetRule struct{}
 
-func (offsetReset) why(key string, v any) string {
+func (offsetResetRule) violation(key string, v any) string {
 	text := v.(string)
 	age, byDuration := strings.CutPrefix(text, "by_duration:")
 	if _, ok := isoDuration(age); ok && byDuration || text == "earliest" || text == "latest" {

@@ -7,8 +7,8 @@ import (
 
 // Why some keys of Streams groups have no effect.
 const (
-	noWarmups   = "a task of a Streams group moves without a warm-up task"
-	oneAssignor = "Streams groups have only the sticky assignor"
+	noWarmupsReason   = "a task of a Streams group moves without a warm-up task"
+	oneAssignorReason = "Streams groups have only the sticky assignor"
 )
 
 // StreamsGroups holds the broker's group.streams.* keys.
@@ -40,27 +40,27 @@ var streamsNumbers = []boundedKey{
 
 func streamsBrokerKeys() []Key {
 	return []Key{
-		def("group.streams.session.timeout.ms", Int, "45000", atLeast(1), "How long a Streams group waits for a member's heartbeat before it removes the member."),
-		def("group.streams.min.session.timeout.ms", Int, "45000", atLeast(1), "Lower bound of streams.session.timeout.ms."),
-		def("group.streams.max.session.timeout.ms", Int, "60000", atLeast(1), "Upper bound of streams.session.timeout.ms."),
-		def("group.streams.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a Streams group are told to send heartbeats."),
-		def("group.streams.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of streams.heartbeat.interval.ms."),
-		def("group.streams.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of streams.heartbeat.interval.ms."),
-		clusterWide(def("group.streams.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a Streams group.")),
-		def("group.streams.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of streams.assignment.interval.ms."),
-		def("group.streams.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of streams.assignment.interval.ms."),
-		def("group.streams.num.standby.replicas", Int, "0", atLeast(0), "Standbys of each stateful task of a Streams group."),
-		def("group.streams.max.standby.replicas", Int, "2", atLeast(0), "Upper bound of streams.num.standby.replicas."),
-		def("group.streams.rack.aware.assignment.tags", List, "", nil, "Client tags over whose values a task and its standbys are spread."),
-		def("group.streams.initial.rebalance.delay.ms", Int, "3000", atLeast(0), "How long an empty Streams group waits for more members than the first."),
-		def("group.streams.max.size", Int, "2147483647", atLeast(1), "Maximum number of members in a Streams group."),
-		def("group.streams.task.offset.interval.ms", Int, "60000", atLeast(1), "How often members of a Streams group are told to report how much state they have."),
-		def("group.streams.min.task.offset.interval.ms", Int, "15000", atLeast(1), "Lower bound of streams.task.offset.interval.ms."),
-		def("group.streams.acceptable.recovery.lag", Long, "10000", atLeast(0), "The lag up to which members of a Streams group are told to count a task as caught up."),
+		defineKey("group.streams.session.timeout.ms", Int, "45000", atLeast(1), "How long a Streams group waits for a member's heartbeat before it removes the member."),
+		defineKey("group.streams.min.session.timeout.ms", Int, "45000", atLeast(1), "Lower bound of streams.session.timeout.ms."),
+		defineKey("group.streams.max.session.timeout.ms", Int, "60000", atLeast(1), "Upper bound of streams.session.timeout.ms."),
+		defineKey("group.streams.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a Streams group are told to send heartbeats."),
+		defineKey("group.streams.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of streams.heartbeat.interval.ms."),
+		defineKey("group.streams.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of streams.heartbeat.interval.ms."),
+		clusterWide(defineKey("group.streams.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a Streams group.")),
+		defineKey("group.streams.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of streams.assignment.interval.ms."),
+		defineKey("group.streams.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of streams.assignment.interval.ms."),
+		defineKey("group.streams.num.standby.replicas", Int, "0", atLeast(0), "Standbys of each stateful task of a Streams group."),
+		defineKey("group.streams.max.standby.replicas", Int, "2", atLeast(0), "Upper bound of streams.num.standby.replicas."),
+		defineKey("group.streams.rack.aware.assignment.tags", List, "", nil, "Client tags over whose values a task and its standbys are spread."),
+		defineKey("group.streams.initial.rebalance.delay.ms", Int, "3000", atLeast(0), "How long an empty Streams group waits for more members than the first."),
+		defineKey("group.streams.max.size", Int, "2147483647", atLeast(1), "Maximum number of members in a Streams group."),
+		defineKey("group.streams.task.offset.interval.ms", Int, "60000", atLeast(1), "How often members of a Streams group are told to report how much state they have."),
+		defineKey("group.streams.min.task.offset.interval.ms", Int, "15000", atLeast(1), "Lower bound of streams.task.offset.interval.ms."),
+		defineKey("group.streams.acceptable.recovery.lag", Long, "10000", atLeast(0), "The lag up to which members of a Streams group are told to count a task as caught up."),
 	}
 }
 
-func streamsGroups(b *Broker, v values) error {
+func parseStreamsGroups(b *Broker, v values) error {
 	b.Groups.Streams = StreamsGroups{
 		Enabled: slices.Contains(v.list("group.coordinator.rebalance.protocols"), "streams"), MaxSize: v.int32("group.streams.max.size"),
 		numbers: parseKindNumbers("streams.", streamsNumbers, v), zoneTags: v.list("group.streams.rack.aware.assignment.tags"),

@@ -22,7 +22,7 @@ type Throttles struct {
 
 func throttleKeys() []Key {
 	rate := func(name, doc string) Key {
-		return internal(clusterWide(null(name, Long, atLeast(0), doc+" 0 counts as 1.")))
+		return internal(clusterWide(optionalKey(name, Long, atLeast(0), doc+" 0 counts as 1.")))
 	}
 	return []Key{
 		rate("leader.replication.throttled.rate",

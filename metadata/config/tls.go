@@ -21,36 +21,36 @@ func tlsKeys() []Key {
 	const formats = "JKS, PKCS12 or PEM. The content decides among them, and any other type is refused."
 	const noJava = "TLS is Go's, without Java's providers and algorithms"
 	return []Key{
-		perListener(null("ssl.keystore.location", String, nil, "File with the private key and its certificates. It is reloaded when it changes.")),
-		perListener(null("ssl.keystore.password", Password, nil, "Password of a PKCS12 or JKS key store.")),
-		perListener(def("ssl.keystore.type", String, "JKS", nil, formats)),
-		perListener(null("ssl.key.password", Password, nil, "Password of the private key in a JKS or PEM key store.")),
-		perListener(null("ssl.keystore.key", Password, nil, "Private key as PEM text, in place of ssl.keystore.location.")),
-		perListener(null("ssl.keystore.certificate.chain", Password, nil, "Certificates of ssl.keystore.key as PEM text.")),
-		perListener(null("ssl.truststore.location", String, nil, "File with the trusted CAs. It is reloaded when it changes. Without a trust store, the system's CAs are trusted.")),
-		perListener(null("ssl.truststore.password", Password, nil, "Password of a PKCS12 or JKS trust store.")),
-		perListener(def("ssl.truststore.type", String, "JKS", nil, formats)),
-		perListener(null("ssl.truststore.certificates", Password, nil, "Trusted CAs as PEM text, in place of ssl.truststore.location.")),
-		perBroker(def("ssl.client.auth", String, keystore.ClientAuthNone, nil,
+		perListener(optionalKey("ssl.keystore.location", String, nil, "File with the private key and its certificates. It is reloaded when it changes.")),
+		perListener(optionalKey("ssl.keystore.password", Password, nil, "Password of a PKCS12 or JKS key store.")),
+		perListener(defineKey("ssl.keystore.type", String, "JKS", nil, formats)),
+		perListener(optionalKey("ssl.key.password", Password, nil, "Password of the private key in a JKS or PEM key store.")),
+		perListener(optionalKey("ssl.keystore.key", Password, nil, "Private key as PEM text, in place of ssl.keystore.location.")),
+		perListener(optionalKey("ssl.keystore.certificate.chain", Password, nil, "Certificates of ssl.keystore.key as PEM text.")),
+		perListener(optionalKey("ssl.truststore.location", String, nil, "File with the trusted CAs. It is reloaded when it changes. Without a trust store, the system's CAs are trusted.")),
+		perListener(optionalKey("ssl.truststore.password", Password, nil, "Password of a PKCS12 or JKS trust store.")),
+		perListener(defineKey("ssl.truststore.type", String, "JKS", nil, formats)),
+		perListener(optionalKey("ssl.truststore.certificates", Password, nil, "Trusted CAs as PEM text, in place of ssl.truststore.location.")),
+		perBroker(defineKey("ssl.client.auth", String, keystore.ClientAuthNone, nil,
 			"Whether clients send a certificate: none, requested or required. SASL_SSL listeners and the admin listener read it only with their listener prefix.")),
-		perBroker(def("ssl.enabled.protocols", List, "TLSv1.2,TLSv1.3", nil, "TLS versions. Those before TLSv1.2 are never used.")),
-		perBroker(def("ssl.cipher.suites", List, "", nil, "Cipher suites, by Java's names. Empty allows all secure ones. One suite of TLS 1.3 allows all three.")),
-		perBroker(def("ssl.endpoint.identification.algorithm", String, "https", nil, "https checks that another node's certificate has the name that was dialed. Empty turns that off.")),
-		def("ssl.principal.mapping.rules", String, "DEFAULT", nil,
+		perBroker(defineKey("ssl.enabled.protocols", List, "TLSv1.2,TLSv1.3", nil, "TLS versions. Those before TLSv1.2 are never used.")),
+		perBroker(defineKey("ssl.cipher.suites", List, "", nil, "Cipher suites, by Java's names. Empty allows all secure ones. One suite of TLS 1.3 allows all three.")),
+		perBroker(defineKey("ssl.endpoint.identification.algorithm", String, "https", nil, "https checks that another node's certificate has the name that was dialed. Empty turns that off.")),
+		defineKey("ssl.principal.mapping.rules", String, "DEFAULT", nil,
 			"Rules that turn a certificate's subject into a user name: `RULE:pattern/replacement/` with an optional L or U, and `DEFAULT`. The first whole match wins."),
-		def("ssl.allow.dn.changes", Bool, "false", nil, "Whether a key store that is set at run time may have another subject."),
-		def("ssl.allow.san.changes", Bool, "false", nil, "Whether a key store that is set at run time may lack names of the current certificate."),
-		perBroker(null("ssl.engine.factory.class", Class, nil, "A TLS listener refuses any class but Kafka's default.")),
-		perBroker(def("ssl.protocol", String, "TLSv1.3", nil, "").ignoredBecause("ssl.enabled.protocols selects the versions")),
-		perBroker(def("ssl.keymanager.algorithm", String, "SunX509", nil, "").ignoredBecause(noJava)),
-		perBroker(def("ssl.trustmanager.algorithm", String, "PKIX", nil, "").ignoredBecause(noJava)),
-		perBroker(null("ssl.provider", String, nil, "").ignoredBecause(noJava)),
-		perBroker(null("ssl.secure.random.implementation", String, nil, "").ignoredBecause(noJava)),
-		clusterWide(def("config.providers", List, "", nil, "Names of the providers that fill in `${NAME:path:key}` in the server configuration. "+
+		defineKey("ssl.allow.dn.changes", Bool, "false", nil, "Whether a key store that is set at run time may have another subject."),
+		defineKey("ssl.allow.san.changes", Bool, "false", nil, "Whether a key store that is set at run time may lack names of the current certificate."),
+		perBroker(optionalKey("ssl.engine.factory.class", Class, nil, "A TLS listener refuses any class but Kafka's default.")),
+		perBroker(defineKey("ssl.protocol", String, "TLSv1.3", nil, "").ignoredBecause("ssl.enabled.protocols selects the versions")),
+		perBroker(defineKey("ssl.keymanager.algorithm", String, "SunX509", nil, "").ignoredBecause(noJava)),
+		perBroker(defineKey("ssl.trustmanager.algorithm", String, "PKIX", nil, "").ignoredBecause(noJava)),
+		perBroker(optionalKey("ssl.provider", String, nil, "").ignoredBecause(noJava)),
+		perBroker(optionalKey("ssl.secure.random.implementation", String, nil, "").ignoredBecause(noJava)),
+		clusterWide(defineKey("config.providers", List, "", nil, "Names of the providers that fill in `${NAME:path:key}` in the server configuration. "+
 			"`config.providers.NAME.class` is Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider. Values that are set at run time are not filled in.")),
-		null("admin.token", Password, nil, "Bearer token that opens the admin listener's pages, metrics and profiles. /livez and /readyz need none.").ours(),
-		null("admin.principals", String, nil,
-			"Principals whose client certificates open the admin listener, separated by semicolons. super.users do too. If both are empty, every trusted certificate does.").ours(),
+		optionalKey("admin.token", Password, nil, "Bearer token that opens the admin listener's pages, metrics and profiles. /livez and /readyz need none.").notInKafka(),
+		optionalKey("admin.principals", String, nil,
+			"Principals whose client certificates open the admin listener, separated by semicolons. super.users do too. If both are empty, every trusted certificate does.").notInKafka(),
 	}
 }
 
@@ -59,14 +59,16 @@ func (k Key) ignoredBecause(reason string) Key {
 	return k.ignored(reason)
 }
 
-func prefixOf(listener string) string { return listenerPrefix + strings.ToLower(listener) + "." }
+func listenerKeyPrefix(listener string) string {
+	return listenerPrefix + strings.ToLower(listener) + "."
+}
 
 // forListener returns the values with a listener's prefixed keys in place of the plain ones.
 func (v values) forListener(name string) values {
 	own := values{}
 	maps.Copy(own, v)
 	for key, value := range v {
-		if base, ok := strings.CutPrefix(key, prefixOf(name)); ok {
+		if base, ok := strings.CutPrefix(key, listenerKeyPrefix(name)); ok {
 			own[base] = value
 		}
 	}
@@ -112,20 +114,20 @@ func readTLS(v values) (keystore.Settings, error) {
 func listenerTLS(b *Broker, v values, name string) (keystore.Settings, error) {
 	own := v.forListener(name)
 	if b.SecurityProtocols[name] != SSL {
-		own["ssl.client.auth"] = v[prefixOf(name)+"ssl.client.auth"]
+		own["ssl.client.auth"] = v[listenerKeyPrefix(name)+"ssl.client.auth"]
 	}
 	t, err := readTLS(own)
 	if err != nil {
 		return t, keyErr("listeners", "listener %s: %v", name, err)
 	}
-	if _, binds := named(b.Listeners, name); (binds || name == AdminListener) && t.KeyStore.Location+t.KeyStore.Key == "" {
-		return t, keyErr("ssl.keystore.location", "listener %s has TLS but no key: set ssl.keystore.location, or %sssl.keystore.location", name, prefixOf(name))
+	if _, binds := findEndpoint(b.Listeners, name); (binds || name == AdminListener) && t.KeyStore.Location+t.KeyStore.Key == "" {
+		return t, keyErr("ssl.keystore.location", "listener %s has TLS but no key: set ssl.keystore.location, or %sssl.keystore.location", name, listenerKeyPrefix(name))
 	}
 	return t, nil
 }
 
-// tlsListeners fills in Broker.TLS. It includes a controller listener that this node only dials.
-func tlsListeners(b *Broker, v values) error {
+// parseTLSListeners fills in Broker.TLS. It includes a controller listener that this node only dials.
+func parseTLSListeners(b *Broker, v values) error {
 	b.TLS = map[string]keystore.Settings{}
 	for _, name := range b.listenerNames() {
 		if b.UsesTLS(name) {
@@ -136,10 +138,10 @@ func tlsListeners(b *Broker, v values) error {
 			b.TLS[name] = t
 		}
 	}
-	if err := adminSecurity(b, v); err != nil {
+	if err := parseAdminSecurity(b, v); err != nil {
 		return err
 	}
-	if err := schemaRegistry(b, v); err != nil {
+	if err := parseSchemaRegistry(b, v); err != nil {
 		return err
 	}
 	if len(b.TLS) > 0 || b.Secured() {
@@ -147,7 +149,7 @@ func tlsListeners(b *Broker, v values) error {
 	}
 	// Images and templates set these keys whether or not TLS is on. Without listeners, or
 	// with a demand for certificates, the secure listener was probably forgotten.
-	for _, name := range setTLSKeys(v) {
+	for _, name := range nonDefaultTLSKeys(v) {
 		if v["listeners"] == "" || strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], keystore.ClientAuthRequired) {
 			return keyErr(name, "%s is set, but no listener has TLS: add an SSL listener to listeners, or remove the line", name)
 		}
@@ -155,10 +157,10 @@ func tlsListeners(b *Broker, v values) error {
 	return nil
 }
 
-// setTLSKeys lists the effective ssl.* keys that differ from their defaults.
-func setTLSKeys(v values) []string {
+// nonDefaultTLSKeys lists the effective ssl.* keys that differ from their defaults.
+func nonDefaultTLSKeys(v values) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v)), func(name string) bool {
-		k := anyBrokerKey(name)
+		k := brokerKeyOrUnknown(name)
 		return !strings.HasPrefix(baseName(k), "ssl.") || k.Effect != Effective || v[name] == k.Default || v[name] == ""
 	})
 }
@@ -171,7 +173,7 @@ func baseName(k Key) string {
 	return k.Name
 }
 
-func adminSecurity(b *Broker, v values) error {
+func parseAdminSecurity(b *Broker, v values) error {
 	b.AdminToken = v.text("admin.token")
 	for principal := range strings.SplitSeq(v.text("admin.principals")+";"+v["super.users"], ";") {
 		if principal = strings.TrimSpace(principal); principal != "" {
@@ -201,9 +203,9 @@ func adminSecurity(b *Broker, v values) error {
 
 // tlsWarnings lists the ssl.* keys that no listener reads.
 func tlsWarnings(b Broker) (warnings []Warning) {
-	for _, name := range setTLSKeys(b.Static) {
+	for _, name := range nonDefaultTLSKeys(b.Static) {
 		if len(b.TLS) == 0 && !namesMissingListener(name, b.Listeners) {
-			warnings = append(warnings, noEffect(name, "no listener has TLS"))
+			warnings = append(warnings, noEffectWarning(name, "no listener has TLS"))
 		}
 	}
 	return warnings

@@ -9,11 +9,11 @@ import (
 	"strandline/internal/keystore"
 )
 
-// StoreListener returns the TLS listener whose key or trust store a prefixed key sets.
+// ListenerOfKeyStoreKey returns the TLS listener whose key or trust store a prefixed key sets.
 // These are the only ssl.* keys that take effect at run time.
-func (b *Broker) StoreListener(key string) (listener string, ok bool) {
+func (b *Broker) ListenerOfKeyStoreKey(key string) (listener string, ok bool) {
 	for _, l := range b.Listeners {
-		base, prefixed := strings.CutPrefix(key, prefixOf(l.Name))
+		base, prefixed := strings.CutPrefix(key, listenerKeyPrefix(l.Name))
 		if prefixed && b.UsesTLS(l.Name) && strings.HasPrefix(base, "ssl.") && brokerTable.byName[base].Dynamic == PerListener {
 			return l.Name, true
 		}
@@ -28,18 +28,18 @@ func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (ke
 	v := values{}
 	maps.Copy(v, b.Static)
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
-		if of, _ := b.StoreListener(key); of != listener {
+		if of, _ := b.ListenerOfKeyStoreKey(key); of != listener {
 			continue
 		}
 		v[key] = strings.TrimSpace(overrides[key])
-		if strings.HasSuffix(key, ".location") && v[key] != "" && !b.besideStores(v[key]) {
+		if strings.HasSuffix(key, ".location") && v[key] != "" && !b.isInKeyStoreDir(v[key]) {
 			return keystore.Settings{}, keyErr(key, "%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
 		}
 	}
 	return listenerTLS(b, v, listener)
 }
 
-func (b *Broker) besideStores(file string) bool {
+func (b *Broker) isInKeyStoreDir(file string) bool {
 	for _, t := range b.TLS {
 		for _, static := range []string{t.KeyStore.Location, t.TrustStore.Location} {
 			dir, _ := filepath.Abs(filepath.Dir(static))

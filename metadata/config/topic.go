@@ -120,8 +120,8 @@ type Layers struct {
 	MinISRByDefault int32
 }
 
-// resolved is the value of a topic key and its source.
-type resolved struct {
+// resolvedValue is the value of a topic key and its source.
+type resolvedValue struct {
 	value  any    // the typed value from Key.parse; nil for null
 	text   string // the value in canonical form
 	from   string // the key that set the value
@@ -140,10 +140,10 @@ func (l Layers) levels() []level {
 
 // resolve finds the value of a topic key. Values that do not parse count as
 // absent.
-func (l Layers) resolve(k Key) resolved {
+func (l Layers) resolve(k Key) resolvedValue {
 	if raw, ok := l.Topic[k.Name]; ok {
 		if text, v, err := k.parse(raw); err == nil {
-			return resolved{value: v, text: text, from: k.Name, source: SourceTopic}
+			return resolvedValue{value: v, text: text, from: k.Name, source: SourceTopic}
 		}
 	}
 	for _, lv := range l.levels() {
@@ -152,19 +152,19 @@ func (l Layers) resolve(k Key) resolved {
 			if !ok {
 				continue
 			}
-			if text, v, ok := fromBroker(name, raw); ok {
-				return resolved{value: v, text: text, from: name, source: lv.source}
+			if text, v, ok := parseBrokerSynonym(name, raw); ok {
+				return resolvedValue{value: v, text: text, from: name, source: lv.source}
 			}
 		}
 	}
-	r := resolved{from: k.Name, source: SourceDefault}
+	r := resolvedValue{from: k.Name, source: SourceDefault}
 	text := k.Default
 	switch {
 	case k.Name == "remote.storage.enable" && l.TieredByDefault:
 		text = "true"
 	case k.Name == "min.insync.replicas" && l.MinISRByDefault > 0:
 		text = strconv.Itoa(int(l.MinISRByDefault))
-	case k.Name == "local.retention.bytes" && l.builtinLocalRetention():
+	case k.Name == "local.retention.bytes" && l.usesBuiltinLocalRetention():
 		text = strconv.Itoa(builtinLocalRetentionBytes)
 	}
 	if k.HasDefault {
@@ -173,8 +173,8 @@ func (l Layers) resolve(k Key) resolved {
 	return r
 }
 
-// fromBroker reads the value of a broker synonym in the topic key's unit.
-func fromBroker(name, raw string) (text string, v any, ok bool) {
+// parseBrokerSynonym reads the value of a broker synonym in the topic key's unit.
+func parseBrokerSynonym(name, raw string) (text string, v any, ok bool) {
 	k, known := brokerTable.byName[name]
 	if !known {
 		return "", nil, false
@@ -198,9 +198,9 @@ func fromBroker(name, raw string) (text string, v any, ok bool) {
 	return text, v, true
 }
 
-// builtinLocalRetention reports whether the built-in local limit applies: the topic
+// usesBuiltinLocalRetention reports whether the built-in local limit applies: the topic
 // is tiered and no level sets a local retention time.
-func (l Layers) builtinLocalRetention() bool {
+func (l Layers) usesBuiltinLocalRetention() bool {
 	tier, _ := l.resolve(topicTable.byName["remote.storage.enable"]).value.(bool)
 	if !tier {
 		return false
@@ -240,9 +240,9 @@ func duration(ms int64) time.Duration {
 // refused on their way in) count as absent.
 func EffectiveTopic(l Layers) Topic {
 	t := Topic{
-		CleanupPolicy:     cleanup(l),
+		CleanupPolicy:     cleanupPolicyOf(l),
 		RetentionTime:     l.ms("retention.ms"),
-		RetentionBytes:    limit(l.int("retention.bytes")),
+		RetentionBytes:    sizeOrUnlimited(l.int("retention.bytes")),
 		Tiered:            l.bool("remote.storage.enable"),
 		TierCopyDisabled:  l.bool("remote.log.copy.disable"),
 		TierDeleteAllowed: l.bool("remote.log.delete.on.disable"),
@@ -278,7 +278,7 @@ func EffectiveTopic(l Layers) Topic {
 		VerifyTransactions:   l.brokerValue("transaction.partition.verification.enable") != false,
 	}
 	t.Bucket = l.Topic[WritePathKey] == WritePathBucket
-	t.TierCompacted = t.Tiered && l.compactsItself()
+	t.TierCompacted = t.Tiered && l.topicSetsCompact()
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {
 		t.TimestampType = LogAppendTime
@@ -293,23 +293,23 @@ func EffectiveTopic(l Layers) Topic {
 	}
 	t.LocalRetentionBytes = t.RetentionBytes
 	if n := l.int("local.retention.bytes"); n != -2 {
-		t.LocalRetentionBytes = min(limit(n), t.RetentionBytes)
+		t.LocalRetentionBytes = min(sizeOrUnlimited(n), t.RetentionBytes)
 	}
 	return t
 }
 
-// limit maps a negative size to Unlimited.
-func limit(n int64) int64 {
+// sizeOrUnlimited maps a negative size to Unlimited.
+func sizeOrUnlimited(n int64) int64 {
 	if n < 0 {
 		return Unlimited
 	}
 	return n
 }
 
-// compactsItself reports whether the topic's own cleanup.policy includes compact.
-func (l Layers) compactsItself() bool { return cleanup(Layers{Topic: l.Topic}).Compact() }
+// topicSetsCompact reports whether the topic's own cleanup.policy includes compact.
+func (l Layers) topicSetsCompact() bool { return cleanupPolicyOf(Layers{Topic: l.Topic}).Compact() }
 
-func cleanup(l Layers) CleanupPolicy {
+func cleanupPolicyOf(l Layers) CleanupPolicy {
 	var c CleanupPolicy
 	list, _ := l.resolve(topicTable.byName["cleanup.policy"]).value.([]string)
 	for _, p := range list {

@@ -20,9 +20,9 @@ const ReplicaLimitDefault = "replica-limit"
 // leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
 func leaderBalanceKeys() []Key {
 	return []Key{
-		def("auto.leader.rebalance.enable", Bool, "true", nil,
+		defineKey("auto.leader.rebalance.enable", Bool, "true", nil,
 			"Whether the controller regularly makes each partition's first replica its leader again."),
-		def("leader.imbalance.check.interval.seconds", Long, "300", atLeast(1), "How often auto.leader.rebalance.enable acts."),
+		defineKey("leader.imbalance.check.interval.seconds", Long, "300", atLeast(1), "How often auto.leader.rebalance.enable acts."),
 	}
 }
 

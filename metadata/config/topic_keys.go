@@ -7,13 +7,13 @@ const (
 	hourMs   = 60 * minuteMs
 )
 
-// def declares a key with a default.
-func def(name string, t Type, dflt string, r rule, doc string) Key {
+// defineKey declares a key with a default.
+func defineKey(name string, t Type, dflt string, r validationRule, doc string) Key {
 	return Key{Name: name, Type: t, Default: dflt, HasDefault: true, rule: r, Doc: doc}
 }
 
-// null declares a key without a default.
-func null(name string, t Type, r rule, doc string) Key {
+// optionalKey declares a key without a default.
+func optionalKey(name string, t Type, r validationRule, doc string) Key {
 	return Key{Name: name, Type: t, rule: r, Doc: doc}
 }
 
@@ -21,9 +21,9 @@ func (k Key) synonyms(names ...string) Key { k.Synonyms = names; return k }
 
 func (k Key) ignored(reason string) Key { k.Effect, k.Reason = Ignored, reason; return k }
 
-func (k Key) ours() Key { k.Ours = true; return k }
+func (k Key) notInKafka() Key { k.Ours = true; return k }
 
-func atLeast(n int64) rule { return within{n, math.MaxInt64} }
+func atLeast(n int64) validationRule { return rangeRule{n, math.MaxInt64} }
 
 const (
 	maxInt64 = "9223372036854775807"
@@ -42,101 +42,101 @@ var (
 
 func topicKeys() []Key {
 	return []Key{
-		def("cleanup.policy", List, "delete", cleanupPolicies,
+		defineKey("cleanup.policy", List, "delete", cleanupPolicies,
 			"How old data is removed. delete removes segments by retention, and compact keeps the last record of each key. An empty list keeps everything.").
 			synonyms("log.cleanup.policy"),
-		def("compression.gzip.level", Int, "-1", gzipLevel{}, "Level for compression.type=gzip. -1 uses the library's default.").
+		defineKey("compression.gzip.level", Int, "-1", gzipLevelRule{}, "Level for compression.type=gzip. -1 uses the library's default.").
 			synonyms("compression.gzip.level"),
-		def("compression.lz4.level", Int, "9", within{1, 17}, "Level for compression.type=lz4. 9 selects the fast compressor. Other values select the high-compression one, and values above 9 use its highest level.").
+		defineKey("compression.lz4.level", Int, "9", rangeRule{1, 17}, "Level for compression.type=lz4. 9 selects the fast compressor. Other values select the high-compression one, and values above 9 use its highest level.").
 			synonyms("compression.lz4.level"),
-		def("compression.type", String, "producer", compressionTypes,
+		defineKey("compression.type", String, "producer", compressionTypes,
 			"Codec of the batches in the log. producer keeps the producer's codec. Otherwise the broker recompresses batches that use another codec.").
 			synonyms("compression.type"),
-		def("compression.zstd.level", Int, "3", within{-131072, 22}, "Level for compression.type=zstd. Values map to four levels: below 3, 3 to 5, 6 to 9, and above 9.").
+		defineKey("compression.zstd.level", Int, "3", rangeRule{-131072, 22}, "Level for compression.type=zstd. Values map to four levels: below 3, 3 to 5, 6 to 9, and above 9.").
 			synonyms("compression.zstd.level"),
-		def("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone or transaction marker after the records that it covers are gone.").
+		defineKey("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone or transaction marker after the records that it covers are gone.").
 			synonyms("log.cleaner.delete.retention.ms"),
-		def("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead-letter topic."),
-		def("file.delete.delay.ms", Long, "60000", atLeast(0), "How long a deleted segment file stays on disk under another name.").
+		defineKey("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead-letter topic."),
+		defineKey("file.delete.delay.ms", Long, "60000", atLeast(0), "How long a deleted segment file stays on disk under another name.").
 			synonyms("log.segment.delete.delay.ms"),
-		def("flush.messages", Long, maxInt64, atLeast(1),
+		defineKey("flush.messages", Long, maxInt64, atLeast(1),
 			"Force the log to disk after so many records. With 1, no record is acknowledged or served before it is on disk; "+
 				"concurrent producers share one flush.").
 			synonyms("log.flush.interval.messages"),
-		def("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long. With 0, every record is on disk before it is acknowledged.").
+		defineKey("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long. With 0, every record is on disk before it is acknowledged.").
 			synonyms("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
-		def(FollowerThrottledKey, List, "", throttled{},
+		defineKey(FollowerThrottledKey, List, "", throttledReplicasRule{},
 			"Replicas that fetch within follower.replication.throttled.rate while they are not in sync: a list of PARTITION:BROKER, or * for all."),
-		def("index.interval.bytes", Int, "4096", atLeast(0), "Number of log bytes between two entries of the offset index.").
+		defineKey("index.interval.bytes", Int, "4096", atLeast(0), "Number of log bytes between two entries of the offset index.").
 			synonyms("log.index.interval.bytes"),
-		internal(null("internal.segment.bytes", Int, nil,
+		internal(optionalKey("internal.segment.bytes", Int, nil,
 			"Segment size below the floor of segment.bytes, for tests and demonstrations.")),
-		def(LeaderThrottledKey, List, "", throttled{},
+		defineKey(LeaderThrottledKey, List, "", throttledReplicasRule{},
 			"Replicas that, as leaders, send within leader.replication.throttled.rate to followers that are not in sync: a list of PARTITION:BROKER, or * for all."),
-		def("local.retention.bytes", Long, "-2", atLeast(-2),
+		defineKey("local.retention.bytes", Long, "-2", atLeast(-2),
 			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept.").
 			synonyms("log.local.retention.bytes"),
-		def("local.retention.ms", Long, "-2", atLeast(-2),
+		defineKey("local.retention.ms", Long, "-2", atLeast(-2),
 			"How long a tiered partition keeps data on the local disk. -2 uses retention.ms.").
 			synonyms("log.local.retention.ms"),
-		def("max.compaction.lag.ms", Long, maxInt64, atLeast(1), "Maximum time that a record stays uncompacted. The active segment is also sealed at this age.").
+		defineKey("max.compaction.lag.ms", Long, maxInt64, atLeast(1), "Maximum time that a record stays uncompacted. The active segment is also sealed at this age.").
 			synonyms("log.cleaner.max.compaction.lag.ms"),
-		def("max.decompressed.message.bytes", Int, "2147483639", within{1, 2147483639},
+		defineKey("max.decompressed.message.bytes", Int, "2147483639", rangeRule{1, 2147483639},
 			"The largest size of one record of a compressed batch, after decompression.").
 			synonyms("max.decompressed.message.bytes"),
-		def("max.message.bytes", Int, "1048588", atLeast(0), "Maximum size of a batch, after compression.").
+		defineKey("max.message.bytes", Int, "1048588", atLeast(0), "Maximum size of a batch, after compression.").
 			synonyms("message.max.bytes"),
-		def("message.timestamp.after.max.ms", Long, "3600000", atLeast(0),
+		defineKey("message.timestamp.after.max.ms", Long, "3600000", atLeast(0),
 			"How far a record's timestamp may be ahead of the broker's clock. Applies to CreateTime.").
 			synonyms("log.message.timestamp.after.max.ms"),
-		def("message.timestamp.before.max.ms", Long, maxInt64, atLeast(0),
+		defineKey("message.timestamp.before.max.ms", Long, maxInt64, atLeast(0),
 			"How far a record's timestamp may be behind the broker's clock. Applies to CreateTime.").
 			synonyms("log.message.timestamp.before.max.ms"),
-		def("message.timestamp.type", String, "CreateTime", timestampTypes, "Source of record timestamps: the producer (CreateTime) or the broker (LogAppendTime).").
+		defineKey("message.timestamp.type", String, "CreateTime", timestampTypes, "Source of record timestamps: the producer (CreateTime) or the broker (LogAppendTime).").
 			synonyms("log.message.timestamp.type"),
-		def("min.cleanable.dirty.ratio", Double, "0.5", within{0, 1}, "Share of a log that must be uncompacted before compaction starts. A segment is rewritten once its share of obsolete data reaches a fifth of this ratio.").
+		defineKey("min.cleanable.dirty.ratio", Double, "0.5", rangeRule{0, 1}, "Share of a log that must be uncompacted before compaction starts. A segment is rewritten once its share of obsolete data reaches a fifth of this ratio.").
 			synonyms("log.cleaner.min.cleanable.ratio"),
-		def("min.compaction.lag.ms", Long, "0", atLeast(0), "Minimum time that a record stays uncompacted.").
+		defineKey("min.compaction.lag.ms", Long, "0", atLeast(0), "Minimum time that a record stays uncompacted.").
 			synonyms("log.cleaner.min.compaction.lag.ms"),
-		def("min.insync.replicas", Int, "1", atLeast(1),
+		defineKey("min.insync.replicas", Int, "1", atLeast(1),
 			"Number of in-sync replicas that a write with acks=all requires. It is capped at the replication factor. If not set, it is 2 for partitions with three or more replicas.").
 			synonyms("min.insync.replicas"),
-		def("preallocate", Bool, "false", nil, "Whether a new segment file is allocated in full.").
+		defineKey("preallocate", Bool, "false", nil, "Whether a new segment file is allocated in full.").
 			synonyms("log.preallocate").ignored("segment files grow as they are written"),
-		internal(null(ReassignmentRateKey, Long, atLeast(1),
+		internal(optionalKey(ReassignmentRateKey, Long, atLeast(1),
 			"Bytes per second that each broker sends, and receives, for the replicas that reassignments add to the topic. "+
-				"`topic alter --rate` sets it. The controller deletes it when the topic's last reassignment ends.").ours()),
-		def("remote.copy.lag.bytes", Long, "-1", atLeast(-1), "A waiting segment is uploaded once this many bytes follow it in the log. -1 turns this trigger off.").
+				"`topic alter --rate` sets it. The controller deletes it when the topic's last reassignment ends.").notInKafka()),
+		defineKey("remote.copy.lag.bytes", Long, "-1", atLeast(-1), "A waiting segment is uploaded once this many bytes follow it in the log. -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.bytes"),
-		def("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits for its upload. 0 uploads it at once, and -1 turns this trigger off.").
+		defineKey("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits for its upload. 0 uploads it at once, and -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.ms"),
-		def("remote.copy.max.lag.ms", Long, "3600000", atLeast(-1),
+		defineKey("remote.copy.max.lag.ms", Long, "3600000", atLeast(-1),
 			"How long a decided record may stay out of the object store. The leader seals its segment in time, which costs one object for each such period with writes. "+
 				"It is usable down to 10000, and -1 turns it off. remote.copy.lag.* and remote.log.copy.disable win over it.").
-			synonyms("log.remote.copy.max.lag.ms").ours(),
-		def("remote.log.copy.disable", Bool, "false", nil, "Stops uploads. Data that is already in the tier stays readable."),
-		def("remote.log.delete.on.disable", Bool, "false", nil,
+			synonyms("log.remote.copy.max.lag.ms").notInKafka(),
+		defineKey("remote.log.copy.disable", Bool, "false", nil, "Stops uploads. Data that is already in the tier stays readable."),
+		defineKey("remote.log.delete.on.disable", Bool, "false", nil,
 			"Allows turning remote.storage.enable off, which deletes the data that exists only in the tier."),
-		def("remote.storage.enable", Bool, "false", nil,
+		defineKey("remote.storage.enable", Bool, "false", nil,
 			"Whether sealed segments are uploaded to the tier. The default is the value that log.remote.storage.enable had when the topic was created, "+
 				"or log.remote.storage.compacted.enable if it was created as a compacted topic."),
-		def("retention.bytes", Long, "-1", nil, "Bytes to keep per partition, counting local and remote data. -1 means no limit.").
+		defineKey("retention.bytes", Long, "-1", nil, "Bytes to keep per partition, counting local and remote data. -1 means no limit.").
 			synonyms("log.retention.bytes"),
-		def("retention.ms", Long, "604800000", atLeast(-1), "How long data is kept, locally or in the tier. -1 means no limit.").
+		defineKey("retention.ms", Long, "604800000", atLeast(-1), "How long data is kept, locally or in the tier. -1 means no limit.").
 			synonyms("log.retention.ms", "log.retention.minutes", "log.retention.hours"),
-		def("segment.bytes", Int, gib, atLeast(1<<20), "Size at which a segment is sealed.").
+		defineKey("segment.bytes", Int, gib, atLeast(1<<20), "Size at which a segment is sealed.").
 			synonyms("log.segment.bytes"),
-		def("segment.index.bytes", Int, "10485760", atLeast(4), "Size of an index at which a segment is sealed.").
+		defineKey("segment.index.bytes", Int, "10485760", atLeast(4), "Size of an index at which a segment is sealed.").
 			synonyms("log.index.size.max.bytes"),
-		def("segment.jitter.ms", Long, "0", atLeast(0), "Maximum random time subtracted from segment.ms, so that partitions do not all seal their segments together.").
+		defineKey("segment.jitter.ms", Long, "0", atLeast(0), "Maximum random time subtracted from segment.ms, so that partitions do not all seal their segments together.").
 			synonyms("log.roll.jitter.ms", "log.roll.jitter.hours"),
-		def("segment.ms", Long, "604800000", atLeast(1), "Age at which a segment is sealed even though it is not full.").
+		defineKey("segment.ms", Long, "604800000", atLeast(1), "Age at which a segment is sealed even though it is not full.").
 			synonyms("log.roll.ms", "log.roll.hours"),
-		def("unclean.leader.election.enable", Bool, "false", nil,
+		defineKey("unclean.leader.election.enable", Bool, "false", nil,
 			"Whether a replica that may lack acknowledged records can become leader when no other is left.").
 			synonyms("unclean.leader.election.enable"),
-		def(WritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
-			"How records travel between zones: direct, or through the object store. bucket avoids the charges for that traffic, and adds about 0.4 s to a write.").ours(),
+		defineKey(WritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
+			"How records travel between zones: direct, or through the object store. bucket avoids the charges for that traffic, and adds about 0.4 s to a write.").notInKafka(),
 	}
 }
 

@@ -22,22 +22,22 @@ type Transactions struct {
 // transactionKeys returns the broker keys of the transaction coordinator.
 func transactionKeys() []Key {
 	return []Key{
-		def("transaction.max.timeout.ms", Int, "900000", atLeast(1), "The longest transaction.timeout.ms that a producer may ask for."),
-		def("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, "10000", atLeast(1),
+		defineKey("transaction.max.timeout.ms", Int, "900000", atLeast(1), "The longest transaction.timeout.ms that a producer may ask for."),
+		defineKey("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, "10000", atLeast(1),
 			"How often the coordinator aborts transactions that have exceeded their timeout."),
-		def("transactional.id.expiration.ms", Int, "604800000", atLeast(1), "How long the coordinator keeps a transactional id that is not used."),
-		def("transaction.remove.expired.transaction.cleanup.interval.ms", Int, "3600000", atLeast(1),
+		defineKey("transactional.id.expiration.ms", Int, "604800000", atLeast(1), "How long the coordinator keeps a transactional id that is not used."),
+		defineKey("transaction.remove.expired.transaction.cleanup.interval.ms", Int, "3600000", atLeast(1),
 			"How often the coordinator deletes expired transactional ids."),
-		def("transaction.state.log.num.partitions", Int, "50", atLeast(1), "Number of partitions that __transaction_state is created with."),
-		def("transaction.state.log.replication.factor", Short, "3", atLeast(1),
+		defineKey("transaction.state.log.num.partitions", Int, "50", atLeast(1), "Number of partitions that __transaction_state is created with."),
+		defineKey("transaction.state.log.replication.factor", Short, "3", atLeast(1),
 			"Number of replicas of __transaction_state. If not set, a smaller cluster starts with fewer. The topic grows to it as brokers join."),
-		def("transaction.state.log.min.isr", Int, "2", atLeast(1),
+		defineKey("transaction.state.log.min.isr", Int, "2", atLeast(1),
 			"The min.insync.replicas that __transaction_state is created with. If not set, the topic has the same default as any other."),
-		def("transaction.state.log.segment.bytes", Int, "104857600", atLeast(1), "The segment.bytes that __transaction_state is created with."),
+		defineKey("transaction.state.log.segment.bytes", Int, "104857600", atLeast(1), "The segment.bytes that __transaction_state is created with."),
 	}
 }
 
-func transactions(b *Broker, v values) error {
+func parseTransactions(b *Broker, v values) error {
 	t := &b.Transactions
 	t.MaxTimeout, t.TimeoutCheckEvery = v.ms("transaction.max.timeout.ms"), v.ms("transaction.abort.timed.out.transaction.cleanup.interval.ms")
 	t.IDExpiration, t.ExpiryCheckEvery = v.ms("transactional.id.expiration.ms"), v.ms("transaction.remove.expired.transaction.cleanup.interval.ms")

@@ -52,11 +52,11 @@ func validateTiered(c TopicCheck) error {
 		return keyErr("remote.storage.enable",
 			"Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
 	}
-	if cleanup(l).Compact() && !l.compactsItself() {
+	if cleanupPolicyOf(l).Compact() && !l.topicSetsCompact() {
 		return keyErr("cleanup.policy", "A tiered topic cannot take cleanup.policy=compact from the broker's log.cleanup.policy. "+
 			"Set cleanup.policy on the topic itself.")
 	}
-	if cleanup(l).Compact() && l.bool("remote.log.copy.disable") {
+	if cleanupPolicyOf(l).Compact() && l.bool("remote.log.copy.disable") {
 		return keyErr("remote.log.copy.disable", "remote.log.copy.disable cannot be true for a compacted, tiered topic, "+
 			"because only uploaded records are compacted. Set it to false, or set cleanup.policy=delete.")
 	}
@@ -125,16 +125,16 @@ func TopicWarnings(overrides map[string]string) []Warning {
 	return ws
 }
 
-// TierOf reports whether a new topic is tiered by default. byDefault is
+// IsTieredByDefault reports whether a new topic is tiered by default. byDefault is
 // log.remote.storage.enable, and compactedByDefault is log.remote.storage.compacted.enable.
-func TierOf(l Layers, byDefault, compactedByDefault bool) bool {
-	if cleanup(l).Compact() {
-		return compactedByDefault && l.compactsItself() && !l.bool("remote.log.copy.disable")
+func IsTieredByDefault(l Layers, byDefault, compactedByDefault bool) bool {
+	if cleanupPolicyOf(l).Compact() {
+		return compactedByDefault && l.topicSetsCompact() && !l.bool("remote.log.copy.disable")
 	}
 	return byDefault
 }
 
-func unknownKey(name string) error {
+func unknownKeyError(name string) error {
 	switch name {
 	case "port", "host.name":
 		return keyErr(name, "%s is a key of older Kafka versions; use listeners=PLAINTEXT://HOST:PORT", name)
@@ -147,7 +147,7 @@ func unknownKey(name string) error {
 		}
 		return keyErr(name, "%s is a key of topics and has no default for a broker", name)
 	}
-	if near := Nearest(name, BrokerScope); near != "" {
+	if near := NearestKey(name, BrokerScope); near != "" {
 		return keyErr(name, "%s is not a known key; did you mean %s?", name, near)
 	}
 	return keyErr(name, "%s is not a known key", name)

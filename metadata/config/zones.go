@@ -28,19 +28,19 @@ type ZoneNetwork struct {
 
 func zoneKeys() []Key {
 	return []Key{
-		def(zoneNetworks, List, "", nil,
+		defineKey(zoneNetworks, List, "", nil,
 			"The zones of clients by address, as ZONE=CIDR separated by commas. A zone is a broker.rack, and the smallest matching network counts. "+
-				"`zone=NAME` in a client's id comes first. Set the same value on every broker.").ours(),
-		def(zoneListeners, List, "", nil,
+				"`zone=NAME` in a client's id comes first. Set the same value on every broker.").notInKafka(),
+		defineKey(zoneListeners, List, "", nil,
 			"The zones of clients by listener, as ZONE=LISTENER separated by commas. It applies where a client's id and address tell no zone. "+
-				"Set the same value on every broker.").ours(),
+				"Set the same value on every broker.").notInKafka(),
 	}
 }
 
-// zones reads the client.zone.* keys. It must run after parseListeners.
-func zones(b *Broker, v values) error {
+// parseZones reads the client.zone.* keys. It must run after parseListeners.
+func parseZones(b *Broker, v values) error {
 	for _, entry := range v.list(zoneNetworks) {
-		zone, text, err := zoneEntry(zoneNetworks, entry, "ZONE=CIDR, such as us-east-1a=10.0.0.0/20")
+		zone, text, err := splitZoneEntry(zoneNetworks, entry, "ZONE=CIDR, such as us-east-1a=10.0.0.0/20")
 		if err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func zones(b *Broker, v values) error {
 		b.Zones.Networks = append(b.Zones.Networks, ZoneNetwork{Zone: zone, Network: network})
 	}
 	for _, entry := range v.list(zoneListeners) {
-		zone, name, err := zoneEntry(zoneListeners, entry, "ZONE=LISTENER, such as us-east-1a=CLIENTS_A")
+		zone, name, err := splitZoneEntry(zoneListeners, entry, "ZONE=LISTENER, such as us-east-1a=CLIENTS_A")
 		if err != nil {
 			return err
 		}
@@ -76,8 +76,8 @@ func zones(b *Broker, v values) error {
 	return nil
 }
 
-// zoneEntry splits ZONE=VALUE at the last "=", since a rack may contain one.
-func zoneEntry(key, entry, form string) (zone, value string, err error) {
+// splitZoneEntry splits ZONE=VALUE at the last "=", since a rack may contain one.
+func splitZoneEntry(key, entry, form string) (zone, value string, err error) {
 	if at := strings.LastIndexByte(entry, '='); at >= 0 {
 		zone, value = strings.TrimSpace(entry[:at]), strings.TrimSpace(entry[at+1:])
 	}

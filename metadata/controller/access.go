@@ -21,13 +21,13 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	}
 	wanted := slices.Clone(r.Rows)
 	for n, row := range r.Rows {
-		result.Changed[n] = tables.Stored(row) != row
+		result.Changed[n] = tables.StoredRow(row) != row
 	}
-	var revoked []image.Mark
+	var revoked []image.Exclusion
 	for _, f := range r.DeleteACLs {
 		found := tables.Find(f)
 		if result.Deleted = append(result.Deleted, found); len(found) > 0 {
-			revoked = append(revoked, image.FilterMark(f))
+			revoked = append(revoked, image.FilterExclusion(f))
 		}
 		for _, a := range found {
 			wanted = append(wanted, a.Row().Deletion())
@@ -48,7 +48,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if err != nil {
 		return nil, err
 	}
-	if why := c.img.AccessObstacle(); why != "" {
+	if why := c.img.AccessUnsupportedReason(); why != "" {
 		return nil, request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
@@ -58,7 +58,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if r.Restore {
 		c.log.Warn(access.RestoreWarning, "entries", len(rows))
 	}
-	return result, c.propose(slices.Concat(c.img.Note(revoked...), c.seedDecoys(after), records))
+	return result, c.propose(slices.Concat(c.img.ExcludeFromRecovery(revoked...), c.decoySeedRecords(after), records))
 }
 
 // effectiveRows keeps the last row of each key, if it changes the tables. Rows that take
@@ -71,8 +71,8 @@ func effectiveRows(tables access.Tables, wanted []access.Row) []access.Row {
 	var first, rest []access.Row
 	for n, row := range wanted {
 		switch {
-		case last[row.Key] != n || tables.Stored(row) == row:
-		case row.Restricts():
+		case last[row.Key] != n || tables.StoredRow(row) == row:
+		case row.RemovesRights():
 			first = append(first, row)
 		default:
 			rest = append(rest, row)

@@ -84,9 +84,9 @@ func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
 
 	upgraded := newFleet(t, 2)
 	upgraded.must(request.ChangeAccess{Rows: []access.Row{readACL("t", access.Allow).Row()}})
-	upgraded.c.begin(upgraded.now)
+	upgraded.c.beginCall(upgraded.now)
 	require.NoError(t, upgraded.c.propose([]command.Record{command.AccessChanged{Rows: []access.Row{user("a")}}}))
-	upgraded.play(upgraded.c.end(nil))
+	upgraded.play(upgraded.c.endCall(nil))
 	require.Empty(t, upgraded.img.DecoySeed())
 	upgraded.newController()
 	require.NotContains(t, []string{"", seed}, upgraded.img.DecoySeed())

@@ -29,26 +29,26 @@ type session struct {
 func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	old, known := c.img.Broker(r.Broker)
 	if err := c.checkRegistration(r, old); err != nil {
-		return c.answer(nil, err)
+		return c.endCallWith(nil, err)
 	}
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
-		unclean := !clean && (known || moves.Hosted(c.img, r.Broker) > 0) // an unknown broker that has replicas has lost their data
-		if err := c.endIncarnation(old, r); err != nil {
-			return c.answer(nil, err)
+		unclean := !clean && (known || moves.ReplicaCount(c.img, r.Broker) > 0) // an unknown broker that has replicas has lost their data
+		if err := c.recordLostReplicas(old, r); err != nil {
+			return c.endCallWith(nil, err)
 		}
 		if !known && c.img.Clustered() {
 			c.joining[r.Broker] = c.now
 		}
 		delete(c.sessions, r.Broker)
-		if err := c.propose([]command.Record{c.registration(r, unclean)}); err != nil {
-			return c.answer(nil, err)
+		if err := c.propose([]command.Record{c.registrationRecord(r, unclean)}); err != nil {
+			return c.endCallWith(nil, err)
 		}
 		c.log.Info("broker registered", "broker", r.Broker, "incarnation", r.Incarnation.String(), "unclean", unclean)
 		c.dirty = true
 		c.reconcile()
 	}
-	return c.end(func(img *image.Image) (request.Result, error) {
+	return c.endCall(func(img *image.Image) (request.Result, error) {
 		b, ok := img.Broker(r.Broker)
 		if !ok || b.Incarnation != r.Incarnation {
 			return nil, request.Refuse(request.ErrDuplicateBroker, "another incarnation of broker %d has registered since", r.Broker)
@@ -133,7 +133,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
 	s.condition, s.unreached, s.reported, s.replicaLimit = r.Condition, r.Unreached, c.now, r.ReplicaLimit
 	if caughtUp { // the broker's dynamic settings are current
-		if err := c.cordon(b, r.Cordoned); err != nil {
+		if err := c.recordCordonedDirs(b, r.Cordoned); err != nil {
 			return nil, err
 		}
 	}
@@ -142,11 +142,11 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {
 		want.OfflineDirs = slices.Clone(r.OfflineDirs)
 	}
-	want.ShuttingDown = s.stopping || b.ShuttingDown && c.conditionOf(b.ID) == cluster.Unfit
+	want.ShuttingDown = s.stopping || b.ShuttingDown && c.conditionOf(b.ID) == cluster.Unhealthy
 	switch {
 	case r.WantFence:
 		want.Fenced = true
-	case b.Fenced && caughtUp && !r.WantShutdown && r.Condition != cluster.Unfit && !c.dirty:
+	case b.Fenced && caughtUp && !r.WantShutdown && r.Condition != cluster.Unhealthy && !c.dirty:
 		want.Fenced, want.ShuttingDown, s.stopping = false, false, false
 		delete(c.joining, b.ID)
 	}

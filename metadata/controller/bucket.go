@@ -45,7 +45,7 @@ func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore st
 	if internal {
 		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot have write.path=bucket.", name)
 	}
-	if why := c.img.BucketObstacle(); why != "" {
+	if why := c.img.BucketUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrInvalidConfig, "%s", why)
 	}
 	if whyNoStore != "" {
@@ -65,20 +65,20 @@ func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string
 	if usesBucket(overrides) == t.Bucket() || !c.img.Clustered() {
 		return nil, nil
 	}
-	pack := packer{limits: c.limits}
+	pack := recordPacker{limits: c.limits}
 	for n, p := range t.Partitions {
 		pack.add(t.ID, withLeaderEpoch(int32(n), p, p.LeaderEpoch+1))
 	}
 	return pack.records(), nil
 }
 
-// allowBucketTopics raises the level to image.BucketLevel if the records make a bucket
+// raiseLevelForBucketTopics raises the level to image.BucketLevel if the records make a bucket
 // topic, or names the nodes that lack that level.
-func (c *Controller) allowBucketTopics(records []command.Record) error {
+func (c *Controller) raiseLevelForBucketTopics(records []command.Record) error {
 	if !slices.ContainsFunc(records, makesBucketTopic) {
 		return nil
 	}
-	if why := c.img.BucketObstacle(); why != "" {
+	if why := c.img.BucketUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()

@@ -42,7 +42,7 @@ func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 	if internal {
 		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot be tiered.", name)
 	}
-	if why := c.img.CompactionObstacle(); why != "" {
+	if why := c.img.CompactionUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrInvalidConfig, "%s", why)
 	}
 	return nil
@@ -63,7 +63,7 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 		}
 		// An import that replaces earlier objects may find replicas that had freed their disks.
 		for _, id := range t.Partitions[n].Replicas {
-			if local, known := starts.of(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
+			if local, known := starts.inSyncStart(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
 				return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled: broker %d lacks "+
 					"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
 			}
@@ -88,7 +88,7 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 // tiered topic compacted by default.
 func (c *Controller) checkDefaultPolicy(id cluster.BrokerID, overrides map[string]string) error {
 	compacts := func(overrides map[string]string) bool {
-		l := c.layers(nil, false)
+		l := c.configLayers(nil, false)
 		if l.Broker = overrides; id == cluster.NoBroker {
 			l.Cluster = nil
 		}

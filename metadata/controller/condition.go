@@ -8,21 +8,21 @@ import (
 	"strandline/metadata/image"
 )
 
-// sidelineUnfit treats a broker with a hung disk or broken links like one in controlled
+// evictUnfitBrokers treats a broker with a hung disk or broken links like one in controlled
 // shutdown. The broker leaves every ISR in which another replica can lead, and stays
 // unfenced for its other partitions. Its first healthy heartbeat ends that.
 //
 // Moving partitions helps only if another broker is better off. The waits let the
 // reports of a fault that has hit all brokers, or has just ended, arrive first.
-func (c *Controller) sidelineUnfit() {
+func (c *Controller) evictUnfitBrokers() {
 	timeout := c.cfg.Broker.SessionTimeout
 	for _, b := range c.img.Brokers() {
 		s := c.sessions[b.ID]
 		if s == nil {
 			continue
 		}
-		if !b.Active() || c.conditionOf(b.ID) != cluster.Unfit || c.bestBeside(b.ID) == cluster.Unfit ||
-			s.condition != cluster.Unfit && !c.reporting(b) { // expireSessions deals with a silent broker
+		if !b.Active() || c.conditionOf(b.ID) != cluster.Unhealthy || c.bestConditionExcept(b.ID) == cluster.Unhealthy ||
+			s.condition != cluster.Unhealthy && !c.hasRecentHeartbeat(b) { // expireSessions deals with a silent broker
 			s.unfitSince = time.Time{}
 			continue
 		}
@@ -30,10 +30,10 @@ func (c *Controller) sidelineUnfit() {
 			s.unfitSince = c.now
 		}
 		wait, reason := timeout/8, "its disk hangs, or the answers to its heartbeats come too late"
-		if s.condition != cluster.Unfit {
+		if s.condition != cluster.Unhealthy {
 			wait, reason = timeout/2, "most other brokers cannot connect to its inter-broker listener"
 		}
-		if c.bestBeside(b.ID) == cluster.Ailing {
+		if c.bestConditionExcept(b.ID) == cluster.Degraded {
 			wait = timeout
 		}
 		if c.now.Sub(s.unfitSince) >= wait {
@@ -50,7 +50,7 @@ func (c *Controller) sidelineUnfit() {
 func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
 	others, cutOff := 0, 0
 	for _, b := range c.img.Brokers() {
-		if b.ID != id && c.reporting(b) {
+		if b.ID != id && c.hasRecentHeartbeat(b) {
 			others++
 			if slices.Contains(c.sessions[b.ID].unreached, id) {
 				cutOff++
@@ -58,29 +58,29 @@ func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
 		}
 	}
 	if cutOff > max(1, others/2) {
-		return cluster.Unfit
+		return cluster.Unhealthy
 	}
 	return c.sessions[id].condition
 }
 
-// bestBeside returns the best condition among the other active brokers.
-func (c *Controller) bestBeside(id cluster.BrokerID) cluster.Condition {
-	best := cluster.Unfit
+// bestConditionExcept returns the best condition among the other active brokers.
+func (c *Controller) bestConditionExcept(id cluster.BrokerID) cluster.Condition {
+	best := cluster.Unhealthy
 	for _, b := range c.img.Brokers() {
-		if b.ID != id && b.Active() && c.reporting(b) {
+		if b.ID != id && b.Active() && c.hasRecentHeartbeat(b) {
 			best = min(best, c.conditionOf(b.ID))
 		}
 	}
 	return best
 }
 
-// reporting reports whether an unfenced broker's last heartbeat is recent.
-func (c *Controller) reporting(b *image.Broker) bool {
-	return !b.Fenced && c.Heard(b.ID) && !c.overdue(c.sessions[b.ID].reported, c.now)
+// hasRecentHeartbeat reports whether an unfenced broker's last heartbeat is recent.
+func (c *Controller) hasRecentHeartbeat(b *image.Broker) bool {
+	return !b.Fenced && c.HasHeartbeat(b.ID) && !c.heartbeatOverdue(c.sessions[b.ID].reported, c.now)
 }
 
-// overdue reports whether a heartbeat is late. Brokers send three or more in a session.
-func (c *Controller) overdue(last, now time.Time) bool {
+// heartbeatOverdue reports whether a heartbeat is late. Brokers send three or more in a session.
+func (c *Controller) heartbeatOverdue(last, now time.Time) bool {
 	return now.Sub(last) >= c.cfg.Broker.SessionTimeout/2
 }
 
@@ -88,6 +88,6 @@ func (c *Controller) overdue(last, now time.Time) bool {
 func (c *Controller) MissesHeartbeats(now time.Time) bool {
 	return slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool {
 		s := c.sessions[b.ID]
-		return s != nil && !b.Fenced && c.overdue(s.last, now)
+		return s != nil && !b.Fenced && c.heartbeatOverdue(s.last, now)
 	})
 }

@@ -13,8 +13,8 @@ import (
 type reports map[cluster.BrokerID]request.Heartbeat
 
 var (
-	unfit  = request.Heartbeat{Condition: cluster.Unfit}
-	ailing = request.Heartbeat{Condition: cluster.Ailing}
+	unfit  = request.Heartbeat{Condition: cluster.Unhealthy}
+	ailing = request.Heartbeat{Condition: cluster.Degraded}
 )
 
 func cannotReach(id cluster.BrokerID) request.Heartbeat { return request.Heartbeat{Unreached: ids{id}} }
@@ -64,7 +64,7 @@ func TestReportsFromBeforeAPauseSidelineNoBroker(t *testing.T) {
 	f := newFleet(t, 3).on(1, 2, 3)
 	f.report(time.Second, nil)
 	f.now = f.now.Add(time.Minute)
-	f.must(request.Heartbeat{Broker: 1, Epoch: f.epoch(1), CaughtUpTo: f.index, Condition: cluster.Unfit})
+	f.must(request.Heartbeat{Broker: 1, Epoch: f.epoch(1), CaughtUpTo: f.index, Condition: cluster.Unhealthy})
 	for end := f.now.Add(2 * time.Second); f.now.Before(end); f.now = f.now.Add(TickInterval) {
 		f.play(f.c.Tick(f.now))
 	}

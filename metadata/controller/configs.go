@@ -52,7 +52,7 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 		if !ok {
 			continue
 		}
-		if changes(cc, uncleanElectedKey) || changes(cc, minISRKey) {
+		if changesKey(cc, uncleanElectedKey) || changesKey(cc, minISRKey) {
 			c.dirty = true
 		}
 		if t, ok := c.img.TopicByID(cc.Topic); ok && cc.Kind == request.TopicResource {
@@ -62,14 +62,14 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 					set[x.Key] = x.Value
 				}
 			}
-			c.warn(t.Name, set)
+			c.warnIgnoredConfigs(t.Name, set)
 		}
 	}
 	c.reconcile()
 	return result, nil
 }
 
-func changes(cc command.ConfigsChanged, key string) bool {
+func changesKey(cc command.ConfigsChanged, key string) bool {
 	return slices.ContainsFunc(cc.Changes, func(x command.ConfigChange) bool { return x.Key == key })
 }
 
@@ -107,7 +107,7 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if !exists {
 		t = &image.Topic{}
 	}
-	after, diff, err := apply(t.Configs, a, config.TopicKey)
+	after, diff, err := applyConfigOps(t.Configs, a, config.TopicKey)
 	if err != nil {
 		return nil, err
 	}
@@ -117,13 +117,13 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err := c.checkStaysTiered(t, after, a.LocalStarts); err != nil {
 		return nil, err
 	}
-	if err := c.checkTopicConfigs(after, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
+	if err := c.checkTopicConfigs(after, c.configLayers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
 	if !exists {
 		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' does not exist.", a.Name)
 	}
-	if err := checkTierIsOn(a.NoTier, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
+	if err := checkTierIsOn(a.NoTier, c.configLayers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
 	switches, err := c.switchTier(t, after, a.LocalStarts)
@@ -140,7 +140,7 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 		return nil, nil
 	case command.Size(rec) > command.RecordsMaxBytes:
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes of topic %s are too large together.", a.Name)
-	case changes(rec, minISRKey):
+	case changesKey(rec, minISRKey):
 		return slices.Concat(switches, []command.Record{rec}, epochs, c.clearELR(t)), nil
 	}
 	return slices.Concat(switches, []command.Record{rec}, epochs), nil
@@ -153,13 +153,13 @@ func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Lay
 				"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", configValueMax)
 		}
 	}
-	return refused(request.ErrInvalidConfig, config.ValidateTopic(config.TopicCheck{
+	return wrapConfigError(request.ErrInvalidConfig, config.ValidateTopic(config.TopicCheck{
 		Layers: l, WasTiered: wasTiered, TierAvailable: true,
 	}))
 }
 
-// refused turns an error of package config into a refusal of the given kind.
-func refused(kind error, err error) error {
+// wrapConfigError turns an error of package config into a refusal of the given kind.
+func wrapConfigError(kind error, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (c *Controller) clearELR(t *image.Topic) []command.Record {
 	if c.img.Clustered() {
 		return nil
 	}
-	pack := packer{limits: c.limits}
+	pack := recordPacker{limits: c.limits}
 	for n, p := range t.Partitions {
 		if len(p.ELR) > 0 {
 			pack.add(t.ID, command.PartitionChange{
@@ -201,7 +201,7 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 		}
 		id = cluster.BrokerID(n)
 	}
-	after, diff, err := apply(c.img.BrokerConfig(id), a, config.BrokerKey)
+	after, diff, err := applyConfigOps(c.img.BrokerConfig(id), a, config.BrokerKey)
 	if err != nil {
 		return nil, err
 	}
@@ -215,20 +215,20 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 		}
 	}
 	slices.Sort(changed)
-	layers := c.layers(nil, false)
+	layers := c.configLayers(nil, false)
 	if id == cluster.NoBroker {
 		layers.Cluster = after
 	} else {
 		layers.Broker = after
 	}
-	if err := refused(request.ErrInvalidRequest, config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
+	if err := wrapConfigError(request.ErrInvalidRequest, config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
 		return nil, err
 	}
 	if id != cluster.NoBroker {
 		if slices.Contains(changed, minISRKey) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
 		}
-		if why := c.img.MovementObstacle(); why != "" && after[config.CordonKey] != "" && slices.Contains(changed, config.CordonKey) {
+		if why := c.img.MovementUnsupportedReason(); why != "" && after[config.CordonKey] != "" && slices.Contains(changed, config.CordonKey) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "%s", why)
 		}
 		if _, ok := c.img.Broker(id); !ok {
@@ -246,7 +246,7 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes are too large together.")
 	}
 	records := []command.Record{rec}
-	if changes(rec, minISRKey) {
+	if changesKey(rec, minISRKey) {
 		for t := range c.img.Topics() {
 			if _, own := t.Configs[minISRKey]; !own {
 				records = append(records, c.clearELR(t)...)
@@ -264,11 +264,11 @@ func (c *Controller) alterGroup(a request.AlterConfig) ([]command.Record, error)
 	case len(a.Name) > groupIDMax:
 		return nil, request.Refuse(request.ErrInvalidRequest, "The group id is longer than %d bytes.", groupIDMax)
 	}
-	after, diff, err := apply(c.img.GroupConfig(a.Name), a, config.GroupKey)
+	after, diff, err := applyConfigOps(c.img.GroupConfig(a.Name), a, config.GroupKey)
 	if err != nil {
 		return nil, err
 	}
-	if err := refused(request.ErrInvalidConfig, config.ValidateGroup(after, c.cfg.Broker.Groups)); err != nil {
+	if err := wrapConfigError(request.ErrInvalidConfig, config.ValidateGroup(after, c.cfg.Broker.Groups)); err != nil {
 		return nil, err
 	}
 	rec := command.GroupConfigsChanged{Group: a.Name, Changes: diff}
@@ -281,9 +281,9 @@ func (c *Controller) alterGroup(a request.AlterConfig) ([]command.Record, error)
 	return []command.Record{rec}, nil
 }
 
-// apply carries out the operations on a copy of the overrides, and returns the
+// applyConfigOps carries out the operations on a copy of the overrides, and returns the
 // result and the changed keys.
-func apply(
+func applyConfigOps(
 	before map[string]string, a request.AlterConfig, find func(string) (config.Key, bool),
 ) (after map[string]string, diff []command.ConfigChange, err error) {
 	after = maps.Clone(before)
@@ -307,12 +307,12 @@ func apply(
 			if !set {
 				current = k.Default
 			}
-			after[op.Key] = edit(current, op)
+			after[op.Key] = applyListOp(current, op)
 		default:
 			return nil, nil, request.Refuse(request.ErrInvalidRequest, "Unknown operations type %d", op.Op)
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(merged(before, after))) {
+	for _, key := range slices.Sorted(maps.Keys(mergeMaps(before, after))) {
 		was, had := before[key]
 		now, has := after[key]
 		switch {
@@ -325,14 +325,14 @@ func apply(
 	return after, diff, nil
 }
 
-func merged(a, b map[string]string) map[string]string {
+func mergeMaps(a, b map[string]string) map[string]string {
 	m := maps.Clone(b)
 	maps.Copy(m, a)
 	return m
 }
 
-// edit applies an APPEND or SUBTRACT operation to a comma-separated list.
-func edit(current string, op request.ConfigOp) string {
+// applyListOp applies an APPEND or SUBTRACT operation to a comma-separated list.
+func applyListOp(current string, op request.ConfigOp) string {
 	var list []string
 	for w := range strings.SplitSeq(current, ",") {
 		if w = strings.TrimSpace(w); w != "" {

@@ -80,7 +80,7 @@ type Controller struct {
 	inflight []command.Command
 	sequence uint64 // sequence number of the last command in this controller epoch
 
-	partitions map[cluster.TopicPartition]*overlay
+	partitions map[cluster.TopicPartition]*catalogOverlay
 	sessions   map[cluster.BrokerID]*session
 	dirty      bool // partitions may need a change because of a broker's state
 	lastTick   time.Time
@@ -88,7 +88,7 @@ type Controller struct {
 	balanced   time.Time                      // when leaders last returned to their preferred replicas
 	joining    map[cluster.BrokerID]time.Time // first registrations that are still fenced
 	stranded   int                            // partitions that need an operator's election
-	mover      mover
+	mover      moverState
 
 	out  Output // collects the output of the call in progress
 	now  time.Time
@@ -113,16 +113,16 @@ func New(cfg Config) *Controller {
 // Start begins a controller epoch on the committed image. The output holds
 // ControllerStarted, and the cluster's first records where it has none.
 func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now time.Time) Output {
-	c.begin(now)
+	c.beginCall(now)
 	c.active, c.epoch = true, epoch
-	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*overlay{}
+	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*catalogOverlay{}
 	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, time.Time{}, true
 	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
-	c.mover = mover{down: map[cluster.BrokerID]outage{}, recovered: now}
+	c.mover = moverState{down: map[cluster.BrokerID]outage{}, recovered: now}
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
 		records = append(records, command.ClusterCreated{ClusterID: c.cfg.ClusterID})
-		for _, f := range image.FirstFeatures() {
+		for _, f := range image.InitialFeatures() {
 			records = append(records, command.FeatureSet{Name: f.Name, Level: f.Level})
 		}
 		records = append(records, command.FeatureSet{Name: image.FoundedAtLevel4})
@@ -132,11 +132,11 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 			c.sessions[b.ID] = &session{epoch: b.Epoch, last: now}
 		}
 	}
-	records = append(records, c.seedDecoys(img.Access())...) // an earlier release stored users without a seed
+	records = append(records, c.decoySeedRecords(img.Access())...) // an earlier release stored users without a seed
 	c.sequence = 0
-	_ = c.commit(0, records) // an older epoch than the image's is refused when it is applied, and logged here
+	_ = c.appendCommand(0, records) // an older epoch than the image's is refused when it is applied, and logged here
 	c.reconcile()
-	return c.end(nil)
+	return c.endCall(nil)
 }
 
 // Stop deactivates the controller. Until the next Start every request is answered
@@ -159,8 +159,8 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 		return
 	}
 	c.img, c.inflight, c.dirty = img, nil, true
-	c.mover.plan, c.mover.ordered = nil, nil
-	c.partitions, c.sequence = map[cluster.TopicPartition]*overlay{}, img.Meta().Sequence
+	c.mover.plan, c.mover.pendingPlan = nil, nil
+	c.partitions, c.sequence = map[cluster.TopicPartition]*catalogOverlay{}, img.Meta().Sequence
 	for _, b := range img.Brokers() {
 		if s := c.sessions[b.ID]; !b.Fenced && (s == nil || s.epoch != b.Epoch) {
 			c.sessions[b.ID] = &session{epoch: b.Epoch, last: now}
@@ -168,13 +168,13 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	}
 }
 
-// Committed receives a newer committed image. The output continues work that
+// OnCommitted receives a newer committed image. The output continues work that
 // waited for it; it has no Reply.
-func (c *Controller) Committed(img *image.Image, now time.Time) Output {
+func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 	if !c.active || img.ControllerEpoch() != c.epoch {
 		return Output{}
 	}
-	c.begin(now)
+	c.beginCall(now)
 	done, registered := img.Meta().Sequence, false
 	n := 0
 	for ; n < len(c.inflight) && c.inflight[n].Sequence <= done; n++ {
@@ -206,74 +206,74 @@ func (c *Controller) Committed(img *image.Image, now time.Time) Output {
 		}
 	}
 	c.reconcile()
-	return c.end(nil)
+	return c.endCall(nil)
 }
 
 // Handle answers one request. Commands in the output are in flight from here.
 func (c *Controller) Handle(req request.Request, now time.Time) Output {
-	c.begin(now)
+	c.beginCall(now)
 	if !c.active || c.img.ControllerEpoch() != c.epoch {
-		return c.answer(nil, request.Refuse(request.ErrNotController, "node %d is not the active controller", c.cfg.Node))
+		return c.endCallWith(nil, request.Refuse(request.ErrNotController, "node %d is not the active controller", c.cfg.Node))
 	}
 	switch r := req.(type) {
 	case request.RegisterBroker:
 		return c.registerBroker(r)
 	case request.Heartbeat:
-		return c.answer(c.heartbeat(r))
+		return c.endCallWith(c.heartbeat(r))
 	case request.UnregisterBroker:
-		return c.answer(nil, c.unregisterBroker(r))
+		return c.endCallWith(nil, c.unregisterBroker(r))
 	case request.UpdateFeatures:
-		return c.answer(nil, c.updateFeatures(r))
+		return c.endCallWith(nil, c.updateFeatures(r))
 	case request.CreateTopics:
-		return c.answer(c.createTopics(r))
+		return c.endCallWith(c.createTopics(r))
 	case request.DeleteTopics:
-		return c.answer(c.deleteTopics(r))
+		return c.endCallWith(c.deleteTopics(r))
 	case request.CreatePartitions:
-		return c.answer(c.createPartitions(r))
+		return c.endCallWith(c.createPartitions(r))
 	case request.AlterConfigs:
-		return c.answer(c.alterConfigs(r))
+		return c.endCallWith(c.alterConfigs(r))
 	case request.ChangeAccess:
-		return c.answer(c.changeAccess(r))
+		return c.endCallWith(c.changeAccess(r))
 	case request.ChangeISR:
-		return c.answer(c.changeISR(r))
+		return c.endCallWith(c.changeISR(r))
 	case request.ChangeISRs:
-		return c.answer(c.changeISRs(r))
+		return c.endCallWith(c.changeISRs(r))
 	case request.RegisterNode:
-		return c.answer(nil, c.registerNode(r.Node))
+		return c.endCallWith(nil, c.registerNode(r.Node))
 	case request.Reassign:
-		return c.answer(c.reassign(r))
+		return c.endCallWith(c.reassign(r))
 	case request.Rebalance:
-		return c.answer(nil, c.rebalance(r))
+		return c.endCallWith(nil, c.rebalance(r))
 	case request.Drain:
-		return c.answer(nil, c.drain(r))
+		return c.endCallWith(nil, c.drain(r))
 	case request.DescribeMoves:
-		return c.answer(c.describeMoves(), nil)
+		return c.endCallWith(c.describeMoves(), nil)
 	case request.ElectLeaders:
-		return c.answer(c.electLeaders(r))
+		return c.endCallWith(c.electLeaders(r))
 	case request.AssignDirs:
-		return c.answer(c.assignDirs(r))
+		return c.endCallWith(c.assignDirs(r))
 	case request.RestoreTopics:
-		return c.answer(nil, c.restoreTopics(r))
+		return c.endCallWith(nil, c.restoreTopics(r))
 	case request.RecoverTopics:
-		return c.answer(nil, c.recoverTopics(r))
+		return c.endCallWith(nil, c.recoverTopics(r))
 	case request.EaseHolds:
-		return c.answer(nil, c.easeHolds(r))
+		return c.endCallWith(nil, c.relaxRecoveryHolds(r))
 	case request.MarkRecovery:
-		return c.answer(nil, c.markRecovery(r))
+		return c.endCallWith(nil, c.markRecovery(r))
 	case request.NoteDeletedGroup:
-		return c.answer(nil, c.propose(c.img.Note(image.GroupMark(r.Group))))
+		return c.endCallWith(nil, c.propose(c.img.ExcludeFromRecovery(image.GroupExclusion(r.Group))))
 	case request.NoteSchemaID:
-		return c.answer(nil, c.propose(c.img.NoteSchemaID(r.ID)))
+		return c.endCallWith(nil, c.propose(c.img.LastSchemaIDRecords(r.ID)))
 	case request.RaiseCounters:
-		return c.answer(nil, c.raiseCounters(r))
+		return c.endCallWith(nil, c.raiseCounters(r))
 	case request.RestoreSegments:
-		return c.answer(nil, c.restoreSegments(r))
+		return c.endCallWith(nil, c.restoreSegments(r))
 	case request.PublishSegments:
-		return c.answer(nil, c.publishSegments(r))
+		return c.endCallWith(nil, c.publishSegments(r))
 	case request.AllocateProducerIDs:
-		return c.answer(c.allocateProducerIDs(r))
+		return c.endCallWith(c.allocateProducerIDs(r))
 	}
-	return c.answer(c.segmentRequest(req))
+	return c.endCallWith(c.handleSegmentRequest(req))
 }
 
 // Tick fences brokers whose session is over, takes partitions from unfit ones, continues
@@ -282,53 +282,53 @@ func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}
 	}
-	c.begin(now)
+	c.beginCall(now)
 	c.expireSessions()
-	c.sidelineUnfit()
+	c.evictUnfitBrokers()
 	c.reconcile()
 	c.balanceLeaders()
 	c.moveReplicas()
-	return c.end(nil)
+	return c.endCall(nil)
 }
 
-// Suspect fences a broker early, on positive evidence that the process of that
+// FenceDeadBroker fences a broker early, on positive evidence that the process of that
 // broker epoch is gone. The output has no Reply.
-func (c *Controller) Suspect(id cluster.BrokerID, epoch cluster.BrokerEpoch, now time.Time) Output {
+func (c *Controller) FenceDeadBroker(id cluster.BrokerID, epoch cluster.BrokerEpoch, now time.Time) Output {
 	b, ok := c.img.Broker(id)
 	if !c.active || !ok || b.Epoch != epoch || b.Fenced {
 		return Output{}
 	}
-	c.begin(now)
+	c.beginCall(now)
 	c.fence(b)
 	c.reconcile()
-	return c.end(nil)
+	return c.endCall(nil)
 }
 
-func (c *Controller) begin(now time.Time) {
+func (c *Controller) beginCall(now time.Time) {
 	c.out, c.now, c.wall = Output{}, now, now
 	if c.cfg.Wall != nil {
 		c.wall = c.cfg.Wall()
 	}
 }
 
-func (c *Controller) end(reply func(*image.Image) (request.Result, error)) Output {
+func (c *Controller) endCall(reply func(*image.Image) (request.Result, error)) Output {
 	out := c.out
 	out.Reply, c.out = reply, Output{}
 	return out
 }
 
-// answer ends a call whose answer is known already.
-func (c *Controller) answer(result request.Result, err error) Output {
+// endCallWith ends a call whose answer is known already.
+func (c *Controller) endCallWith(result request.Result, err error) Output {
 	if err != nil {
 		result = nil
 	}
-	return c.end(func(*image.Image) (request.Result, error) { return result, err })
+	return c.endCall(func(*image.Image) (request.Result, error) { return result, err })
 }
 
 // propose packs records, in order, into as many commands as they need. A record never
 // spans two commands; see command.RecordsMaxBytes.
 func (c *Controller) propose(records []command.Record) error {
-	if notes := c.img.Settle(records); len(notes) > 0 {
+	if notes := c.img.ExclusionRecordsFor(records); len(notes) > 0 {
 		records = append(notes, records...)
 	}
 	for len(records) > 0 {
@@ -341,7 +341,7 @@ func (c *Controller) propose(records []command.Record) error {
 			size += s
 			n++
 		}
-		if err := c.commit(c.sequence+1, records[:n:n]); err != nil {
+		if err := c.appendCommand(c.sequence+1, records[:n:n]); err != nil {
 			return err
 		}
 		records = records[n:]
@@ -349,7 +349,7 @@ func (c *Controller) propose(records []command.Record) error {
 	return nil
 }
 
-func (c *Controller) commit(sequence uint64, records []command.Record) error {
+func (c *Controller) appendCommand(sequence uint64, records []command.Record) error {
 	cmd := command.Command{
 		Level: c.levelFor(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.wall.UnixMilli(), Records: records,
 	}
@@ -365,8 +365,8 @@ func (c *Controller) commit(sequence uint64, records []command.Record) error {
 	return nil
 }
 
-// layers returns the levels of configuration that apply to a topic on this node.
-func (c *Controller) layers(topic map[string]string, tieredByDefault bool) config.Layers {
+// configLayers returns the levels of configuration that apply to a topic on this node.
+func (c *Controller) configLayers(topic map[string]string, tieredByDefault bool) config.Layers {
 	return config.Layers{
 		Topic: topic, Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker),
 		Static: c.img.WithDefaults(c.cfg.Broker.Static), TieredByDefault: tieredByDefault,

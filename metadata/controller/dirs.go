@@ -24,7 +24,7 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	if len(r.Dirs) > assignDirsMax {
 		return nil, request.Refuse(request.ErrInvalidRequest, "%d assignments at once, at most %d", len(r.Dirs), assignDirsMax)
 	}
-	if err := c.settled(); err != nil {
+	if err := c.finishReconcile(); err != nil {
 		return nil, err
 	}
 	record := command.DirsAssigned{Broker: b.ID}
@@ -41,19 +41,19 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 		return cmp.Or(bytes.Compare(a.Partition.Topic[:], b.Partition.Topic[:]), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 	})
 	// A failed replica leaves the ISR in the same record, which notes its true directory.
-	pass := c.newPass()
+	set := c.newChangeSet()
 	for _, a := range record.Assignments {
-		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == cluster.LostDirectory && pass.clustered {
-			d := pass.draft(t, a.Partition.Partition)
+		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == cluster.LostDirectory && set.clustered {
+			d := set.newDraft(t, a.Partition.Partition)
 			d.setDir(b.ID, cluster.LostDirectory)
 			if slices.Contains(r.Incomplete, a.Partition) {
-				d.distrust(b.ID)
+				d.markDiskReplaced(b.ID)
 			}
-			pass.add(d)
+			set.add(d)
 		}
 	}
-	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory && pass.clustered })
-	if err := pass.propose(); err != nil || len(record.Assignments) == 0 {
+	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory && set.clustered })
+	if err := set.propose(); err != nil || len(record.Assignments) == 0 {
 		return nil, err
 	}
 	if err := c.propose([]command.Record{record}); err != nil {
@@ -64,10 +64,10 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	return nil, nil
 }
 
-// endIncarnation records what a broker's next registration reveals about its replicas,
+// recordLostReplicas records what a broker's next registration reveals about its replicas,
 // where directory ids would not show it. b is nil for a new broker.
-func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker) error {
-	if err := c.settled(); err != nil || b == nil || !c.img.Clustered() {
+func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBroker) error {
+	if err := c.finishReconcile(); err != nil || b == nil || !c.img.Clustered() {
 		return err
 	}
 	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !slices.Contains(next.LogDirs, dir) })
@@ -75,9 +75,9 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 	for _, tp := range next.Missing {
 		missing[tp] = true
 	}
-	pass, ended := c.newPass(), *b
+	set, ended := c.newChangeSet(), *b
 	ended.Fenced = true
-	pass.brokers[b.ID] = &ended
+	set.brokers[b.ID] = &ended
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
 			unknown := gone && p.Dir(b.ID).IsZero() // the replica may have been in the directory that is gone
@@ -86,23 +86,23 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 			if !slices.Contains(p.Replicas, b.ID) || !unknown && !empty {
 				continue
 			}
-			d := pass.draft(t, int32(n))
+			d := set.newDraft(t, int32(n))
 			switch dir := d.syncedDir(b.ID); {
 			case unknown:
-				d.distrust(b.ID)
+				d.markDiskReplaced(b.ID)
 			case dir.IsZero() || slices.Contains(next.LogDirs, dir):
 				d.emptied = []cluster.BrokerID{b.ID}
 			default:
 				continue // a replaced disk, which the directory id shows
 			}
-			pass.add(d)
+			set.add(d)
 		}
 	}
-	return pass.propose()
+	return set.propose()
 }
 
-// distrust treats a replica as being on a new, empty disk until it is in the ISR again.
-func (d *draft) distrust(id cluster.BrokerID) {
+// markDiskReplaced treats a replica as being on a new, empty disk until it is in the ISR again.
+func (d *partitionDraft) markDiskReplaced(id cluster.BrokerID) {
 	others := slices.DeleteFunc(slices.Clone(d.OutOfSync), func(c command.Copy) bool { return c.Broker == id })
 	d.OutOfSync = slices.Concat(others, []command.Copy{{Broker: id, Dir: cluster.LostDirectory}})
 }

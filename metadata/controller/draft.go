@@ -10,16 +10,16 @@ import (
 	"strandline/metadata/image"
 )
 
-// draft is a working copy of a partition's state. A request edits it, applyElectionRules
+// partitionDraft is a working copy of a partition's state. A request edits it, applyElectionRules
 // completes it, and toChange returns the record. Its slices are shared with the image, so
 // they are replaced and never written to.
-type draft struct {
+type partitionDraft struct {
 	image.Partition
 	old      *image.Partition
 	topic    *image.Topic
 	number   int32
 	settings config.Election
-	pass     *pass
+	set      *changeSet
 
 	// uncleanly is set if the new leader may lack committed records.
 	uncleanly bool
@@ -38,35 +38,37 @@ func minISR(img *image.Image, settings config.Election, replicas int) int32 {
 	return min(cmp.Or(settings.MinInsyncReplicas, byDefault), int32(replicas))
 }
 
-func (d *draft) minISR(replicas int) int { return int(minISR(d.pass.c.img, d.settings, replicas)) }
+func (d *partitionDraft) minISR(replicas int) int {
+	return int(minISR(d.set.c.img, d.settings, replicas))
+}
 
 // offline reports whether b's replica, or its log directory, has failed.
-func (d *draft) offline(b *image.Broker) bool {
+func (d *partitionDraft) offline(b *image.Broker) bool {
 	dir := d.Dir(b.ID)
 	return dir == cluster.LostDirectory || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
 }
 
 // available reports whether a replica may be in the ISR.
-func (d *draft) available(id cluster.BrokerID) bool {
-	b := d.pass.brokers[id]
+func (d *partitionDraft) available(id cluster.BrokerID) bool {
+	b := d.set.brokers[id]
 	return b != nil && b.Active() && !d.offline(b)
 }
 
 // electable reports whether a replica is available and its broker has sent this controller
 // a heartbeat. After all brokers were killed, the image still shows the dead as unfenced.
 // Electing one would replace the record of the true last leader.
-func (d *draft) electable(id cluster.BrokerID) bool {
-	return d.available(id) && (!d.pass.clustered || d.pass.c.Heard(id))
+func (d *partitionDraft) electable(id cluster.BrokerID) bool {
+	return d.available(id) && (!d.set.clustered || d.set.c.HasHeartbeat(id))
 }
 
-// leaving reports whether a replica works and its broker is in controlled shutdown.
-func (d *draft) leaving(id cluster.BrokerID) bool {
-	b := d.pass.brokers[id]
+// shuttingDown reports whether a replica works and its broker is in controlled shutdown.
+func (d *partitionDraft) shuttingDown(id cluster.BrokerID) bool {
+	b := d.set.brokers[id]
 	return b != nil && !b.Fenced && b.ShuttingDown && !d.offline(b)
 }
 
 // syncedDir returns the directory that a replica had when it was last in the ISR.
-func (d *draft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
+func (d *partitionDraft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
 	for _, c := range d.OutOfSync {
 		if c.Broker == id {
 			return c.Dir
@@ -78,29 +80,29 @@ func (d *draft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
 	return d.Dir(id)
 }
 
-// replaced reports whether a replica no longer has the directory in which it was in sync.
+// diskReplaced reports whether a replica no longer has the directory in which it was in sync.
 // A lone broker has no followers to harm, and goes on with what it has.
-func (d *draft) replaced(id cluster.BrokerID) bool {
-	b := d.pass.brokers[id]
+func (d *partitionDraft) diskReplaced(id cluster.BrokerID) bool {
+	b := d.set.brokers[id]
 	if b == nil {
 		return true
 	}
-	if !d.pass.clustered || d.offline(b) {
+	if !d.set.clustered || d.offline(b) {
 		return false
 	}
 	dir := d.Dir(id)
 	return dir != d.syncedDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
 }
 
-// lost reports whether a replica may have lost records since it was in sync.
-func (d *draft) lost(id cluster.BrokerID) bool {
-	b := d.pass.brokers[id]
-	return d.replaced(id) || b.Fenced && b.Unclean || d.offline(b) || slices.Contains(d.emptied, id)
+// mayHaveLostRecords reports whether a replica may have lost records since it was in sync.
+func (d *partitionDraft) mayHaveLostRecords(id cluster.BrokerID) bool {
+	b := d.set.brokers[id]
+	return d.diskReplaced(id) || b.Fenced && b.Unclean || d.offline(b) || slices.Contains(d.emptied, id)
 }
 
-func (d *draft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }
+func (d *partitionDraft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }
 
-func (d *draft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
+func (d *partitionDraft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
 	dirs := make([]cluster.DirectoryID, len(d.Replicas))
 	copy(dirs, d.Dirs)
 	dirs[slices.Index(d.Replicas, id)] = dir
@@ -108,10 +110,10 @@ func (d *draft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
 }
 
 // outOfSync lists the replicas outside the ISR, those with the most recent logs first.
-func (d *draft) outOfSync() []cluster.BrokerID { return without(d.byRecency(), d.ISR) }
+func (d *partitionDraft) outOfSync() []cluster.BrokerID { return without(d.replicasByRecency(), d.ISR) }
 
-// byRecency lists the replicas, those with the most recent logs first.
-func (d *draft) byRecency() []cluster.BrokerID {
+// replicasByRecency lists the replicas, those with the most recent logs first.
+func (d *partitionDraft) replicasByRecency() []cluster.BrokerID {
 	earlier := make([]cluster.BrokerID, len(d.OutOfSync))
 	for n, c := range d.OutOfSync {
 		earlier[n] = c.Broker
@@ -122,14 +124,14 @@ func (d *draft) byRecency() []cluster.BrokerID {
 
 // recordDirs notes the directories of replicas that have left the ISR. It also forgets
 // the old disk of a replica that is in sync on a new one, because that disk may return.
-func (d *draft) recordDirs() {
+func (d *partitionDraft) recordDirs() {
 	var copies []command.Copy
 	for _, id := range d.outOfSync() {
 		copies = append(copies, command.Copy{Broker: id, Dir: d.syncedDir(id)})
 	}
 	d.OutOfSync = copies
 	for _, id := range d.ISR {
-		switch dirs := d.pass.brokers[id].LogDirs; {
+		switch dirs := d.set.brokers[id].LogDirs; {
 		case slices.Contains(dirs, d.Dir(id)):
 		case len(dirs) == 1:
 			d.setDir(id, dirs[0])
@@ -139,8 +141,8 @@ func (d *draft) recordDirs() {
 	}
 }
 
-// change raises the epochs of a finished draft and returns its record, or false if nothing has changed.
-func (d *draft) change() (command.PartitionChange, bool) {
+// toChange raises the epochs of a finished draft and returns its record, or false if nothing has changed.
+func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 	old := d.old
 	sameLayout := d.MinISR == old.MinISR && slices.Equal(d.Replicas, old.Replicas) && slices.Equal(d.Dirs, old.Dirs) &&
 		slices.Equal(d.Adding, old.Adding) && slices.Equal(d.Removing, old.Removing) && slices.Equal(d.OutOfSync, old.OutOfSync)

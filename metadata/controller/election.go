@@ -8,14 +8,14 @@ import (
 	"strandline/internal/planted"
 )
 
-// settle gives a partition the leader, ISR and ELR that follow from the state of the
+// applyElectionRules gives a partition the leader, ISR and ELR that follow from the state of the
 // brokers, and completes its reassignment if it can.
-func (d *draft) settle() {
+func (d *partitionDraft) applyElectionRules() {
 	if planted.On(planted.CountWipedFollower) {
-		d.countWiped()
+		d.plantWipedReplicaBug()
 	}
 	// A leader in controlled shutdown stays while no replica can take over.
-	stays := d.leaving(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligible()), d.electable)
+	stays := d.shuttingDown(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligibleLeaderReplicas()), d.electable)
 	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.available(id) || stays && id == d.Leader })
 	if d.topic.Hold == cluster.HoldOffline {
 		d.Leader = cluster.NoBroker
@@ -30,50 +30,50 @@ func (d *draft) settle() {
 	need := d.minISR(d.Replication())
 	d.ELR = nil
 	if d.Leader == cluster.NoBroker || len(d.ISR) < need {
-		d.ELR = d.eligible()
+		d.ELR = d.eligibleLeaderReplicas()
 	}
 	d.LastKnownELR = nil
 	if last := d.lastLeader(); d.Leader == cluster.NoBroker && d.isReplica(last) {
 		d.LastKnownELR = []cluster.BrokerID{last}
 	}
-	if d.pass.clustered {
+	if d.set.clustered {
 		d.MinISR = int32(need)
 		d.recordDirs()
 	}
 }
 
-// eligible returns the replicas outside the ISR that have every committed record.
-func (d *draft) eligible() []cluster.BrokerID {
+// eligibleLeaderReplicas returns the replicas outside the ISR that have every committed record.
+func (d *partitionDraft) eligibleLeaderReplicas() []cluster.BrokerID {
 	if d.uncleanly {
 		return nil
 	}
 	return filter(without(union(d.old.ELR, d.old.ISR), d.ISR), func(id cluster.BrokerID) bool {
-		return d.isReplica(id) && !d.lost(id)
+		return d.isReplica(id) && !d.mayHaveLostRecords(id)
 	})
 }
 
 // lastLeader returns the latest leader before this change, or NoBroker. If its folder is
 // gone, the next most recent replica takes its place. That needs no operator, because a
 // kill just after a topic's creation leaves no folder either.
-func (d *draft) lastLeader() cluster.BrokerID {
+func (d *partitionDraft) lastLeader() cluster.BrokerID {
 	last := d.old.Leader
 	if len(d.old.LastKnownELR) > 0 {
 		last = d.old.LastKnownELR[0]
 	}
 	// A recovered partition has had no leader, and its replicas are all empty.
 	if slices.Contains(d.emptied, last) || last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline {
-		return d.byRecency()[0]
+		return d.replicasByRecency()[0]
 	}
 	return last
 }
 
 // elect chooses from the ISR, then the ELR, then the last leader, and then, if the topic
 // allows unclean elections, from the other replicas.
-func (d *draft) elect() {
-	if d.Leader = d.successor(d.ISR); d.Leader != cluster.NoBroker {
+func (d *partitionDraft) elect() {
+	if d.Leader = d.chooseLeader(d.ISR); d.Leader != cluster.NoBroker {
 		return
 	}
-	elr, last := d.eligible(), d.lastLeader()
+	elr, last := d.eligibleLeaderReplicas(), d.lastLeader()
 	for _, id := range d.outOfSync() {
 		// ISR members that have not sent a heartbeat yet have more records than any ELR member but the last leader.
 		if slices.Contains(elr, id) && d.electable(id) && (len(d.ISR) == 0 || id == last) {
@@ -83,33 +83,35 @@ func (d *draft) elect() {
 	}
 	switch {
 	case len(d.ISR) > 0:
-	case len(elr) == 0 && d.isReplica(last) && d.electable(last) && !d.replaced(last):
+	case len(elr) == 0 && d.isReplica(last) && d.electable(last) && !d.diskReplaced(last):
 		d.Leader, d.ISR = last, []cluster.BrokerID{last}
 	case d.uncleanAllowed():
 		d.electUnclean()
 	}
 }
 
-func (d *draft) uncleanAllowed() bool { return d.settings.UncleanLeaderElection && !d.topic.Internal }
+func (d *partitionDraft) uncleanAllowed() bool {
+	return d.settings.UncleanLeaderElection && !d.topic.Internal
+}
 
-// successor picks a leader among in-sync replicas: the preferred one, else the one that has
+// chooseLeader picks a leader among in-sync replicas: the preferred one, else the one that has
 // won the fewest elections in this change set. That spreads a failed broker's partitions.
-func (d *draft) successor(isr []cluster.BrokerID) cluster.BrokerID {
+func (d *partitionDraft) chooseLeader(isr []cluster.BrokerID) cluster.BrokerID {
 	candidates := filter(d.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(isr, id) && d.electable(id) })
 	if len(candidates) == 0 {
 		return cluster.NoBroker
 	}
-	if candidates[0] == d.Replicas[0] || !d.pass.clustered {
+	if candidates[0] == d.Replicas[0] || !d.set.clustered {
 		return candidates[0]
 	}
-	won := d.pass.won
+	won := d.set.electionsWon
 	id := slices.MinFunc(candidates, func(a, b cluster.BrokerID) int { return cmp.Compare(won[a], won[b]) })
 	won[id]++
 	return id
 }
 
 // electPreferred makes the first replica the leader if it is in sync.
-func (d *draft) electPreferred() bool {
+func (d *partitionDraft) electPreferred() bool {
 	first := d.Replicas[0]
 	ok := slices.Contains(d.ISR, first) && d.electable(first)
 	if ok {
@@ -120,28 +122,28 @@ func (d *draft) electPreferred() bool {
 
 // electUnclean elects the running replica that was in sync most recently. It takes a
 // replaced disk only if every replica's disk was replaced.
-func (d *draft) electUnclean() bool {
+func (d *partitionDraft) electUnclean() bool {
 	all := union(d.ISR, d.outOfSync())
-	candidates := without(all, filter(all, d.replaced))
+	candidates := without(all, filter(all, d.diskReplaced))
 	if len(candidates) == 0 {
 		candidates = all
 	}
 	at := slices.IndexFunc(candidates, d.electable)
 	if at >= 0 {
-		d.impose(candidates[at])
+		d.forceLeader(candidates[at])
 	}
 	return at >= 0
 }
 
-// impose makes a replica the leader and the only ISR member, in an unclean election.
-func (d *draft) impose(id cluster.BrokerID) {
+// forceLeader makes a replica the leader and the only ISR member, in an unclean election.
+func (d *partitionDraft) forceLeader(id cluster.BrokerID) {
 	d.Leader, d.ISR, d.uncleanly = id, []cluster.BrokerID{id}, true
 }
 
-// countWiped is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old one.
-func (d *draft) countWiped() {
+// plantWipedReplicaBug is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old one.
+func (d *partitionDraft) plantWipedReplicaBug() {
 	for _, id := range d.outOfSync() {
-		if d.available(id) && d.replaced(id) {
+		if d.available(id) && d.diskReplaced(id) {
 			d.ISR = append(slices.Clip(d.ISR), id)
 			d.electPreferred()
 		}

@@ -15,7 +15,7 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	finalized, level := c.img.ShownFeatures(), c.img.Level()
 	version, _ := c.img.Transactions()
 	for _, u := range r.Updates {
-		if reason := c.refusal(u, finalized[u.Name]); reason != "" {
+		if reason := c.featureUpdateRefusal(u, finalized[u.Name]); reason != "" {
 			return request.Refuse(request.ErrInvalidFeatureUpdate, "The update failed for all features since the following "+
 				"feature had an error: Invalid update version %d for feature %s. %s", u.Level, u.Name, reason)
 		}
@@ -43,7 +43,7 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	if level <= c.img.Level() {
 		return nil
 	}
-	if err := c.commit(c.sequence+1, image.RaiseLevel(level, transactionVersion)); err != nil {
+	if err := c.appendCommand(c.sequence+1, image.RaiseLevel(level, transactionVersion)); err != nil {
 		return err
 	}
 	purpose := "transactions; releases without them"
@@ -60,12 +60,12 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	return nil
 }
 
-// allowTierLevel raises the level to image.CompactionLevel or image.RepairLevel, or names the
+// raiseTierLevel raises the level to image.CompactionLevel or image.RepairLevel, or names the
 // nodes that lack it.
-func (c *Controller) allowTierLevel(level cluster.FeatureLevel) error {
-	why := c.img.CompactionObstacle()
+func (c *Controller) raiseTierLevel(level cluster.FeatureLevel) error {
+	why := c.img.CompactionUnsupportedReason()
 	if level == image.RepairLevel {
-		why = c.img.RepairObstacle()
+		why = c.img.RepairUnsupportedReason()
 	}
 	if why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
@@ -74,28 +74,28 @@ func (c *Controller) allowTierLevel(level cluster.FeatureLevel) error {
 	return c.raiseLevel(level, version)
 }
 
-// refusal returns why a feature level cannot be finalised, or "" if it can.
-func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) string {
+// featureUpdateRefusal returns why a feature level cannot be finalised, or "" if it can.
+func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, now cluster.FeatureLevel) string {
 	if u.Type < request.FeatureUpgrade || u.Type > request.FeatureUnsafeDowngrade {
 		return "The controller does not support the given upgrade type."
 	}
 	if u.Level < 0 {
 		return "A feature version cannot be less than 0."
 	}
-	if why := unsupported(u, image.SupportedFeatures()); why != "" {
+	if why := unsupportedReason(u, image.SupportedFeatures()); why != "" {
 		return fmt.Sprintf("Local controller %d %s", c.cfg.Node, why)
 	}
 	if u.Name == image.VersionFeature {
 		return c.levelRefusal(u.Level, now)
 	}
-	if why := c.img.TransactionsObstacle(); why != "" && u.Name == image.TransactionFeature {
+	if why := c.img.TransactionsUnsupportedReason(); why != "" && u.Name == image.TransactionFeature {
 		return why
 	}
-	if why := c.img.GroupKindsObstacle(); why != "" && (u.Name == image.ShareFeature || u.Name == image.StreamsFeature) {
+	if why := c.img.GroupKindsUnsupportedReason(); why != "" && (u.Name == image.ShareFeature || u.Name == image.StreamsFeature) {
 		return why
 	}
 	for _, b := range c.img.Brokers() {
-		if why := unsupported(u, b.Features); why != "" {
+		if why := unsupportedReason(u, b.Features); why != "" {
 			return fmt.Sprintf("Broker %d %s", b.ID, why)
 		}
 	}
@@ -115,20 +115,20 @@ func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 	case want < now:
 		return "The metadata level cannot be lowered."
 	case want == image.TransactionsLevel:
-		return c.img.TransactionsObstacle()
+		return c.img.TransactionsUnsupportedReason()
 	case want == image.CompactionLevel:
-		return c.img.CompactionObstacle()
+		return c.img.CompactionUnsupportedReason()
 	case want == image.RepairLevel:
-		return c.img.RepairObstacle()
+		return c.img.RepairUnsupportedReason()
 	case want == image.BucketLevel:
-		return c.img.BucketObstacle()
+		return c.img.BucketUnsupportedReason()
 	case want > now:
 		return "This level is set when a second node joins."
 	}
 	return ""
 }
 
-func unsupported(u request.FeatureUpdate, ranges map[string]request.FeatureRange) string {
+func unsupportedReason(u request.FeatureUpdate, ranges map[string]request.FeatureRange) string {
 	f := ranges[u.Name]
 	switch {
 	case f.Max == 0:

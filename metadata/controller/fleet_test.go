@@ -142,7 +142,7 @@ func (f *fleet) beat(brokers ...cluster.BrokerID) {
 
 func (f *fleet) fence(brokers ...cluster.BrokerID) {
 	for _, id := range brokers {
-		f.play(f.c.Suspect(id, f.epoch(id), f.now))
+		f.play(f.c.FenceDeadBroker(id, f.epoch(id), f.now))
 	}
 }
 

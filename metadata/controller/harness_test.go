@@ -104,7 +104,7 @@ func (w *world) apply(cmd command.Command) error {
 	w.index++
 	img, d, err := w.img.Apply(image.Position{Index: w.index, Term: w.term}, cmd)
 	if err != nil {
-		w.img = w.img.Skip(w.index)
+		w.img = w.img.SkipEntry(w.index)
 		return err
 	}
 	for _, c := range d.Topics {
@@ -195,7 +195,7 @@ func (w *world) commit(n int) string {
 	if n == 0 {
 		return ""
 	}
-	b.WriteString(w.take(w.c.Committed(w.img, w.now)))
+	b.WriteString(w.take(w.c.OnCommitted(w.img, w.now)))
 	for len(w.waiting) > 0 && w.waiting[0].sequence <= w.img.Meta().Sequence {
 		b.WriteString(w.answer(w.waiting[0].reply(w.img)))
 		w.waiting = w.waiting[1:]

@@ -10,14 +10,14 @@ import (
 // changeISRs validates each leader's ISR proposal on its own, and packs them into few commands.
 func (c *Controller) changeISRs(r request.ChangeISRs) (request.ISRsChanged, error) {
 	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
-	if err := c.settled(); err != nil {
+	if err := c.finishReconcile(); err != nil {
 		return result, err
 	}
-	pass := c.newPass()
+	set := c.newChangeSet()
 	for n, change := range r.Changes {
-		result.States[n], result.Errs[n] = pass.changeISR(change)
+		result.States[n], result.Errs[n] = set.changeISR(change)
 	}
-	return result, pass.propose()
+	return result, set.propose()
 }
 
 func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
@@ -30,7 +30,7 @@ func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
 
 // changeISR applies one leader's ISR proposal. It raises the partition epoch even for an
 // unchanged ISR, which is how a leader voids a proposal whose outcome it does not know.
-func (p *pass) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
+func (p *changeSet) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
 	if _, err := p.c.checkBroker(r.Broker, r.BrokerEpoch); err != nil {
 		return state, err
 	}
@@ -41,8 +41,8 @@ func (p *pass) changeISR(r request.ChangeISR) (state request.PartitionState, err
 		}
 		return state, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
 	}
-	d := p.draft(t, r.Partition.Partition)
-	if err := d.checkProposal(r); err != nil {
+	d := p.newDraft(t, r.Partition.Partition)
+	if err := d.checkISRProposal(r); err != nil {
 		return state, err
 	}
 	d.ISR, d.forced = slices.Clone(r.ISR), true
@@ -50,8 +50,8 @@ func (p *pass) changeISR(r request.ChangeISR) (state request.PartitionState, err
 	return request.PartitionState{Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch, ISR: d.ISR}, nil
 }
 
-// checkProposal accepts only the current leader, and only if it knows the current state.
-func (d *draft) checkProposal(r request.ChangeISR) error {
+// checkISRProposal accepts only the current leader, and only if it knows the current state.
+func (d *partitionDraft) checkISRProposal(r request.ChangeISR) error {
 	switch {
 	case r.LeaderEpoch > d.LeaderEpoch:
 		return request.Refuse(request.ErrNotController, "leader epoch %d is above %d", r.LeaderEpoch, d.LeaderEpoch)
@@ -71,8 +71,8 @@ func (d *draft) checkProposal(r request.ChangeISR) error {
 		case slices.Contains(d.ISR, id): // a member's restart would have raised the partition epoch
 		case !d.available(id):
 			return request.Refuse(request.ErrIneligibleReplica, "broker %d is fenced, shutting down or not registered, or its replica is offline", id)
-		case n >= len(r.Epochs) || r.Epochs[n] != d.pass.brokers[id].Epoch:
-			return request.Refuse(request.ErrIneligibleReplica, "broker %d has not fetched under its current epoch %d", id, d.pass.brokers[id].Epoch)
+		case n >= len(r.Epochs) || r.Epochs[n] != d.set.brokers[id].Epoch:
+			return request.Refuse(request.ErrIneligibleReplica, "broker %d has not fetched under its current epoch %d", id, d.set.brokers[id].Epoch)
 		}
 	}
 	return nil

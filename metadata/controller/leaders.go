@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// balanceMax bounds the leaders that one tick moves back to their preferred replicas.
-const balanceMax = 1000
+// leaderMovesPerTickMax bounds the leaders that one tick moves back to their preferred replicas.
+const leaderMovesPerTickMax = 1000
 
 // electLeaders holds the elections that an operator asks for. They may be unclean for
 // any topic, internal ones included.
@@ -14,24 +14,24 @@ func (c *Controller) electLeaders(r request.ElectLeaders) (request.Result, error
 	if r.Kind < request.ElectPreferred || r.Kind > request.ElectNamed {
 		return nil, request.Refuse(request.ErrInvalidRequest, "Unknown election type %d", r.Kind)
 	}
-	if err := c.settled(); err != nil {
+	if err := c.finishReconcile(); err != nil {
 		return nil, err
 	}
 	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
-	pass := c.newPass()
+	set := c.newChangeSet()
 	for n, e := range r.Partitions {
-		d, err := pass.named(e.Topic, e.Partition)
+		d, err := set.draftByName(e.Topic, e.Partition)
 		if err == nil {
-			err = d.electAsked(r.Kind, e)
+			err = d.electOnRequest(r.Kind, e)
 		}
 		if result.Errs[n] = err; err == nil {
-			pass.add(d)
+			set.add(d)
 		}
 	}
-	return result, pass.propose()
+	return result, set.propose()
 }
 
-func (d *draft) electAsked(kind request.ElectionKind, e request.Election) error {
+func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Election) error {
 	switch {
 	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
 		return request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
@@ -47,17 +47,17 @@ func (d *draft) electAsked(kind request.ElectionKind, e request.Election) error 
 	return nil
 }
 
-func (d *draft) electNamed(e request.Election) error {
+func (d *partitionDraft) electNamed(e request.Election) error {
 	if !d.isReplica(e.Leader) || !d.available(e.Leader) {
 		return request.Refuse(request.ErrNoEligibleLeader, "Broker %d has no running replica of the partition.", e.Leader)
 	}
 	if e.LeaderEpoch != d.LeaderEpoch {
 		return request.Refuse(request.ErrFencedLeaderEpoch, "The partition has had another leader since its logs were compared. Try again.")
 	}
-	if e.BrokerEpoch != d.pass.brokers[e.Leader].Epoch {
+	if e.BrokerEpoch != d.set.brokers[e.Leader].Epoch {
 		return request.Refuse(request.ErrStaleBrokerEpoch, "Broker %d has restarted since the logs were compared. Try again.", e.Leader)
 	}
-	d.impose(e.Leader)
+	d.forceLeader(e.Leader)
 	return nil
 }
 
@@ -66,24 +66,24 @@ func (c *Controller) balanceLeaders() {
 	if !c.img.Clustered() || c.dirty || c.now.Sub(c.balanced) < c.cfg.Broker.LeaderBalanceEvery {
 		return
 	}
-	pass := c.newPass()
-	moved := pass.preferLeaders(func() bool { return len(pass.changed) >= balanceMax })
-	if moved < balanceMax {
+	set := c.newChangeSet()
+	moved := set.electPreferredLeaders(func() bool { return len(set.changed) >= leaderMovesPerTickMax })
+	if moved < leaderMovesPerTickMax {
 		c.balanced = c.now
 	}
-	if pass.propose() == nil && moved > 0 {
+	if set.propose() == nil && moved > 0 {
 		c.log.Info("leaders moved back to their preferred replicas", "partitions", moved)
 	}
 }
 
-// preferLeaders elects preferred replicas until full returns true. It returns the number of elections.
-func (p *pass) preferLeaders(full func() bool) (moved int) {
+// electPreferredLeaders elects preferred replicas until full returns true. It returns the number of elections.
+func (p *changeSet) electPreferredLeaders(full func() bool) (moved int) {
 	for t := range p.c.img.Topics() {
 		for n, part := range t.Partitions {
 			if part.Leader == part.Replicas[0] || part.Reassigning() || full() {
 				continue
 			}
-			if d := p.draft(t, int32(n)); d.electPreferred() {
+			if d := p.newDraft(t, int32(n)); d.electPreferred() {
 				p.add(d)
 				moved++
 			}

@@ -11,65 +11,65 @@ import (
 	"strandline/metadata/request"
 )
 
-// load counts the replicas of each broker and log directory, including those that it has
+// replicaLoad counts the replicas of each broker and log directory, including those that it has
 // placed itself. Each request needs a new one.
-type load struct {
+type replicaLoad struct {
 	img     *image.Image
 	rand    *rand.Rand
 	added   map[cluster.DirectoryID]int // replicas that this request has placed in each directory
 	planned *placement.Planner          // nil until a replica is placed
-	limits  func() moves.Limits
-	counted placement.Room // nil until a replica is added
+	limits  func() moves.ReplicaLimits
+	counted placement.Capacity // nil until a replica is added
 }
 
-func (c *Controller) newLoad() *load {
-	return &load{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits, added: map[cluster.DirectoryID]int{}}
+func (c *Controller) newReplicaLoad() *replicaLoad {
+	return &replicaLoad{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits, added: map[cluster.DirectoryID]int{}}
 }
 
 // replicaLimits returns the replica limits that brokers have reported in heartbeats to
 // this controller. For any other broker, the limit in its registration applies.
-func (c *Controller) replicaLimits() moves.Limits {
-	limits := moves.Limits{}
+func (c *Controller) replicaLimits() moves.ReplicaLimits {
+	limits := moves.ReplicaLimits{}
 	for id, s := range c.sessions {
 		limits[id] = s.replicaLimit
 	}
 	return limits
 }
 
-// room returns each broker's replica count and limit. The first call computes them.
-func (l *load) room() placement.Room {
+// capacity returns each broker's replica count and limit. The first call computes them.
+func (l *replicaLoad) capacity() placement.Capacity {
 	if l.counted == nil {
-		l.counted = moves.Room(l.img, l.limits())
+		l.counted = moves.Capacity(l.img, l.limits())
 	}
 	return l.counted
 }
 
-// take counts new replicas on brokers that are chosen already, or refuses them all (N13).
-func (l *load) take(topic string, brokers []cluster.BrokerID) error {
+// reserveReplicas counts new replicas on brokers that are chosen already, or refuses them all (N13).
+func (l *replicaLoad) reserveReplicas(topic string, brokers []cluster.BrokerID) error {
 	if len(brokers) == 0 {
 		return nil
 	}
-	if short := l.room().Take(topic, brokers); short != nil {
-		return l.noRoom(len(brokers), short)
+	if short := l.capacity().Reserve(topic, brokers); short != nil {
+		return l.replicaLimitError(len(brokers), short)
 	}
 	return nil
 }
 
-func (l *load) noRoom(wanted int, short []cluster.BrokerID) error {
-	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s", wanted, l.room().Explain(short))
+func (l *replicaLoad) replicaLimitError(wanted int, short []cluster.BrokerID) error {
+	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s", wanted, l.capacity().ExplainShortage(short))
 }
 
 // planner returns the planner of new replicas. The first call builds it from the image.
-func (l *load) planner() *placement.Planner {
+func (l *replicaLoad) planner() *placement.Planner {
 	if l.planned == nil {
-		l.planned = moves.Planner(l.img, l.room(), l.rand)
+		l.planned = moves.Planner(l.img, l.capacity(), l.rand)
 	}
 	return l.planned
 }
 
 // pickDir chooses the broker's log directory with the fewest replicas. It takes a cordoned
 // one only if no other works.
-func (l *load) pickDir(b *image.Broker) cluster.DirectoryID {
+func (l *replicaLoad) pickDir(b *image.Broker) cluster.DirectoryID {
 	usable := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d cluster.DirectoryID) bool {
 		return slices.Contains(b.OfflineDirs, d)
 	})

@@ -22,12 +22,12 @@ func (c *Controller) rebalance(r request.Rebalance) error {
 		for _, b := range c.img.Brokers() { // otherwise auto.rebalance.enable would restart the rebalance
 			m.Balanced = append(m.Balanced, b.ID)
 		}
-		return c.setGoal(m, 0, nil, "rebalance cancelled")
+		return c.setMovementGoal(m, 0, nil, "rebalance cancelled")
 	case r.Cancel, !c.img.Clustered():
 		return nil
 	}
 	m.Rebalancing = true
-	return c.setGoal(m, r.Rate, r.Sizes, "rebalance started")
+	return c.setMovementGoal(m, r.Rate, r.Sizes, "rebalance started")
 }
 
 func (c *Controller) drain(r request.Drain) error {
@@ -35,38 +35,38 @@ func (c *Controller) drain(r request.Drain) error {
 	switch {
 	case r.Cancel && m.IsDrained(id):
 		m.Drained = without(m.Drained, []cluster.BrokerID{id})
-		return c.setGoal(m, 0, nil, "drain cancelled", "broker", id)
+		return c.setMovementGoal(m, 0, nil, "drain cancelled", "broker", id)
 	case m.IsDrained(id):
-	case !c.known(id):
+	case !c.isKnownNode(id):
 		return request.Refuse(request.ErrUnknownBroker, "Broker %d is not in this cluster.", id)
 	case r.Cancel:
 		return nil
 	default:
-		if err := moves.CheckRoom(c.img, id, c.replicaLimits()); err != nil {
+		if err := moves.CheckDrainCapacity(c.img, id, c.replicaLimits()); err != nil {
 			return err
 		}
 	}
 	m.Drained, m.Voters = union(m.Drained, []cluster.BrokerID{id}), cmp.Or(r.Voters, m.Voters)
-	return c.setGoal(m, r.Rate, r.Sizes, "drain started", "broker", id)
+	return c.setMovementGoal(m, r.Rate, r.Sizes, "drain started", "broker", id)
 }
 
-// known reports whether a node is registered or still has replicas.
-func (c *Controller) known(id cluster.BrokerID) bool {
+// isKnownNode reports whether a node is registered or still has replicas.
+func (c *Controller) isKnownNode(id cluster.BrokerID) bool {
 	_, broker := c.img.Broker(id)
 	_, node := c.img.Node(id)
-	return broker || node || moves.Hosted(c.img, id) > 0
+	return broker || node || moves.ReplicaCount(c.img, id) > 0
 }
 
-// setGoal stores an operator's change to rebalances and drains. A rate of 0 keeps the current rate.
-func (c *Controller) setGoal(m request.Movement, rate int64, sizes request.Sizes, event string, attrs ...any) error {
+// setMovementGoal stores an operator's change to rebalances and drains. A rate of 0 keeps the current rate.
+func (c *Controller) setMovementGoal(m request.Movement, rate int64, sizes request.Sizes, event string, attrs ...any) error {
 	m.Rate = cmp.Or(rate, m.Rate)
 	if err := c.setMovement(m, nil); err != nil {
 		return err
 	}
 	c.log.Info(event, attrs...)
 	c.dirty = true // an internal topic may now be able to add replicas
-	c.noteOutages()
-	c.mover.restart(sizes)
+	c.trackOutages()
+	c.mover.discardPlan(sizes)
 	return nil
 }
 
@@ -76,7 +76,7 @@ func (c *Controller) setMovement(m request.Movement, changes []command.Record) e
 		return c.propose(changes)
 	}
 	if c.img.Level() < image.MovementLevel {
-		if why := c.img.MovementObstacle(); why != "" {
+		if why := c.img.MovementUnsupportedReason(); why != "" {
 			return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 		}
 		version, _ := c.img.Transactions()
@@ -84,14 +84,14 @@ func (c *Controller) setMovement(m request.Movement, changes []command.Record) e
 			return err
 		}
 	}
-	return c.commit(c.sequence+1, append(changes, command.MovementSet{Movement: m}))
+	return c.appendCommand(c.sequence+1, append(changes, command.MovementSet{Movement: m}))
 }
 
-// cordon records the cordoned directories that a broker reports. They have no effect until
+// recordCordonedDirs records the cordoned directories that a broker reports. They have no effect until
 // every node supports the level.
-func (c *Controller) cordon(b *image.Broker, dirs []cluster.DirectoryID) error {
+func (c *Controller) recordCordonedDirs(b *image.Broker, dirs []cluster.DirectoryID) error {
 	changed := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return slices.Contains(dirs, dir) != c.img.Cordoned(dir) })
-	if !changed || c.img.MovementObstacle() != "" {
+	if !changed || c.img.MovementUnsupportedReason() != "" {
 		return nil
 	}
 	m := c.img.Movement()
@@ -111,13 +111,13 @@ func (c *Controller) cordon(b *image.Broker, dirs []cluster.DirectoryID) error {
 
 func (c *Controller) describeMoves() request.MovesStatus {
 	m, v := c.img.Movement(), &c.mover
-	leaving := c.leaving(c.autoRebalance())
+	leaving := c.leavingBrokers(c.autoRebalance())
 	s := request.MovesStatus{
 		Rebalancing: m.Rebalancing, Rate: cmp.Or(m.Rate, request.DefaultMoveRate),
 		Planning: v.plan == nil && (m.Rebalancing || len(leaving) > 0),
 	}
 	for _, move := range m.Moving {
-		if _, own := c.img.OwnMove(move.Partition); own {
+		if _, own := c.img.ControllerMove(move.Partition); own {
 			s.Moving = append(s.Moving, move)
 		}
 	}
@@ -131,12 +131,12 @@ func (c *Controller) describeMoves() request.MovesStatus {
 		}
 	}
 	for _, id := range leaving {
-		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.Hosted(c.img, id)})
+		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.ReplicaCount(c.img, id)})
 	}
-	s.Waits = moves.Waits(c.img, leaving, plan.stuck, plan.room)
-	if id, held := c.heldBy(leaving); held && m.Rebalancing {
+	s.Waits = moves.WaitReasons(c.img, leaving, plan.stuck, plan.room)
+	if id, held := c.brokerBlockingRebalance(leaving); held && m.Rebalancing {
 		s.Waits = append(s.Waits, request.Wait{Cause: request.WaitBroker, Broker: id, Message: fmt.Sprintf(
-			"Broker %d is down. The rebalance goes on without it after %v.", id, brokerPatience)})
+			"Broker %d is down. The rebalance goes on without it after %v.", id, downBrokerTimeout)})
 	}
 	return s
 }

@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	// brokerPatience is how long moves wait for a broker that is down. A restart then
+	// downBrokerTimeout is how long moves wait for a broker that is down. A restart then
 	// changes no plan.
-	brokerPatience = 30 * time.Second
+	downBrokerTimeout = 30 * time.Second
 	// replanEvery is the pause between plans that find nothing to move.
 	replanEvery = time.Second
-	// askAgain is how long a plan that was made without the partitions' sizes stays in use.
-	askAgain = 10 * time.Second
+	// sizesRetryInterval is how long a plan that was made without the partitions' sizes stays in use.
+	sizesRetryInterval = 10 * time.Second
 )
 
-// mover is the controller's in-memory state of rebalances and drains. Their goal is in the image.
-type mover struct {
-	plan    *Plan // nil if a new plan is needed
-	ordered *Plan // the plan that is being computed, if any
-	sizes   request.Sizes
-	down    map[cluster.BrokerID]outage
+// moverState is the controller's in-memory state of rebalances and drains. Their goal is in the image.
+type moverState struct {
+	plan        *Plan // nil if a new plan is needed
+	pendingPlan *Plan // the plan that is being computed, if any
+	sizes       request.Sizes
+	down        map[cluster.BrokerID]outage
 	// recovered is when a broker last came back.
 	recovered time.Time
 }
@@ -43,34 +43,34 @@ type Plan struct {
 	members     []placement.Member
 	rebalancing bool
 	made        time.Time
-	// quiet says that the image had none of the controller's moves when the plan was made.
+	// noRunningMoves says that the image had none of the controller's moves when the plan was made.
 	// Moves that the same tick cancels still count as running.
-	quiet bool
+	noRunningMoves bool
 
 	moves []placement.Move
-	stuck []placement.Stuck
-	room  placement.Room // the brokers' capacity before the moves
+	stuck []placement.StuckReplica
+	room  placement.Capacity // the brokers' capacity before the moves
 	sizes request.Sizes
 	// empty says that the plan has never had a move.
 	empty bool
-	// early says that replicas were still catching up when the plan was made.
-	early bool
+	// catchingUp says that replicas were still catching up when the plan was made.
+	catchingUp bool
 	// idle says that there is no rebalance, and that the leaving brokers have no replicas.
 	idle bool
 }
 
-// restart drops the plan after a change of the goal.
-func (v *mover) restart(sizes request.Sizes) {
-	v.plan, v.ordered, v.sizes = nil, nil, sizes
+// discardPlan drops the plan after a change of the goal.
+func (v *moverState) discardPlan(sizes request.Sizes) {
+	v.plan, v.pendingPlan, v.sizes = nil, nil, sizes
 	for id, o := range v.down {
 		v.down[id] = outage{since: o.since, accepted: true}
 	}
 }
 
-// Planned receives the result of Output.Plan. The next tick acts on it.
-func (c *Controller) Planned(p *Plan) {
-	if v := &c.mover; c.active && v.ordered == p {
-		v.plan, v.ordered, v.sizes = p, nil, p.sizes
+// SetPlan receives the result of Output.Plan. The next tick acts on it.
+func (c *Controller) SetPlan(p *Plan) {
+	if v := &c.mover; c.active && v.pendingPlan == p {
+		v.plan, v.pendingPlan, v.sizes = p, nil, p.sizes
 	}
 }
 
@@ -80,7 +80,7 @@ func (c *Controller) autoRebalance() config.AutoRebalance {
 	})
 }
 
-func (c *Controller) noteOutages() {
+func (c *Controller) trackOutages() {
 	v := &c.mover
 	for id := range v.down {
 		if b, ok := c.img.Broker(id); !ok || b.Active() {
@@ -95,8 +95,8 @@ func (c *Controller) noteOutages() {
 	}
 }
 
-// leaving returns the drained brokers, and those down for auto.rebalance.replace.after.ms.
-func (c *Controller) leaving(auto config.AutoRebalance) []cluster.BrokerID {
+// leavingBrokers returns the drained brokers, and those down for auto.rebalance.replace.after.ms.
+func (c *Controller) leavingBrokers(auto config.AutoRebalance) []cluster.BrokerID {
 	var gone []cluster.BrokerID
 	for _, b := range c.img.Brokers() {
 		if o, down := c.mover.down[b.ID]; down && b.Fenced && c.now.Sub(o.since) >= auto.ReplaceAfter {
@@ -106,16 +106,16 @@ func (c *Controller) leaving(auto config.AutoRebalance) []cluster.BrokerID {
 	return union(c.img.Movement().Drained, gone)
 }
 
-// expected reports whether a broker is down and moves still wait for its return.
-func (c *Controller) expected(id cluster.BrokerID) bool {
+// isExpectedBack reports whether a broker is down and moves still wait for its return.
+func (c *Controller) isExpectedBack(id cluster.BrokerID) bool {
 	o, down := c.mover.down[id]
-	return down && !o.accepted && c.now.Sub(o.since) < brokerPatience
+	return down && !o.accepted && c.now.Sub(o.since) < downBrokerTimeout
 }
 
-// heldBy finds a broker that a rebalance waits for before it plans again.
-func (c *Controller) heldBy(leaving []cluster.BrokerID) (cluster.BrokerID, bool) {
+// brokerBlockingRebalance finds a broker that a rebalance waits for before it plans again.
+func (c *Controller) brokerBlockingRebalance(leaving []cluster.BrokerID) (cluster.BrokerID, bool) {
 	for _, b := range c.img.Brokers() {
-		if c.expected(b.ID) && !slices.Contains(leaving, b.ID) {
+		if c.isExpectedBack(b.ID) && !slices.Contains(leaving, b.ID) {
 			return b.ID, true
 		}
 	}
@@ -127,34 +127,34 @@ func (c *Controller) moveReplicas() {
 	if !c.img.Clustered() {
 		return
 	}
-	c.noteOutages()
+	c.trackOutages()
 	m, auto := c.img.Movement(), c.autoRebalance()
-	leaving := c.leaving(auto)
-	if c.dirty || !auto.Enabled && !m.Rebalancing && len(leaving)+len(m.Moving) == 0 && m.Rate == 0 || c.img.MovementObstacle() != "" {
+	leaving := c.leavingBrokers(auto)
+	if c.dirty || !auto.Enabled && !m.Rebalancing && len(leaving)+len(m.Moving) == 0 && m.Rate == 0 || c.img.MovementUnsupportedReason() != "" {
 		return
 	}
 	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool { return c.img.TakesReplicas(id) && !slices.Contains(leaving, id) })
-	if joined := without(c.openBrokers(), m.Balanced); auto.Enabled && !m.Rebalancing && len(joined) > 0 {
+	if joined := without(c.brokersTakingReplicas(), m.Balanced); auto.Enabled && !m.Rebalancing && len(joined) > 0 {
 		c.log.Info("rebalance started by auto.rebalance.enable", "brokers", joined)
 		m.Rebalancing = true
 	}
-	s := &step{Movement: m, c: c, leaving: leaving, replacing: auto.ReplaceAfter != config.Forever}
-	s.review()
-	_, held := c.heldBy(leaving)
+	s := &moveStep{Movement: m, c: c, leaving: leaving, replacing: auto.ReplaceAfter != config.Forever}
+	s.pruneRunningMoves()
+	_, held := c.brokerBlockingRebalance(leaving)
 	held = held && m.Rebalancing
 	if !held {
 		c.replan(s.Movement, leaving)
 	}
 	if plan := c.mover.plan; plan != nil {
-		plan.moves = s.begin(plan.moves)
-		if plan.empty && plan.quiet && len(s.Moving) == 0 && !held {
+		plan.moves = s.startMoves(plan.moves)
+		if plan.empty && plan.noRunningMoves && len(s.Moving) == 0 && !held {
 			s.finish(plan)
 		}
 	}
 	s.propose()
 }
 
-func (c *Controller) openBrokers() (ids []cluster.BrokerID) {
+func (c *Controller) brokersTakingReplicas() (ids []cluster.BrokerID) {
 	for _, b := range c.img.Brokers() {
 		if b.Active() && c.img.TakesReplicas(b.ID) {
 			ids = append(ids, b.ID)
@@ -169,30 +169,30 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {
 		v.plan = nil
 	}
-	if v.ordered != nil {
+	if v.pendingPlan != nil {
 		return
 	}
 	if p := v.plan; p != nil {
-		ended := len(m.Moving) == 0 && (!p.empty || !p.quiet)
+		ended := len(m.Moving) == 0 && (!p.empty || !p.noRunningMoves)
 		age := c.now.Sub(p.made)
-		if len(p.moves) > 0 && (p.sizes != nil || age < askAgain) || len(p.moves) == 0 && !ended && age < replanEvery {
+		if len(p.moves) > 0 && (p.sizes != nil || age < sizesRetryInterval) || len(p.moves) == 0 && !ended && age < replanEvery {
 			return
 		}
 	}
-	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
+	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, noRunningMoves: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
 	img, limits := c.img, c.replicaLimits()
-	v.ordered = p
+	v.pendingPlan = p
 	c.out.Plan = func(askSizes func() request.Sizes) *Plan {
-		p.room = moves.Room(img, limits)
-		p.fill(img, leaving, askSizes)
+		p.room = moves.Capacity(img, limits)
+		p.computeMoves(img, leaving, askSizes)
 		return p
 	}
 }
 
-// fill plans the moves. It calls askSizes if no operator has sent partition sizes, as on a
+// computeMoves plans the moves. It calls askSizes if no operator has sent partition sizes, as on a
 // new controller or in an automatic rebalance.
-func (p *Plan) fill(img *image.Image, leaving []cluster.BrokerID, askSizes func() request.Sizes) {
-	if !p.rebalancing && !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }) {
+func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, askSizes func() request.Sizes) {
+	if !p.rebalancing && !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.ReplicaCount(img, id) > 0 }) {
 		p.idle, p.empty = true, true
 		return
 	}
@@ -201,7 +201,7 @@ func (p *Plan) fill(img *image.Image, leaving []cluster.BrokerID, askSizes func(
 	}
 	var made placement.Plan
 	if partitions := moves.Partitions(img, leaving, p.sizes); p.rebalancing {
-		made, p.early = placement.Rebalance(p.members, partitions, p.room), moves.CatchingUp(img)
+		made, p.catchingUp = placement.Rebalance(p.members, partitions, p.room), moves.AnyReplicaCatchingUp(img)
 	} else {
 		made = placement.Drain(p.members, partitions, p.room)
 	}

@@ -26,7 +26,7 @@ func (f *fleet) tick() {
 	out := f.c.Tick(f.now)
 	f.play(out)
 	if out.Plan != nil {
-		f.c.Planned(out.Plan(func() request.Sizes { return f.sizes }))
+		f.c.SetPlan(out.Plan(func() request.Sizes { return f.sizes }))
 	}
 }
 
@@ -65,7 +65,7 @@ func (f *fleet) finishMoves() {
 
 func (f *fleet) hosted() (counts []int32) {
 	for _, b := range f.img.Brokers() {
-		counts = append(counts, moves.Hosted(f.img, b.ID))
+		counts = append(counts, moves.ReplicaCount(f.img, b.ID))
 	}
 	return counts
 }
@@ -97,11 +97,11 @@ func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	topic, _ := f.img.Topic("t")
 	sizes := request.Sizes{}
 	for n := range topic.Partitions {
-		sizes[cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}] = smallBytes
+		sizes[cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}] = smallPartitionBytes
 	}
 	f.must(request.Drain{Broker: 1, Sizes: sizes})
 	f.wait(2 * time.Second)
-	require.Len(t, f.status().Moving, copiesMax)
+	require.Len(t, f.status().Moving, copiesPerBrokerMax)
 }
 
 func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
@@ -109,10 +109,10 @@ func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
 	f.must(request.Drain{Broker: 1, Sizes: request.Sizes{}})
 	f.newController()
 	f.wait(2 * time.Second)
-	require.Len(t, f.status().Moving, copiesMax)
+	require.Len(t, f.status().Moving, copiesPerBrokerMax)
 
 	f.sizes = request.Sizes{}
-	f.wait(askAgain)
+	f.wait(sizesRetryInterval)
 	require.Len(t, f.status().Moving, 24)
 }
 
@@ -124,8 +124,8 @@ func TestRebalance(t *testing.T) {
 	f.must(request.Rebalance{Rate: 1000})
 	f.wait(2 * time.Second)
 	s := f.status()
-	require.Len(t, s.Moving, copiesMax)
-	require.GreaterOrEqual(t, len(s.Pending), 18-copiesMax)
+	require.Len(t, s.Moving, copiesPerBrokerMax)
+	require.GreaterOrEqual(t, len(s.Pending), 18-copiesPerBrokerMax)
 	rate, limited := f.img.MoveRate(s.Moving[0].Partition)
 	require.True(t, limited)
 	require.EqualValues(t, 1000, rate)
@@ -133,7 +133,7 @@ func TestRebalance(t *testing.T) {
 	// It outlasts a failover, and a restart of the broker that it fills.
 	f.newController()
 	f.fence(4)
-	f.wait(brokerPatience / 2)
+	f.wait(downBrokerTimeout / 2)
 	require.Equal(t, s.Moving, f.status().Moving)
 	f.waitsFor(request.WaitBroker)
 	f.boot(4)
@@ -151,7 +151,7 @@ func TestRebalanceWaitsForReturningReplicas(t *testing.T) {
 	f.boot(2)
 	f.boot(3)
 	f.must(request.Rebalance{})
-	f.wait(brokerPatience / 2)
+	f.wait(downBrokerTimeout / 2)
 	require.True(t, f.status().Rebalancing)
 	f.finishMoves()
 	require.Equal(t, []int32{18, 18, 18, 18}, f.hosted())
@@ -169,9 +169,9 @@ func TestMovesAreTakenBack(t *testing.T) {
 		f.must(request.Reassign{Partitions: []request.Reassignment{{Topic: "t", Replicas: ids{1, 2, 4}}}})
 		f.must(request.Rebalance{})
 		f.wait(2 * time.Second)
-		require.Len(t, f.status().Moving, copiesMax, name)
+		require.Len(t, f.status().Moving, copiesPerBrokerMax, name)
 		stop(f)
-		f.wait(brokerPatience + 3*time.Second)
+		f.wait(downBrokerTimeout + 3*time.Second)
 		require.False(t, f.status().Rebalancing, name)
 		require.Empty(t, f.img.Movement().Moving, name)
 		f.has("adding=[4]; removing=[3]") // the client's
@@ -324,7 +324,7 @@ func TestAutomaticMode(t *testing.T) {
 	f.must(request.Rebalance{Cancel: true})
 	f.wait(time.Minute)
 	require.False(t, f.status().Rebalancing)
-	require.EqualValues(t, 1, moves.Hosted(f.img, gone))
+	require.EqualValues(t, 1, moves.ReplicaCount(f.img, gone))
 }
 
 func TestCordon(t *testing.T) {
@@ -447,8 +447,8 @@ func TestRebalanceGoesOnWithoutADeadTarget(t *testing.T) {
 	f.must(request.Rebalance{})
 	f.wait(2 * time.Second)
 	f.fence(f.status().Moving[0].To[0])
-	f.wait(brokerPatience + 3*time.Second)
+	f.wait(downBrokerTimeout + 3*time.Second)
 	f.finishMoves()
-	require.EqualValues(t, 1, moves.Hosted(f.img, 1))
+	require.EqualValues(t, 1, moves.ReplicaCount(f.img, 1))
 	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
 }

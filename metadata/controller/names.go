@@ -43,9 +43,9 @@ func ValidateTopicName(name string) error {
 // one by one. Beyond it, all topics are scanned.
 const collisionVariantsMax = 1 << 8
 
-// collides finds a topic whose name differs from name only in '.' and '_':
+// findCollidingTopic finds a topic whose name differs from name only in '.' and '_':
 // metric names cannot tell the two apart.
-func collides(img *image.Image, name string) (string, bool) {
+func findCollidingTopic(img *image.Image, name string) (string, bool) {
 	var at []int
 	for i := range len(name) {
 		if name[i] == '.' || name[i] == '_' {

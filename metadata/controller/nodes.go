@@ -30,7 +30,7 @@ func (c *Controller) registerNode(n request.Node) error {
 		return c.propose([]command.Record{record})
 	}
 	raise := command.FeatureSet{Name: image.VersionFeature, Level: max(c.img.Level(), image.ClusterLevel)}
-	if err := c.commit(c.sequence+1, []command.Record{raise, record}); err != nil {
+	if err := c.appendCommand(c.sequence+1, []command.Record{raise, record}); err != nil {
 		return err
 	}
 	c.log.Info("metadata level raised for a cluster of several nodes", image.VersionFeature, raise.Level)
@@ -50,9 +50,9 @@ func (c *Controller) levelFor(records []command.Record) cluster.FeatureLevel {
 	return level
 }
 
-// registration returns the record of a new incarnation. At level 1 it is a record
+// registrationRecord returns the record of a new incarnation. At level 1 it is a record
 // that a build of level 1 can read.
-func (c *Controller) registration(r request.RegisterBroker, unclean bool) command.Record {
+func (c *Controller) registrationRecord(r request.RegisterBroker, unclean bool) command.Record {
 	record := command.BrokerRegistered{
 		ID: r.Broker, Incarnation: r.Incarnation, Listeners: slices.Clone(r.Listeners), Rack: r.Rack,
 		LogDirs: slices.Clone(r.LogDirs), Features: maps.Clone(r.Features), Unclean: unclean,

@@ -10,17 +10,17 @@ import (
 	"strandline/metadata/request"
 )
 
-// assigned builds new partitions from a client's manual assignment. Each must have
+// partitionsFromAssignment builds new partitions from a client's manual assignment. Each must have
 // replication replicas; -1 means as many as the first partition.
-func (c *Controller) assigned(
-	topic string, lists [][]cluster.BrokerID, first int32, replication int, load *load,
+func (c *Controller) partitionsFromAssignment(
+	topic string, lists [][]cluster.BrokerID, first int32, replication int, load *replicaLoad,
 ) ([]command.NewPartition, error) {
 	bad := func(format string, args ...any) error {
 		return request.Refuse(request.ErrInvalidAssignment, format, args...)
 	}
 	parts := make([]command.NewPartition, 0, len(lists))
 	for n, replicas := range lists {
-		if at := slices.IndexFunc(replicas, c.awaited); at >= 0 {
+		if at := slices.IndexFunc(replicas, c.awaitsFirstStart); at >= 0 {
 			return nil, request.Refuse(request.ErrBrokersPending,
 				"The manual partition assignment includes broker %d, which has not started yet.", replicas[at])
 		}
@@ -39,11 +39,11 @@ func (c *Controller) assigned(
 		}
 		parts = append(parts, p)
 	}
-	return parts, load.take(topic, slices.Concat(lists...))
+	return parts, load.reserveReplicas(topic, slices.Concat(lists...))
 }
 
 // newPartition starts a partition with its active replicas in sync. It returns false if none is active.
-func (c *Controller) newPartition(replicas []cluster.BrokerID, load *load) (command.NewPartition, bool) {
+func (c *Controller) newPartition(replicas []cluster.BrokerID, load *replicaLoad) (command.NewPartition, bool) {
 	p := command.NewPartition{Replicas: replicas}
 	for _, id := range replicas {
 		b, _ := c.img.Broker(id)
@@ -85,9 +85,9 @@ func (c *Controller) checkReplicas(replicas, current []cluster.BrokerID) error {
 	return nil
 }
 
-// placed chooses the replicas of new partitions. Brokers that are down get replicas
+// placePartitions chooses the replicas of new partitions. Brokers that are down get replicas
 // too, as in Kafka, but lead none.
-func (c *Controller) placed(topic string, partitions, replication int, load *load) ([]command.NewPartition, error) {
+func (c *Controller) placePartitions(topic string, partitions, replication int, load *replicaLoad) ([]command.NewPartition, error) {
 	brokers := c.img.Brokers()
 	open := slices.DeleteFunc(slices.Clone(brokers), func(b *image.Broker) bool { return !c.img.TakesReplicas(b.ID) })
 	started, expected := c.brokerCounts()
@@ -108,7 +108,7 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 	}
 	lists := load.planner().Place(topic, partitions, replication)
 	if lists == nil {
-		return nil, load.noRoom(partitions*replication, load.planner().Lacking(topic, partitions))
+		return nil, load.replicaLimitError(partitions*replication, load.planner().BrokersWithoutCapacity(topic, partitions))
 	}
 	parts := make([]command.NewPartition, partitions)
 	for n, replicas := range lists {
@@ -121,12 +121,12 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 func (c *Controller) brokerCounts() (started, expected int) {
 	expected = len(c.img.Brokers())
 	for _, b := range c.img.Brokers() {
-		if !c.awaited(b.ID) {
+		if !c.awaitsFirstStart(b.ID) {
 			started++
 		}
 	}
 	for _, n := range c.img.Nodes() {
-		if _, registered := c.img.Broker(n.ID); !registered && c.awaited(n.ID) {
+		if _, registered := c.img.Broker(n.ID); !registered && c.awaitsFirstStart(n.ID) {
 			expected++
 		}
 	}
@@ -136,8 +136,8 @@ func (c *Controller) brokerCounts() (started, expected int) {
 	return started, expected
 }
 
-// awaited reports whether a broker belongs to the cluster and has yet to finish its first start.
-func (c *Controller) awaited(id cluster.BrokerID) bool {
+// awaitsFirstStart reports whether a broker belongs to the cluster and has yet to finish its first start.
+func (c *Controller) awaitsFirstStart(id cluster.BrokerID) bool {
 	if _, registered := c.img.Broker(id); registered {
 		since, joining := c.joining[id]
 		return joining && c.now.Sub(since) < c.cfg.Broker.SessionTimeout
@@ -152,7 +152,7 @@ func (c *Controller) awaited(id cluster.BrokerID) bool {
 // withMinISR gives new partitions of a cluster their minimum of in-sync replicas.
 func (c *Controller) withMinISR(parts []command.NewPartition, configs map[string]string) []command.NewPartition {
 	if c.img.Clustered() {
-		settings := config.EffectiveElection(c.layers(configs, false))
+		settings := config.EffectiveElection(c.configLayers(configs, false))
 		for n := range parts {
 			parts[n].MinISR = minISR(c.img, settings, len(parts[n].Replicas))
 		}

@@ -60,7 +60,7 @@ func (r *randomRun) commit(n int) {
 			r.t.Fatalf("N1: command %d refused: %v", cmd.Sequence, err)
 		}
 		r.check()
-		more := r.w.c.Committed(r.w.img, r.w.now)
+		more := r.w.c.OnCommitted(r.w.img, r.w.now)
 		r.w.held = append(r.w.held, more.Commands...)
 	}
 }

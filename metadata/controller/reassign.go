@@ -11,13 +11,13 @@ import (
 // reassign starts, replaces or cancels reassignments. While one runs, the target is
 // Replicas without Removing, and the origin is Replicas without Adding.
 func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
-	if err := c.settled(); err != nil {
+	if err := c.finishReconcile(); err != nil {
 		return nil, err
 	}
 	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
-	pass := c.newPass()
+	set := c.newChangeSet()
 	for n, a := range r.Partitions {
-		d, err := pass.named(a.Topic, a.Partition)
+		d, err := set.draftByName(a.Topic, a.Partition)
 		switch {
 		case err != nil:
 		case a.Cancel:
@@ -26,22 +26,22 @@ func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
 			err = d.reassign(a.Replicas, r.KeepReplication)
 		}
 		if result.Errs[n] = err; err == nil {
-			pass.add(d)
+			set.add(d)
 		}
 	}
-	return result, pass.propose()
+	return result, set.propose()
 }
 
-func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error {
-	if err := d.pass.c.checkReplicas(target, d.Replicas); err != nil {
+func (d *partitionDraft) reassign(target []cluster.BrokerID, keepReplication bool) error {
+	if err := d.set.c.checkReplicas(target, d.Replicas); err != nil {
 		return err
 	}
 	now := len(d.Replicas) - len(d.Removing)
 	switch {
 	case keepReplication && len(target) != now:
 		return request.Refuse(request.ErrInvalidReplicas, "The replication factor is changed from %d to %d", now, len(target))
-	case d.pass.clustered:
-		if err := d.pass.load.take(d.topic.Name, without(target, d.Replicas)); err != nil {
+	case d.set.clustered:
+		if err := d.set.load.reserveReplicas(d.topic.Name, without(target, d.Replicas)); err != nil {
 			return err
 		}
 		d.moveTo(target)
@@ -53,7 +53,7 @@ func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error 
 
 // moveTo sets the target replicas of a reassignment. A replica that an earlier target
 // added is dropped at once, unless it is in the ISR or the ELR, or was the last leader.
-func (d *draft) moveTo(target []cluster.BrokerID) {
+func (d *partitionDraft) moveTo(target []cluster.BrokerID) {
 	origin := without(d.Replicas, d.Adding)
 	d.Removing = without(union(origin, d.ISR, d.ELR, d.LastKnownELR), target)
 	d.setReplicas(slices.Concat(target, d.Removing))
@@ -62,11 +62,11 @@ func (d *draft) moveTo(target []cluster.BrokerID) {
 	slices.Sort(d.Removing)
 }
 
-func (d *draft) setReplicas(replicas []cluster.BrokerID) {
+func (d *partitionDraft) setReplicas(replicas []cluster.BrokerID) {
 	dirs := make([]cluster.DirectoryID, len(replicas))
 	for n, id := range replicas {
 		if dirs[n] = d.Dir(id); !d.isReplica(id) {
-			dirs[n] = d.pass.load.pickDir(d.pass.brokers[id])
+			dirs[n] = d.set.load.pickDir(d.set.brokers[id])
 		}
 	}
 	d.Replicas, d.Dirs = replicas, dirs
@@ -74,7 +74,7 @@ func (d *draft) setReplicas(replicas []cluster.BrokerID) {
 }
 
 // cancelReassignment restores the original replicas, unless only added replicas have the records.
-func (d *draft) cancelReassignment() error {
+func (d *partitionDraft) cancelReassignment() error {
 	if !d.Reassigning() {
 		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
 	}
@@ -83,7 +83,7 @@ func (d *draft) cancelReassignment() error {
 		holders = d.ELR
 	}
 	if len(holders) == 0 {
-		holders = without(d.LastKnownELR, filter(d.LastKnownELR, d.replaced))
+		holders = without(d.LastKnownELR, filter(d.LastKnownELR, d.diskReplaced))
 	}
 	if len(d.Adding) > 0 && len(without(holders, d.Adding)) == 0 && !d.uncleanAllowed() {
 		return request.Refuse(request.ErrInvalidAssignment, "The reassignment of %s-%d cannot be cancelled without an "+
@@ -96,7 +96,7 @@ func (d *draft) cancelReassignment() error {
 
 // completeReassignment switches to the target once its new replicas are in sync. It
 // waits if that would trade replicas that are in sync for some that are not.
-func (d *draft) completeReassignment() {
+func (d *partitionDraft) completeReassignment() {
 	if !d.Reassigning() || d.Leader == cluster.NoBroker {
 		return
 	}
@@ -106,13 +106,13 @@ func (d *draft) completeReassignment() {
 		return
 	}
 	if !slices.Contains(isr, d.Leader) {
-		next := d.successor(isr)
+		next := d.chooseLeader(isr)
 		if next == cluster.NoBroker {
 			return
 		}
 		d.Leader = next
 	}
-	grown := d.topic.Internal && len(d.Removing) == 0 && len(target) == d.pass.defaults.InternalReplication(d.topic.Name)
+	grown := d.topic.Internal && len(d.Removing) == 0 && len(target) == d.set.defaults.InternalReplication(d.topic.Name)
 	d.setReplicas(target)
 	d.Adding, d.Removing = nil, nil
 	if grown {
@@ -120,17 +120,17 @@ func (d *draft) completeReassignment() {
 	}
 }
 
-// shouldGrow reports whether a partition belongs to an internal topic and has too few replicas.
-func (p *pass) shouldGrow(t *image.Topic, part *image.Partition) bool {
+// needsMoreReplicas reports whether a partition belongs to an internal topic and has too few replicas.
+func (p *changeSet) needsMoreReplicas(t *image.Topic, part *image.Partition) bool {
 	return p.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < p.defaults.InternalReplication(t.Name)
 }
 
-// grow adds running brokers to an internal topic, and spreads its preferred leaders.
-func (d *draft) grow() {
-	if !d.pass.shouldGrow(d.topic, d.old) {
+// growReplication adds running brokers to an internal topic, and spreads its preferred leaders.
+func (d *partitionDraft) growReplication() {
+	if !d.set.needsMoreReplicas(d.topic, d.old) {
 		return
 	}
-	target := d.pass.load.planner().Grow(d.topic.Name, d.Replicas, d.pass.defaults.InternalReplication(d.topic.Name))
+	target := d.set.load.planner().Grow(d.topic.Name, d.Replicas, d.set.defaults.InternalReplication(d.topic.Name))
 	if len(target) > len(d.Replicas) {
 		slices.Sort(target)
 		first := int(d.number) % len(target)

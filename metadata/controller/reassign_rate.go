@@ -9,18 +9,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// noteRate remembers a topic with reassignment.throttled.rate if the draft ends a reassignment.
-func (p *pass) noteRate(d *draft) {
+// trackEndedThrottle remembers a topic with reassignment.throttled.rate if the draft ends a reassignment.
+func (p *changeSet) trackEndedThrottle(d *partitionDraft) {
 	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
-	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.rated, d.topic) {
-		p.rated = append(p.rated, d.topic)
+	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.throttledTopics, d.topic) {
+		p.throttledTopics = append(p.throttledTopics, d.topic)
 	}
 }
 
-// spentRates deletes reassignment.throttled.rate from each topic whose last reassignment
+// throttleRemovalRecords deletes reassignment.throttled.rate from each topic whose last reassignment
 // ends in this change set. The client that set the rate may be gone by then.
-func (p *pass) spentRates() (records []command.Record) {
-	for _, t := range p.rated {
+func (p *changeSet) throttleRemovalRecords() (records []command.Record) {
+	for _, t := range p.throttledTopics {
 		moving := false
 		for n, part := range t.Partitions {
 			if changed := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; changed != nil {

@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/request"
 )
 
-func (c *Controller) allowRecovery() error {
-	if why := c.img.RecoveryObstacle(); why != "" {
+func (c *Controller) raiseLevelForRecovery() error {
+	if why := c.img.RecoveryUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
@@ -21,14 +21,14 @@ func (c *Controller) allowRecovery() error {
 }
 
 func (c *Controller) markRecovery(r request.MarkRecovery) error {
-	records := c.img.SetRestWaits(r.RestWaits)
+	records := c.img.SetUnrecoveredState(r.RestWaits)
 	if c.img.Recovering() != r.Running {
 		records = append(records, command.RecoveryMarked{Running: r.Running})
 	}
 	if len(records) == 0 {
 		return nil
 	}
-	if err := c.allowRecovery(); err != nil {
+	if err := c.raiseLevelForRecovery(); err != nil {
 		return err
 	}
 	return c.propose(records)
@@ -36,7 +36,7 @@ func (c *Controller) markRecovery(r request.MarkRecovery) error {
 
 func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 	var records []command.Record
-	load, unified := c.newLoad(), map[string]string{}
+	load, unified := c.newReplicaLoad(), map[string]string{}
 	for _, t := range r.Topics {
 		more, err := c.recoverTopic(t, load, unified)
 		if err != nil {
@@ -44,17 +44,17 @@ func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 		}
 		records = append(records, more...)
 	}
-	if err := c.allowBucketTopics(records); err != nil {
+	if err := c.raiseLevelForBucketTopics(records); err != nil {
 		return err
 	}
-	if err := c.allowRecovery(); err != nil {
+	if err := c.raiseLevelForRecovery(); err != nil {
 		return err
 	}
-	return c.proposeHolds(records)
+	return c.proposeRecoveryHolds(records)
 }
 
 // recoverTopic returns the records after which a topic is offline and has all its partitions.
-func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified map[string]string) ([]command.Record, error) {
+func (c *Controller) recoverTopic(t request.RecoveredTopic, load *replicaLoad, unified map[string]string) ([]command.Record, error) {
 	records := []command.Record{command.TopicHeld{Topic: t.ID, Hold: cluster.HoldOffline}}
 	_, brokers := c.brokerCounts()
 	have, replication := int32(0), min(cmp.Or(t.Replication, c.defaults().Replication), brokers)
@@ -64,7 +64,7 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified 
 		if err := cmp.Or(c.checkNewName(t.Name, unified), c.checkRecoveryWindow(t.ID)); err != nil {
 			return nil, err
 		}
-		unified[unify(t.Name)] = t.Name
+		unified[normalizeTopicName(t.Name)] = t.Name
 		records = slices.Insert(records, 0, command.Record(command.TopicCreated{
 			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
 			TieredByDefault: t.TieredByDefault, Internal: t.Name == cluster.SchemasTopic, CreatedMs: c.wall.UnixMilli(),
@@ -73,7 +73,7 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified 
 	if t.Partitions <= have {
 		return records, nil
 	}
-	parts, err := c.placed(t.Name, int(t.Partitions-have), replication, load)
+	parts, err := c.placePartitions(t.Name, int(t.Partitions-have), replication, load)
 	for n := range parts {
 		parts[n].Leader = cluster.NoBroker
 	}
@@ -89,18 +89,18 @@ func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
 	return err
 }
 
-func (c *Controller) easeHolds(r request.EaseHolds) error {
+func (c *Controller) relaxRecoveryHolds(r request.EaseHolds) error {
 	var records []command.Record
 	for _, id := range r.Topics {
 		if t, ok := c.img.TopicByID(id); ok && t.Hold == r.To+1 {
 			records = append(records, command.TopicHeld{Topic: id, Hold: r.To})
 		}
 	}
-	return c.proposeHolds(records)
+	return c.proposeRecoveryHolds(records)
 }
 
-// proposeHolds proposes changes of recovered topics' holds, and the leader changes that follow.
-func (c *Controller) proposeHolds(records []command.Record) error {
+// proposeRecoveryHolds proposes changes of recovered topics' holds, and the leader changes that follow.
+func (c *Controller) proposeRecoveryHolds(records []command.Record) error {
 	err := c.propose(records)
 	c.dirty = true
 	c.reconcile()

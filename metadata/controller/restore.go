@@ -14,7 +14,7 @@ import (
 
 func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 	transactional := slices.ContainsFunc(r.Topics, func(t request.RestoredTopic) bool { return t.Name == cluster.TransactionsTopic })
-	if version, started := c.img.Transactions(); transactional && !started && c.img.TransactionsObstacle() == "" {
+	if version, started := c.img.Transactions(); transactional && !started && c.img.TransactionsUnsupportedReason() == "" {
 		if err := c.raiseLevel(image.TransactionsLevel, version); err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 		} else {
 			records = append(records, command.TopicCreated{
 				ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
-				TieredByDefault: t.TieredByDefault, Internal: cluster.InternalTopic(t.Name), CreatedMs: c.wall.UnixMilli(),
+				TieredByDefault: t.TieredByDefault, Internal: cluster.IsInternalTopic(t.Name), CreatedMs: c.wall.UnixMilli(),
 			})
 		}
 		records = append(records, partitionRecords(t.ID, have, slices.Repeat(one, int(max(0, t.Partitions-have))))...)
@@ -52,7 +52,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 }
 
 func (c *Controller) raiseCounters(r request.RaiseCounters) error {
-	pack := packer{limits: c.limits}
+	pack := recordPacker{limits: c.limits}
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
 			if epoch := r.LeaderEpochs[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; epoch > p.LeaderEpoch {
@@ -86,7 +86,7 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 			continue
 		}
 		if err == nil && known {
-			err = c.dropIntent(r.Partition, p.LeaderEpoch, old)
+			err = c.removeUploadIntent(r.Partition, p.LeaderEpoch, old)
 		}
 		if err != nil {
 			return err
@@ -95,7 +95,7 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 			catalog.StartedEvent{LeaderEpoch: p.LeaderEpoch, Span: s.SegmentSpan, DeadlineMs: c.wall.UnixMilli() + 1},
 			catalog.PublishedEvent{LeaderEpoch: p.LeaderEpoch, ID: s.ID, Object: s.Object},
 		} {
-			if _, err := c.segmentEvent(r.Partition, ev); err != nil {
+			if _, err := c.proposeSegmentEvents(r.Partition, ev); err != nil {
 				return err
 			}
 		}
@@ -114,7 +114,7 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	if len(r.Segments) > 0 {
 		reset.Base = r.Segments[0].Base
 	}
-	events, err := retiredBy(reset, remote, r.Replaced)
+	events, err := retirementEvents(reset, remote, r.Replaced)
 	if err != nil {
 		return err
 	}
@@ -122,14 +122,14 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	for _, s := range r.Segments {
 		events = append(events, catalog.RestoredEvent{LeaderEpoch: epoch, Segment: s})
 	}
-	_, err = c.segmentEvent(r.Partition, events...)
+	_, err = c.proposeSegmentEvents(r.Partition, events...)
 	return err
 }
 
-// retiredBy returns the events that add objects to the catalog so that the following reset retires
+// retirementEvents returns the events that add objects to the catalog so that the following reset retires
 // them. No event adds a dead segment, so each object becomes live first, with a made-up range that
 // continues the tier. The topic is offline meanwhile, and a repeated request still ends with the reset.
-func retiredBy(reset catalog.ResetEvent, remote *overlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
+func retirementEvents(reset catalog.ResetEvent, remote *catalogOverlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
 	sum := remote.summary
 	if reset.Generation <= sum.Generation || sum.Importing() {
 		return nil, nil
@@ -141,18 +141,18 @@ func retiredBy(reset catalog.ResetEvent, remote *overlay, objects []request.Rest
 		} else if known {
 			continue
 		}
-		s = catalog.MoveLeftover(s, end, max(end, sum.LogStart)+1, reset.LeaderEpoch)
+		s = catalog.RelocateForRetirement(s, end, max(end, sum.LogStart)+1, reset.LeaderEpoch)
 		events, end = append(events, catalog.RestoredEvent{LeaderEpoch: reset.LeaderEpoch, Segment: s}), s.End
 	}
 	return events, nil
 }
 
-// dropIntent removes the intent of an upload that turned out to be complete. The
+// removeUploadIntent removes the intent of an upload that turned out to be complete. The
 // catalog keeps an intent until its deadline, so the command is dated to that time.
-func (c *Controller) dropIntent(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
+func (c *Controller) removeUploadIntent(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
 	now := c.wall
 	defer func() { c.wall = now }()
 	c.wall = time.UnixMilli(max(now.UnixMilli(), s.DeadlineMs))
-	_, err := c.segmentEvent(tp, catalog.RemovedEvent{LeaderEpoch: epoch, IDs: []cluster.SegmentID{s.ID}})
+	_, err := c.proposeSegmentEvents(tp, catalog.RemovedEvent{LeaderEpoch: epoch, IDs: []cluster.SegmentID{s.ID}})
 	return err
 }

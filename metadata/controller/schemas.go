@@ -9,14 +9,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// holdsSchemas reports whether t is the schema registry's topic, and not a client's older topic of that name.
-func holdsSchemas(t *image.Topic) bool { return t.Internal && t.Name == cluster.SchemasTopic }
+// isSchemasTopic reports whether t is the schema registry's topic, and not a client's older topic of that name.
+func isSchemasTopic(t *image.Topic) bool { return t.Internal && t.Name == cluster.SchemasTopic }
 
 // checkSchemasConfigs refuses the changes under which the registry's topic could lose a record.
 func checkSchemasConfigs(t *image.Topic, diff []command.ConfigChange) error {
 	for _, c := range diff {
 		harmless := c.Key == minISRKey || strings.HasSuffix(c.Key, ".replication.throttled.replicas") || c.Key == image.TierKey && c.Value == "true"
-		if holdsSchemas(t) && !harmless {
+		if isSchemasTopic(t) && !harmless {
 			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed for %s, which holds the schema registry.", c.Key, t.Name)
 		}
 	}

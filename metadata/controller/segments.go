@@ -11,14 +11,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// overlay is a partition's catalog with the in-flight commands applied.
-type overlay struct {
+// catalogOverlay is a partition's catalog with the in-flight commands applied.
+type catalogOverlay struct {
 	summary  catalog.Summary
 	reader   *catalog.Overlay
 	sequence uint64 // sequence number of the last command that changes the partition
 }
 
-func (c *Controller) segmentRequest(req request.Request) (request.Result, error) {
+func (c *Controller) handleSegmentRequest(req request.Request) (request.Result, error) {
 	if r, ok := req.(request.RemoveDeletedTopic); ok {
 		return nil, c.removeDeletedTopic(r.Topic)
 	}
@@ -31,7 +31,7 @@ func (c *Controller) segmentRequest(req request.Request) (request.Result, error)
 			return nil, err
 		}
 	}
-	sum, err := c.segmentEvent(tp, ev)
+	sum, err := c.proposeSegmentEvents(tp, ev)
 	if _, ok := ev.(catalog.LogStartEvent); ok && err == nil {
 		return request.LogStart{Offset: sum.LogStart}, nil
 	}
@@ -40,7 +40,7 @@ func (c *Controller) segmentRequest(req request.Request) (request.Result, error)
 
 func (c *Controller) publishSegments(r request.PublishSegments) error {
 	for _, s := range r.Segments {
-		if _, err := c.segmentRequest(s); err != nil {
+		if _, err := c.handleSegmentRequest(s); err != nil {
 			return err
 		}
 	}
@@ -67,9 +67,9 @@ func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
 	return nil
 }
 
-// segmentEvent validates catalog events in order, up to the first refusal. It proposes
+// proposeSegmentEvents validates catalog events in order, up to the first refusal. It proposes
 // those that change anything, in as few commands as possible.
-func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.Event) (catalog.Summary, error) {
+func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...catalog.Event) (catalog.Summary, error) {
 	ctx := catalog.Context{NowMs: c.wall.UnixMilli()}
 	if _, p, ok := c.img.Partition(tp); ok {
 		ctx.LeaderEpoch = p.LeaderEpoch
@@ -93,7 +93,7 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.E
 		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 		record := command.SegmentChanged{Partition: tp, Event: ev}
 		if err == nil && edit.Changed && command.LevelOf(record) > c.img.Level() {
-			err = c.allowTierLevel(command.LevelOf(record))
+			err = c.raiseTierLevel(command.LevelOf(record))
 		}
 		if refusal = err; err != nil {
 			break
@@ -113,7 +113,7 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.E
 	return o.summary, refusal
 }
 
-func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
+func (c *Controller) overlayOf(tp cluster.TopicPartition) (*catalogOverlay, error) {
 	if o, known := c.partitions[tp]; known {
 		return o, nil
 	}
@@ -121,17 +121,17 @@ func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &overlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
+	return &catalogOverlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
 }
 
 // proposeTopics proposes changes of topics. It first raises the level if they need it, and
 // proposes the changes of the catalog before the other records.
 func (c *Controller) proposeTopics(records []command.Record) error {
-	if err := c.allowBucketTopics(records); err != nil {
+	if err := c.raiseLevelForBucketTopics(records); err != nil {
 		return err
 	}
 	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.compactsInTier) {
-		if err := c.allowTierLevel(image.CompactionLevel); err != nil {
+		if err := c.raiseTierLevel(image.CompactionLevel); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (c *Controller) proposeTopics(records []command.Record) error {
 	for _, rec := range records {
 		if change, ok := rec.(command.SegmentChanged); !ok {
 			rest = append(rest, rec)
-		} else if _, err := c.segmentEvent(change.Partition, change.Event); err != nil {
+		} else if _, err := c.proposeSegmentEvents(change.Partition, change.Event); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,7 @@ func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, sta
 	change := switchTierOff
 	switch {
 	case imports:
-		change = demandImport
+		change = requireImportEvent
 	case !deletes(now) || deletes(was):
 		return nil, nil
 	}
@@ -55,14 +55,14 @@ func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, sta
 }
 
 func (c *Controller) settings(overrides map[string]string, t *image.Topic) config.Topic {
-	return config.EffectiveTopic(c.layers(overrides, t.TieredByDefault))
+	return config.EffectiveTopic(c.configLayers(overrides, t.TieredByDefault))
 }
 
 // localStarts holds the first offset that each replica has on disk.
 type localStarts map[request.Replica]cluster.Offset
 
-// of returns a replica's first offset, if it is in sync and has answered.
-func (s localStarts) of(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
+// inSyncStart returns a replica's first offset, if it is in sync and has answered.
+func (s localStarts) inSyncStart(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
 	start, reported := s[request.Replica{Partition: tp, Broker: id}]
 	return start, reported && slices.Contains(p.ISR, id)
 }
@@ -70,7 +70,7 @@ func (s localStarts) of(tp cluster.TopicPartition, p *image.Partition, id cluste
 // switchTierOff returns the event that deletes remote data for remote.log.delete.on.disable, or nil.
 // The log then starts at the first record that any replica has on disk, and not below the floor.
 // This is decided only here, so no later election can delete more. An import is only cancelled.
-func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *overlay, starts localStarts) (catalog.Event, error) {
+func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary
 	if sum.Importing() {
 		return importEvent(p, remote, 0)
@@ -80,7 +80,7 @@ func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *overlay, s
 	}
 	start := sum.RemoteEnd
 	for _, id := range p.Replicas {
-		local, known := starts.of(tp, p, id)
+		local, known := starts.inSyncStart(tp, p, id)
 		if !known {
 			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched off now: broker %d may have the only local copy "+
 				"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
@@ -92,12 +92,12 @@ func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *overlay, s
 	return catalog.LogStartEvent{LeaderEpoch: p.LeaderEpoch, Offset: start, BatchBase: start}, nil
 }
 
-// demandImport returns the event after which a partition's leader must import its log.
+// requireImportEvent returns the event after which a partition's leader must import its log.
 // That discards the objects of an earlier tier, so no replica may still need them.
-func demandImport(t *image.Topic, tp cluster.TopicPartition, remote *overlay, starts localStarts) (catalog.Event, error) {
+func requireImportEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary.Readable()
 	for _, id := range p.Replicas {
-		if local, known := starts.of(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
+		if local, known := starts.inSyncStart(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched on now: broker %d may still need records "+
 				"of %s-%d from the time when the topic was last tiered. It is copying them, is out of sync or did not answer. "+
 				"Wait until `strandline cluster status --check` passes or remove that replica, and try again.", id, t.Name, tp.Partition)
@@ -107,7 +107,7 @@ func demandImport(t *image.Topic, tp cluster.TopicPartition, remote *overlay, st
 }
 
 // importEvent returns an event that empties the tier and keeps the log start offset.
-func importEvent(p *image.Partition, remote *overlay, end cluster.Offset) (catalog.Event, error) {
+func importEvent(p *image.Partition, remote *catalogOverlay, end cluster.Offset) (catalog.Event, error) {
 	base := min(remote.summary.LogStart, remote.summary.RemoteEnd)
 	first, found, err := remote.reader.LiveAtOrBefore(base)
 	if found {

@@ -31,7 +31,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 		total += int64(c.partitionCount(nt))
 	}
 	var records []command.Record
-	load := c.newLoad()
+	load := c.newReplicaLoad()
 	unified := map[string]string{} // this request's topic names, keyed with '.' replaced by '_'
 	for n, nt := range r.Topics {
 		out := &result.Topics[n]
@@ -58,15 +58,15 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	}
 	for n, nt := range r.Topics {
 		if result.Topics[n].Err == nil {
-			c.warn(nt.Name, nt.Configs)
-			c.dirty = c.dirty || c.img.Clustered() && cluster.InternalTopic(nt.Name) // an internal topic may need more replicas
+			c.warnIgnoredConfigs(nt.Name, nt.Configs)
+			c.dirty = c.dirty || c.img.Clustered() && cluster.IsInternalTopic(nt.Name) // an internal topic may need more replicas
 		}
 	}
 	return result, nil
 }
 
-// warn logs the overrides of a topic that have no effect in Strandline.
-func (c *Controller) warn(topic string, overrides map[string]string) {
+// warnIgnoredConfigs logs the overrides of a topic that have no effect in Strandline.
+func (c *Controller) warnIgnoredConfigs(topic string, overrides map[string]string) {
 	for _, w := range config.TopicWarnings(overrides) {
 		c.log.Warn("topic config without effect", "topic", topic, "key", w.Key, "reason", w.Text)
 	}
@@ -84,7 +84,7 @@ func (c *Controller) partitionCount(nt request.NewTopic) int32 {
 
 // createTopic checks one topic, in Kafka's order, and gives its records.
 func (c *Controller) createTopic(
-	nt request.NewTopic, out *request.CreatedTopic, load *load, unified map[string]string,
+	nt request.NewTopic, out *request.CreatedTopic, load *replicaLoad, unified map[string]string,
 ) []command.Record {
 	if out.Err = c.checkNewName(nt.Name, unified); out.Err != nil {
 		return nil
@@ -93,12 +93,12 @@ func (c *Controller) createTopic(
 		out.Err = request.Refuse(request.ErrInvalidTopicName, "The name %s is kept for the schema registry.", nt.Name)
 		return nil
 	}
-	internal := nt.Internal || cluster.InternalTopic(nt.Name)
+	internal := nt.Internal || cluster.IsInternalTopic(nt.Name)
 	nt.Configs = c.withWritePath(nt, internal)
-	layers := c.layers(nt.Configs, false)
+	layers := c.configLayers(nt.Configs, false)
 	defaults := c.defaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
-		config.TierOf(layers, defaults.Tiered, defaults.TieredCompacted && c.img.CompactionObstacle() == "")
+		config.IsTieredByDefault(layers, defaults.Tiered, defaults.TieredCompacted && c.img.CompactionUnsupportedReason() == "")
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (c *Controller) createTopic(
 		out.Err = request.Refuse(request.ErrInvalidConfig, "The configs of topic %s are too large together.", nt.Name)
 		return nil
 	}
-	unified[unify(nt.Name)] = nt.Name
+	unified[normalizeTopicName(nt.Name)] = nt.Name
 	out.ID, out.Partitions, out.Replication = created.ID, int32(len(parts)), int16(len(parts[0].Replicas))
 	return append([]command.Record{created}, partitionRecords(created.ID, 0, c.withMinISR(parts, nt.Configs))...)
 }
@@ -144,7 +144,7 @@ func partitionRecords(id cluster.TopicID, first int32, parts []command.NewPartit
 	return records
 }
 
-func unify(name string) string { return strings.ReplaceAll(name, ".", "_") }
+func normalizeTopicName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 func (c *Controller) checkNewName(name string, unified map[string]string) error {
 	if _, exists := c.img.Topic(name); exists {
@@ -156,9 +156,9 @@ func (c *Controller) checkNewName(name string, unified map[string]string) error 
 	if name == clusterMetadataTopic {
 		return request.Refuse(request.ErrInvalidRequest, "Creation of internal topic %s is prohibited.", name)
 	}
-	other, hit := collides(c.img, name)
+	other, hit := findCollidingTopic(c.img, name)
 	if !hit {
-		other, hit = unified[unify(name)]
+		other, hit = unified[normalizeTopicName(name)]
 	}
 	if hit {
 		return request.Refuse(request.ErrInvalidTopicName, "Topic '%s' collides with existing topic: %s", name, other)
@@ -167,7 +167,7 @@ func (c *Controller) checkNewName(name string, unified map[string]string) error 
 }
 
 // newPartitions places the partitions of a new topic.
-func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.NewPartition, error) {
+func (c *Controller) newPartitions(nt request.NewTopic, load *replicaLoad) ([]command.NewPartition, error) {
 	if len(nt.Assignment) > 0 {
 		if nt.Replication != -1 {
 			return nil, request.Refuse(request.ErrInvalidRequest,
@@ -177,7 +177,7 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 			return nil, request.Refuse(request.ErrInvalidRequest,
 				"A manual partition assignment was specified, but numPartitions was not set to -1.")
 		}
-		return c.assigned(nt.Name, nt.Assignment, 0, -1, load)
+		return c.partitionsFromAssignment(nt.Name, nt.Assignment, 0, -1, load)
 	}
 	if nt.Replication < -1 || nt.Replication == 0 {
 		return nil, request.Refuse(request.ErrInvalidReplicas,
@@ -191,7 +191,7 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 	if nt.Replication == -1 {
 		replication = c.defaults().Replication
 	}
-	parts, err := c.placed(nt.Name, int(c.partitionCount(nt)), replication, load)
+	parts, err := c.placePartitions(nt.Name, int(c.partitionCount(nt)), replication, load)
 	if err != nil && !errors.Is(err, request.ErrPolicyViolation) {
 		return nil, request.Refuse(errors.Unwrap(err), "Unable to replicate the partition %d time(s): %v", replication, err)
 	}
@@ -217,7 +217,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case err != nil:
 		case !c.cfg.Broker.DeleteTopicEnable:
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
-		case holdsSchemas(t):
+		case isSchemasTopic(t):
 			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, and cannot be deleted.", t.Name)
 		case t.Hold != cluster.NoHold:
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
@@ -230,7 +230,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		}
 	}
 	if len(deleted) > 0 {
-		records = append(c.img.NoteDeletions(deleted, c.wall.UnixMilli(), c.cfg.Broker.TierRecoveryWindow.Milliseconds()), records...)
+		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.cfg.Broker.TierRecoveryWindow.Milliseconds()), records...)
 	}
 	if err := c.propose(records); err != nil {
 		return nil, err
@@ -262,7 +262,7 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		}
 	}
 	var records []command.Record
-	load := c.newLoad()
+	load := c.newReplicaLoad()
 	for n, mp := range r.Topics {
 		switch {
 		case counts[mp.Name] > 1:
@@ -270,7 +270,7 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		case total > partitionsMax:
 			result.Errs[n] = request.Refuse(request.ErrPolicyViolation, "Excessively large number of additional partitions per request.")
 		default:
-			rs, err := c.morePartitions(mp, load)
+			rs, err := c.addPartitions(mp, load)
 			result.Errs[n] = err
 			records = append(records, rs...)
 		}
@@ -284,12 +284,12 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 	return result, nil
 }
 
-func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]command.Record, error) {
+func (c *Controller) addPartitions(mp request.MorePartitions, load *replicaLoad) ([]command.Record, error) {
 	t, err := c.findTopic(request.TopicRef{Name: mp.Name})
 	if err != nil || mp.Name == "" {
 		return nil, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
 	}
-	if holdsSchemas(t) {
+	if isSchemasTopic(t) {
 		return nil, request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, which needs exactly one partition.", t.Name)
 	}
 	have := int32(len(t.Partitions))
@@ -308,9 +308,9 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]co
 			return nil, request.Refuse(request.ErrInvalidAssignment,
 				"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(mp.Assignment))
 		}
-		parts, err = c.assigned(t.Name, mp.Assignment, have, replication, load)
+		parts, err = c.partitionsFromAssignment(t.Name, mp.Assignment, have, replication, load)
 	} else {
-		parts, err = c.placed(t.Name, additional, replication, load)
+		parts, err = c.placePartitions(t.Name, additional, replication, load)
 	}
 	if err != nil {
 		return nil, err

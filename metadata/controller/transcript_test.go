@@ -83,7 +83,7 @@ func (w *world) run(t *testing.T, a args) string {
 	case "suspect":
 		id := cluster.BrokerID(a.num("id", 0))
 		b, _ := w.img.Broker(id)
-		return w.take(w.c.Suspect(id, b.Epoch, w.now))
+		return w.take(w.c.FenceDeadBroker(id, b.Epoch, w.now))
 	}
 	if req := w.request(a); req != nil {
 		return w.take(w.c.Handle(req, w.now))

@@ -13,7 +13,7 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 		if !b.Fenced || c.alive(b) {
 			return request.Refuse(request.ErrInvalidRequest, "Broker %d is running. Stop it before it is unregistered.", r.Broker)
 		}
-		if err := c.endIncarnation(b, request.RegisterBroker{}); err != nil {
+		if err := c.recordLostReplicas(b, request.RegisterBroker{}); err != nil {
 			return err
 		}
 		records = append(records, command.BrokerUnregistered{ID: b.ID, Epoch: b.Epoch})
@@ -29,7 +29,7 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 		return err
 	}
 	m := c.img.Movement()
-	m.Drained = filter(m.Drained, c.known) // a new machine may take the id
+	m.Drained = filter(m.Drained, c.isKnownNode) // a new machine may take the id
 	if err := c.setMovement(m, nil); err != nil {
 		return err
 	}

@@ -14,25 +14,25 @@ const AccessLevel cluster.FeatureLevel = 4
 // Access returns the ACLs, SCRAM credentials and client quotas.
 func (i *Image) Access() access.Tables { return i.access }
 
-// AccessObstacle says why no ACL, credential or quota can be stored yet, or "".
-func (i *Image) AccessObstacle() string {
-	return i.obstacle("Users, ACLs and quotas need", AccessLevel)
+// AccessUnsupportedReason says why no ACL, credential or quota can be stored yet, or "".
+func (i *Image) AccessUnsupportedReason() string {
+	return i.levelUnsupportedReason("Users, ACLs and quotas need", AccessLevel)
 }
 
 // The seed of the decoy SCRAM credentials is stored as a setting of a broker id that no node can have.
 // Every release applies and keeps such a record. No request can name that id, and no backup reads it.
 const (
-	decoyOwner cluster.BrokerID = -2
-	decoyKey                    = "scram.decoy.seed"
+	decoySeedBrokerID cluster.BrokerID = -2
+	decoyKey                           = "scram.decoy.seed"
 )
 
-// DecoySeed returns the seed for access.NewDecoys, or "". It is a secret of the nodes: no
+// DecoySeed returns the seed for access.NewDecoyCredentials, or "". It is a secret of the nodes: no
 // client, log or object store may get it.
-func (i *Image) DecoySeed() string { return i.configs[decoyOwner][decoyKey] }
+func (i *Image) DecoySeed() string { return i.configs[decoySeedBrokerID][decoyKey] }
 
 // DecoySeedRecord returns the record that sets DecoySeed.
 func DecoySeedRecord(seed string) command.Record {
-	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoyOwner, Changes: []command.ConfigChange{{Key: decoyKey, Value: seed}}}
+	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoySeedBrokerID, Changes: []command.ConfigChange{{Key: decoyKey, Value: seed}}}
 }
 
 func (b *builder) accessChanged(r command.AccessChanged) (err error) {
@@ -50,7 +50,7 @@ func accessEntry(r access.Row) Entry {
 // accessEntries gives each key its last state only, because puts and deletes have no order.
 func (d *Delta) accessEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	for _, r := range d.Access {
-		if r = d.To.access.Stored(r); r.Value != "" {
+		if r = d.To.access.StoredRow(r); r.Value != "" {
 			put = append(put, accessEntry(r))
 		} else {
 			del = append(del, accessEntry(r).Key)

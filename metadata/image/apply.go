@@ -33,15 +33,15 @@ func refuse(format string, args ...any) error {
 	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// Skip gives the image after an entry that changes nothing.
-func (i *Image) Skip(index uint64) *Image {
+// SkipEntry gives the image after an entry that changes nothing.
+func (i *Image) SkipEntry(index uint64) *Image {
 	n := *i
 	n.meta.Index = index
 	return &n
 }
 
-// pending is a topic, or a topic's new partitions, that is not visible yet.
-type pending struct {
+// pendingTopic is a topic, or a topic's new partitions, that is not visible yet.
+type pendingTopic struct {
 	topic      *Topic // nil if partitions are being added to an existing topic
 	total      int32
 	first      int32 // the partition number of partitions[0]
@@ -51,9 +51,9 @@ type pending struct {
 // Apply returns the image after a command. It skips catalog records, which package state applies
 // in the same atomic batch. A refused command changes only the image's index: see SkipEntry.
 func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
-	b := &builder{from: i, to: *i, at: at, touched: map[cluster.TopicID]*touched{}}
+	b := &builder{from: i, to: *i, at: at, touched: map[cluster.TopicID]*touchedTopic{}}
 	b.to.pending = maps.Clone(i.pending)
-	if err := b.envelope(c); err != nil {
+	if err := b.applyEnvelope(c); err != nil {
 		return i, nil, err
 	}
 	for n, r := range c.Records {
@@ -63,7 +63,7 @@ func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
 		if level := command.LevelOf(r); level > 1 && level > b.to.Level() {
 			return i, nil, refuse("%T needs level %d, the finalised one is %d", r, level, b.to.Level())
 		}
-		if err := b.record(r); err != nil {
+		if err := b.applyRecord(r); err != nil {
 			return i, nil, err
 		}
 	}
@@ -79,21 +79,21 @@ type builder struct {
 	name *iradix.Txn[*Topic]
 	id   *iradix.Txn[*Topic]
 
-	touched map[cluster.TopicID]*touched
+	touched map[cluster.TopicID]*touchedTopic
 	brokers bool // to.brokers is a copy
 	configs bool // to.configs is a copy
 	delta   Delta
 }
 
-// touched is one topic that the command changes.
-type touched struct {
+// touchedTopic is one topic that the command changes.
+type touchedTopic struct {
 	old, now   *Topic // now is a copy, or nil once deleted
 	partitions map[int32]bool
 	shared     bool // now.Partitions is old's slice
 	configs    bool
 }
 
-func (b *builder) envelope(c command.Command) error {
+func (b *builder) applyEnvelope(c command.Command) error {
 	if c.Level > command.Level {
 		return &command.UnknownRecordError{Needs: c.Level}
 	}
@@ -127,7 +127,7 @@ func (b *builder) envelope(c command.Command) error {
 	return nil
 }
 
-func (b *builder) record(r command.Record) error {
+func (b *builder) applyRecord(r command.Record) error {
 	switch r := r.(type) {
 	case command.ControllerStarted:
 		b.controllerStarted()
@@ -269,21 +269,21 @@ func (b *builder) topicCreated(r command.TopicCreated) error {
 	if b.topicByName(r.Name) != nil || b.topic(r.ID) != nil {
 		return refuse("topic %q exists already", r.Name)
 	}
-	if _, ok := b.to.pending[r.ID]; ok || b.to.pendingName(r.Name) {
+	if _, ok := b.to.pending[r.ID]; ok || b.to.hasPendingTopic(r.Name) {
 		return refuse("topic %q is being created already", r.Name)
 	}
 	t := &Topic{
 		Name: r.Name, ID: r.ID, Configs: r.Configs, TieredByDefault: r.TieredByDefault,
 		Internal: r.Internal, CreatedMs: r.CreatedMs,
 	}
-	t.Tiered = tiered(t)
-	b.setPending(r.ID, &pending{topic: t, total: r.Partitions})
+	t.Tiered = isTiered(t)
+	b.setPending(r.ID, &pendingTopic{topic: t, total: r.Partitions})
 	return nil
 }
 
-func (b *builder) setPending(id cluster.TopicID, p *pending) {
+func (b *builder) setPending(id cluster.TopicID, p *pendingTopic) {
 	if b.to.pending == nil {
-		b.to.pending = map[cluster.TopicID]*pending{}
+		b.to.pending = map[cluster.TopicID]*pendingTopic{}
 	}
 	b.to.pending[id] = p
 	b.markPending(id)
@@ -299,7 +299,7 @@ func (b *builder) partitionsAdded(r command.PartitionsAdded) error {
 		if int(r.Total) <= len(t.Partitions) {
 			return refuse("topic %s has %d partitions already", r.Topic, len(t.Partitions))
 		}
-		p = &pending{total: r.Total, first: int32(len(t.Partitions))}
+		p = &pendingTopic{total: r.Total, first: int32(len(t.Partitions))}
 	}
 	next := int(p.first) + len(p.partitions)
 	if r.Total != p.total || int(r.First) != next || next+len(r.Partitions) > int(p.total) {
@@ -315,26 +315,26 @@ func (b *builder) partitionsAdded(r command.PartitionsAdded) error {
 	}
 	b.setPending(r.Topic, &n)
 	if int(n.first)+len(n.partitions) == int(n.total) {
-		b.complete(r.Topic, &n)
+		b.publishPending(r.Topic, &n)
 	}
 	return nil
 }
 
-// complete makes a pending topic, or pending partitions, visible.
-func (b *builder) complete(id cluster.TopicID, p *pending) {
+// publishPending makes a pending topic, or pending partitions, visible.
+func (b *builder) publishPending(id cluster.TopicID, p *pendingTopic) {
 	delete(b.to.pending, id)
 	b.to.parts += len(p.partitions)
-	var t *touched
+	var t *touchedTopic
 	if p.topic != nil {
 		n := *p.topic
-		t = &touched{now: &n, partitions: map[int32]bool{}}
+		t = &touchedTopic{now: &n, partitions: map[int32]bool{}}
 		if was, ok := b.touched[id]; ok {
 			t.old = was.old
 		}
 		b.touched[id] = t
 	} else {
-		t = b.touch(id)
-		b.unshare(t)
+		t = b.mutableTopic(id)
+		b.clonePartitions(t)
 	}
 	for n, np := range p.partitions {
 		t.now.Partitions = append(t.now.Partitions, np)
@@ -347,8 +347,8 @@ func (b *builder) partitionsChanged(r command.PartitionsChanged) error {
 	if b.topic(r.Topic) == nil {
 		return refuse("topic %s does not exist", r.Topic)
 	}
-	t := b.touch(r.Topic)
-	b.unshare(t)
+	t := b.mutableTopic(r.Topic)
+	b.clonePartitions(t)
 	before, existed := b.from.TopicByID(r.Topic)
 	bucket := t.now.Bucket() || existed && before.Bucket()
 	for _, c := range r.Changes {
@@ -393,12 +393,12 @@ func (b *builder) dirsAssigned(r command.DirsAssigned) error {
 		if at < 0 {
 			continue
 		}
-		t := b.touch(a.Partition.Topic)
-		b.unshare(t)
+		t := b.mutableTopic(a.Partition.Topic)
+		b.clonePartitions(t)
 		n := *t.now.Partitions[a.Partition.Partition]
 		dirs := make([]cluster.DirectoryID, len(n.Replicas))
 		copy(dirs, n.Dirs)
-		n.OutOfSync = b.moved(n.OutOfSync, command.Copy{Broker: r.Broker, Dir: dirs[at]}, a.Dir)
+		n.OutOfSync = b.withReplicaMoved(n.OutOfSync, command.Copy{Broker: r.Broker, Dir: dirs[at]}, a.Dir)
 		dirs[at] = a.Dir
 		n.Dirs = dirs
 		t.now.Partitions[a.Partition.Partition] = &n
@@ -407,9 +407,9 @@ func (b *builder) dirsAssigned(r command.DirsAssigned) error {
 	return nil
 }
 
-// moved updates a replica's entry in copies after a move to another log directory. A replica that
+// withReplicaMoved updates a replica's entry in copies after a move to another log directory. A replica that
 // leaves a missing or failed directory was made anew, so its entry keeps naming the old one.
-func (b *builder) moved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
+func (b *builder) withReplicaMoved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
 	at := slices.Index(copies, from)
 	broker, ok := b.to.Broker(from.Broker)
 	if at < 0 || !ok || !from.Dir.IsZero() && !broker.Online(from.Dir) {
@@ -431,8 +431,8 @@ func (b *builder) topicDeleted(id cluster.TopicID) error {
 	if b.topic(id) == nil {
 		return refuse("topic %s does not exist", id)
 	}
-	t := b.touch(id)
-	b.txn()
+	t := b.mutableTopic(id)
+	b.beginTxns()
 	b.name.Delete([]byte(t.now.Name))
 	b.id.Delete(id[:])
 	b.to.parts -= len(t.now.Partitions)
@@ -448,7 +448,7 @@ func (b *builder) configsChanged(r command.ConfigsChanged) error {
 				b.to.configs = map[cluster.BrokerID]map[string]string{}
 			}
 		}
-		if m := change(b.to.configs[r.Broker], r.Changes); m != nil {
+		if m := withConfigChanges(b.to.configs[r.Broker], r.Changes); m != nil {
 			b.to.configs[r.Broker] = m
 		} else {
 			delete(b.to.configs, r.Broker)
@@ -461,16 +461,16 @@ func (b *builder) configsChanged(r command.ConfigsChanged) error {
 	if b.topic(r.Topic) == nil {
 		return refuse("topic %s does not exist", r.Topic)
 	}
-	t := b.touch(r.Topic)
-	t.now.Configs, t.configs = change(t.now.Configs, r.Changes), true
-	t.now.Tiered = tiered(t.now)
+	t := b.mutableTopic(r.Topic)
+	t.now.Configs, t.configs = withConfigChanges(t.now.Configs, r.Changes), true
+	t.now.Tiered = isTiered(t.now)
 	return nil
 }
 
 func (b *builder) groupConfigsChanged(r command.GroupConfigsChanged) {
 	key := []byte(r.Group)
 	old, _ := b.to.groups.Get(key)
-	if m := change(old, r.Changes); m != nil {
+	if m := withConfigChanges(old, r.Changes); m != nil {
 		b.to.groups, _, _ = b.to.groups.Insert(key, m)
 	} else {
 		b.to.groups, _, _ = b.to.groups.Delete(key)
@@ -480,7 +480,7 @@ func (b *builder) groupConfigsChanged(r command.GroupConfigsChanged) {
 	}
 }
 
-func change(m map[string]string, changes []command.ConfigChange) map[string]string {
+func withConfigChanges(m map[string]string, changes []command.ConfigChange) map[string]string {
 	n := maps.Clone(m)
 	for _, c := range changes {
 		switch {
@@ -498,7 +498,7 @@ func change(m map[string]string, changes []command.ConfigChange) map[string]stri
 	return n
 }
 
-func tiered(t *Topic) bool {
+func isTiered(t *Topic) bool {
 	if v, ok := t.Configs[TierKey]; ok {
 		return strings.EqualFold(strings.TrimSpace(v), "true")
 	}

@@ -9,8 +9,10 @@ import (
 // references to each other. The first bucket topic raises the level.
 const BucketLevel cluster.FeatureLevel = 5
 
-// BucketObstacle says why no topic can have write.path=bucket yet, or "".
-func (i *Image) BucketObstacle() string { return i.obstacle("Bucket topics need", BucketLevel) }
+// BucketUnsupportedReason says why no topic can have write.path=bucket yet, or "".
+func (i *Image) BucketUnsupportedReason() string {
+	return i.levelUnsupportedReason("Bucket topics need", BucketLevel)
+}
 
 // Bucket reports whether the topic has write.path=bucket.
 func (t *Topic) Bucket() bool { return t.Configs[config.WritePathKey] == config.WritePathBucket }

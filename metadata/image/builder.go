@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-func (b *builder) txn() {
+func (b *builder) beginTxns() {
 	if b.name == nil {
 		b.name, b.id = b.from.byName.Txn(), b.from.byID.Txn()
 	}
@@ -16,7 +16,7 @@ func (b *builder) txn() {
 
 // insert puts a topic that this command created, or changed for the first time.
 func (b *builder) insert(t *Topic) {
-	b.txn()
+	b.beginTxns()
 	b.name.Insert([]byte(t.Name), t)
 	b.id.Insert(t.ID[:], t)
 }
@@ -39,27 +39,27 @@ func (b *builder) topicByName(name string) *Topic {
 	return t
 }
 
-// touch gives a copy of a visible topic that this command may change.
-func (b *builder) touch(id cluster.TopicID) *touched {
+// mutableTopic gives a copy of a visible topic that this command may change.
+func (b *builder) mutableTopic(id cluster.TopicID) *touchedTopic {
 	if t, ok := b.touched[id]; ok {
 		return t
 	}
 	old, _ := b.from.byID.Get(id[:])
 	n := *old
-	t := &touched{old: old, now: &n, partitions: map[int32]bool{}, shared: true}
+	t := &touchedTopic{old: old, now: &n, partitions: map[int32]bool{}, shared: true}
 	b.touched[id] = t
 	b.insert(&n)
 	return t
 }
 
-// unshare gives a touched topic its own list of partitions.
-func (b *builder) unshare(t *touched) {
+// clonePartitions gives a touched topic its own list of partitions.
+func (b *builder) clonePartitions(t *touchedTopic) {
 	if t.shared {
 		t.now.Partitions, t.shared = slices.Clone(t.now.Partitions), false
 	}
 }
 
-func (i *Image) pendingName(name string) bool {
+func (i *Image) hasPendingTopic(name string) bool {
 	for _, p := range i.pending {
 		if p.topic != nil && p.topic.Name == name {
 			return true
@@ -87,7 +87,7 @@ func (b *builder) finish() (*Image, *Delta) {
 		})
 	}
 	sortTopics(d.Topics)
-	to.holdings = to.holdings.after(d.Topics)
+	to.totals = to.totals.withChanges(d.Topics)
 	if b.brokers {
 		d.Brokers = diffBrokers(b.from.brokers, to.brokers)
 	}

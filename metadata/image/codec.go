@@ -128,13 +128,13 @@ func readTopic(id cluster.TopicID, r *varint.Reader, version byte) (*Topic, int3
 	t.Configs = command.ReadStrings(r)
 	t.TieredByDefault, t.Internal, t.CreatedMs = r.Bool(), r.Bool(), r.Int()
 	if version == extendedVersion {
-		t.Hold = cluster.Hold(r.Byte())
+		t.Hold = cluster.RecoveryHold(r.Byte())
 	}
-	t.Tiered = tiered(t)
+	t.Tiered = isTiered(t)
 	return t, total
 }
 
-func appendPending(p *pending) []byte {
+func appendPending(p *pendingTopic) []byte {
 	b := varint.Int([]byte{entryVersion}, int64(p.first))
 	b = varint.Bool(b, p.topic != nil)
 	if p.topic != nil {

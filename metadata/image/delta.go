@@ -89,7 +89,7 @@ func DiffOfTopics(from, to *Image, ids map[cluster.TopicID]bool) *Delta {
 	a, b := from.meta, to.meta
 	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch || a.Recovering != b.Recovering ||
 		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes) || !from.movement.Equal(to.movement)
-	for _, m := range []map[cluster.TopicID]*pending{from.pending, to.pending} {
+	for _, m := range []map[cluster.TopicID]*pendingTopic{from.pending, to.pending} {
 		for id := range m {
 			if from.pending[id] != to.pending[id] {
 				if d.pending == nil {

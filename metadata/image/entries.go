@@ -42,17 +42,17 @@ const (
 )
 
 const (
-	metaKey      = 'a'
-	brokerKey    = 'b'
-	configKey    = 'c'
-	accessKey    = 'e'
-	groupKey     = 'g'
-	movementKey  = 'm'
-	nodeKey      = 'n'
-	partitionKey = 'p'
-	pendingKey   = 'q'
-	pendingPart  = 'r'
-	topicKey     = 't'
+	metaKey             = 'a'
+	brokerKey           = 'b'
+	configKey           = 'c'
+	accessKey           = 'e'
+	groupKey            = 'g'
+	movementKey         = 'm'
+	nodeKey             = 'n'
+	partitionKey        = 'p'
+	pendingKey          = 'q'
+	pendingPartitionKey = 'r'
+	topicKey            = 't'
 )
 
 // CorruptError tells that an entry cannot be read or does not fit the others.
@@ -116,14 +116,14 @@ func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	for _, c := range d.Topics {
 		id := c.Topic().ID
 		if c.New == nil {
-			del = append(del, topicID(topicKey, id))
+			del = append(del, topicIDKey(topicKey, id))
 			for n := range c.Old.Partitions {
 				del = append(del, numberKey(partitionKey, id[:], int32(n)))
 			}
 			continue
 		}
 		if c.Old == nil || c.Configs || len(c.Old.Partitions) != len(c.New.Partitions) {
-			put = append(put, Entry{topicID(topicKey, id), appendTopic(c.New, int32(len(c.New.Partitions)))})
+			put = append(put, Entry{topicIDKey(topicKey, id), appendTopic(c.New, int32(len(c.New.Partitions)))})
 		}
 		for _, n := range c.Partitions {
 			put = append(put, Entry{numberKey(partitionKey, id[:], n), appendPartition(c.New.Partitions[n])})
@@ -147,7 +147,7 @@ func (d *Delta) nodeEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	return append(put, d.To.nodeEntries()...), del
 }
 
-func pendingDelta(id cluster.TopicID, from, to *pending, put []Entry, del [][]byte) ([]Entry, [][]byte) {
+func pendingDelta(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	known := map[int32]*Partition{}
 	if from != nil {
 		for n, p := range from.partitions {
@@ -155,24 +155,24 @@ func pendingDelta(id cluster.TopicID, from, to *pending, put []Entry, del [][]by
 		}
 	}
 	if to != nil {
-		put = append(put, Entry{topicID(pendingKey, id), appendPending(to)})
+		put = append(put, Entry{topicIDKey(pendingKey, id), appendPending(to)})
 		for n, p := range to.partitions {
 			number := to.first + int32(n)
 			if known[number] != p {
-				put = append(put, Entry{numberKey(pendingPart, id[:], number), appendPartition(p)})
+				put = append(put, Entry{numberKey(pendingPartitionKey, id[:], number), appendPartition(p)})
 			}
 			delete(known, number)
 		}
 	} else if from != nil {
-		del = append(del, topicID(pendingKey, id))
+		del = append(del, topicIDKey(pendingKey, id))
 	}
 	for n := range known {
-		del = append(del, numberKey(pendingPart, id[:], n))
+		del = append(del, numberKey(pendingPartitionKey, id[:], n))
 	}
 	return put, del
 }
 
-func topicID(kind byte, id cluster.TopicID) []byte { return append([]byte{kind}, id[:]...) }
+func topicIDKey(kind byte, id cluster.TopicID) []byte { return append([]byte{kind}, id[:]...) }
 
 func numberKey(kind byte, topic []byte, n int32) []byte {
 	return binary.BigEndian.AppendUint32(append([]byte{kind}, topic...), uint32(n))
@@ -181,7 +181,7 @@ func numberKey(kind byte, topic []byte, n int32) []byte {
 // Load builds the image from its entries, in any order.
 func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 	l := loader{
-		img: Empty(), topics: map[cluster.TopicID]*loading{}, pending: map[cluster.TopicID]*loading{},
+		img: Empty(), topics: map[cluster.TopicID]*loadingTopic{}, pending: map[cluster.TopicID]*loadingTopic{},
 	}
 	for e, err := range entries {
 		if err != nil {
@@ -192,10 +192,10 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 		if !r.Failed() && !knownVersion(e.Key, v) {
 			r.Fail(fmt.Sprintf("version %d is not known here", v))
 		}
-		if !l.entry(e.Key, v, r) {
+		if !l.loadEntry(e.Key, v, r) {
 			r.Fail("unknown key")
 		}
-		r.End()
+		r.ExpectEnd()
 		if r.Failed() {
 			return nil, &CorruptError{Key: e.Key, Cause: r.Cause()}
 		}
@@ -204,12 +204,12 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 }
 
 func knownVersion(key []byte, version byte) bool {
-	extensible := len(key) > 0 && slices.Contains([]byte{brokerKey, partitionKey, pendingPart, metaKey, topicKey, pendingKey}, key[0])
+	extensible := len(key) > 0 && slices.Contains([]byte{brokerKey, partitionKey, pendingPartitionKey, metaKey, topicKey, pendingKey}, key[0])
 	return version == entryVersion || version == extendedVersion && extensible
 }
 
-// loading collects a topic's entries while the image is loaded.
-type loading struct {
+// loadingTopic collects a topic's entries while the image is loaded.
+type loadingTopic struct {
 	topic *Topic
 	total int32
 	first int32
@@ -218,17 +218,17 @@ type loading struct {
 
 type loader struct {
 	img             *Image
-	topics, pending map[cluster.TopicID]*loading
+	topics, pending map[cluster.TopicID]*loadingTopic
 	rows            []access.Row
 }
 
-func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
+func (l *loader) loadEntry(key []byte, version byte, r *varint.Reader) bool {
 	if len(key) == 0 {
 		return false
 	}
 	kind, rest := key[0], key[1:]
 	if kind == accessKey {
-		l.rows = append(l.rows, access.Row{Key: string(rest), Value: string(r.Bytes(r.Rest()))})
+		l.rows = append(l.rows, access.Row{Key: string(rest), Value: string(r.Bytes(r.Remaining()))})
 		return true
 	}
 	if kind == groupKey {
@@ -236,7 +236,7 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		return true
 	}
 	want := map[byte]int{
-		metaKey: 0, movementKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPart: 20, topicKey: 16,
+		metaKey: 0, movementKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPartitionKey: 20, topicKey: 16,
 	}
 	if n, ok := want[kind]; !ok || len(rest) != n {
 		return false
@@ -266,14 +266,14 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		}
 		l.img.configs[cluster.BrokerID(number)] = command.ReadStrings(r)
 	case partitionKey:
-		at(l.topics, id).parts[number] = readPartition(r, version)
-	case pendingPart:
-		at(l.pending, id).parts[number] = readPartition(r, version)
+		loadingTopicFor(l.topics, id).parts[number] = readPartition(r, version)
+	case pendingPartitionKey:
+		loadingTopicFor(l.pending, id).parts[number] = readPartition(r, version)
 	case topicKey:
-		t := at(l.topics, id)
+		t := loadingTopicFor(l.topics, id)
 		t.topic, t.total = readTopic(id, r, version)
 	case pendingKey:
-		t := at(l.pending, id)
+		t := loadingTopicFor(l.pending, id)
 		t.first = r.Int32()
 		if r.Bool() {
 			t.topic, t.total = readTopic(id, r, version)
@@ -284,10 +284,10 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 	return true
 }
 
-func at(m map[cluster.TopicID]*loading, id cluster.TopicID) *loading {
+func loadingTopicFor(m map[cluster.TopicID]*loadingTopic, id cluster.TopicID) *loadingTopic {
 	l, ok := m[id]
 	if !ok {
-		l = &loading{parts: map[int32]*Partition{}}
+		l = &loadingTopic{parts: map[int32]*Partition{}}
 		m[id] = l
 	}
 	return l
@@ -303,7 +303,7 @@ func (l *loader) finish() (*Image, error) {
 	name, byID := iradix.New[*Topic]().Txn(), i.byID.Txn()
 	for id, t := range l.topics {
 		if t.topic == nil || int(t.total) != len(t.parts) || t.total == 0 {
-			return nil, &CorruptError{Key: topicID(topicKey, id), Cause: "the topic or some of its partitions are missing"}
+			return nil, &CorruptError{Key: topicIDKey(topicKey, id), Cause: "the topic or some of its partitions are missing"}
 		}
 		for n := range t.total {
 			p, ok := t.parts[n]
@@ -311,29 +311,29 @@ func (l *loader) finish() (*Image, error) {
 				return nil, &CorruptError{Key: numberKey(partitionKey, id[:], n), Cause: "the partition is missing"}
 			}
 			t.topic.Partitions = append(t.topic.Partitions, p)
-			i.holdings.add(t.topic, p, 1)
+			i.totals.add(t.topic, p, 1)
 		}
 		i.parts += len(t.parts)
 		if _, double := name.Insert([]byte(t.topic.Name), t.topic); double {
-			return nil, &CorruptError{Key: topicID(topicKey, id), Cause: "two topics have this name"}
+			return nil, &CorruptError{Key: topicIDKey(topicKey, id), Cause: "two topics have this name"}
 		}
 		byID.Insert(id[:], t.topic)
 	}
 	i.byName, i.byID = name.Commit(), byID.Commit()
 	for id, t := range l.pending {
-		p := &pending{topic: t.topic, total: t.total, first: t.first}
+		p := &pendingTopic{topic: t.topic, total: t.total, first: t.first}
 		for n := t.first; n < t.first+int32(len(t.parts)); n++ {
 			part, ok := t.parts[n]
 			if !ok {
-				return nil, &CorruptError{Key: numberKey(pendingPart, id[:], n), Cause: "the partition is missing"}
+				return nil, &CorruptError{Key: numberKey(pendingPartitionKey, id[:], n), Cause: "the partition is missing"}
 			}
 			p.partitions = append(p.partitions, part)
 		}
 		if t.total == 0 {
-			return nil, &CorruptError{Key: topicID(pendingKey, id), Cause: "the entry is missing"}
+			return nil, &CorruptError{Key: topicIDKey(pendingKey, id), Cause: "the entry is missing"}
 		}
 		if i.pending == nil {
-			i.pending = map[cluster.TopicID]*pending{}
+			i.pending = map[cluster.TopicID]*pendingTopic{}
 		}
 		i.pending[id] = p
 	}

@@ -59,13 +59,13 @@ func (i *Image) topicEntries(yield func(Entry) bool) {
 		return slices.Compare(a[:], b[:])
 	})
 	for _, id := range pendingIDs {
-		if !yield(Entry{topicID(pendingKey, id), appendPending(i.pending[id])}) {
+		if !yield(Entry{topicIDKey(pendingKey, id), appendPending(i.pending[id])}) {
 			return
 		}
 	}
 	for _, id := range pendingIDs {
 		for n, p := range i.pending[id].partitions {
-			if !yield(Entry{numberKey(pendingPart, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
+			if !yield(Entry{numberKey(pendingPartitionKey, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
 				return
 			}
 		}

@@ -13,13 +13,15 @@ const GroupKindsLevel = BucketLevel
 // values are relative to them, so they must never change.
 var groupKindLevels = map[string]cluster.FeatureLevel{ShareFeature: 2, StreamsFeature: 1}
 
-// GroupKindsObstacle says why there can be no share or Streams group yet, or "".
-func (i *Image) GroupKindsObstacle() string {
-	return i.obstacle("Share groups and Streams groups need", GroupKindsLevel)
+// GroupKindsUnsupportedReason says why there can be no share or Streams group yet, or "".
+func (i *Image) GroupKindsUnsupportedReason() string {
+	return i.levelUnsupportedReason("Share groups and Streams groups need", GroupKindsLevel)
 }
 
 // FeatureLevel returns the level of one feature, even if some node does not support it yet.
-func (i *Image) FeatureLevel(name string) cluster.FeatureLevel { return LevelIn(i.meta.Features, name) }
+func (i *Image) FeatureLevel(name string) cluster.FeatureLevel {
+	return FeatureLevelIn(i.meta.Features, name)
+}
 
 // SetFeature returns the record that sets any feature but VersionFeature and
 // TransactionFeature. For ShareFeature and StreamsFeature it holds the distance from the

@@ -8,19 +8,21 @@ import (
 // RecoveryLevel is the metadata level that a recovery from the object store needs. The first recovery raises it.
 const RecoveryLevel cluster.FeatureLevel = 4
 
-// RecoveryObstacle says why nothing can be recovered from the object store yet, or "".
-func (i *Image) RecoveryObstacle() string { return i.obstacle("A recovery needs", RecoveryLevel) }
+// RecoveryUnsupportedReason says why nothing can be recovered from the object store yet, or "".
+func (i *Image) RecoveryUnsupportedReason() string {
+	return i.levelUnsupportedReason("A recovery needs", RecoveryLevel)
+}
 
 // Recovering reports whether the recovery of a whole cluster has begun and not ended.
 func (i *Image) Recovering() bool { return i.meta.Recovering }
 
 // RecoveryPending reports whether a recovery runs, has topics left, or waits for `tier resume`.
 func (i *Image) RecoveryPending() bool {
-	return i.Recovering() || i.RestWaits() || len(i.Held(cluster.HoldOffline))+len(i.Held(cluster.HoldDeletion)) > 0
+	return i.Recovering() || i.HasUnrecoveredState() || len(i.TopicsWithHold(cluster.HoldOffline))+len(i.TopicsWithHold(cluster.HoldDeletion)) > 0
 }
 
-// Held returns the names of the topics that a recovery has put under the given hold.
-func (i *Image) Held(hold cluster.Hold) (names []string) {
+// TopicsWithHold returns the names of the topics that a recovery has put under the given hold.
+func (i *Image) TopicsWithHold(hold cluster.RecoveryHold) (names []string) {
 	for t := range i.Topics() {
 		if t.Hold == hold {
 			names = append(names, t.Name)
@@ -39,7 +41,7 @@ func (b *builder) topicHeld(r command.TopicHeld) error {
 	if b.topic(r.Topic) == nil {
 		return refuse("topic %s does not exist", r.Topic)
 	}
-	t := b.touch(r.Topic)
+	t := b.mutableTopic(r.Topic)
 	t.now.Hold, t.configs = r.Hold, true
 	return nil
 }

@@ -30,7 +30,7 @@ type Image struct {
 	meta    Meta
 	byName  *iradix.Tree[*Topic]
 	byID    *iradix.Tree[*Topic]
-	pending map[cluster.TopicID]*pending
+	pending map[cluster.TopicID]*pendingTopic
 	brokers []*Broker      // sorted by id
 	nodes   []request.Node // sorted by id
 	configs map[cluster.BrokerID]map[string]string
@@ -38,7 +38,7 @@ type Image struct {
 	access  access.Tables
 	parts   int
 
-	holdings holdings
+	totals   replicaTotals
 	movement request.Movement
 }
 
@@ -68,7 +68,7 @@ type Topic struct {
 	Tiered          bool
 	Internal        bool
 	CreatedMs       int64
-	Hold            cluster.Hold
+	Hold            cluster.RecoveryHold
 }
 
 // Replication is the highest replication factor of the topic's partitions.
@@ -291,8 +291,8 @@ type Feature struct {
 	Level cluster.FeatureLevel
 }
 
-// FirstFeatures are the levels that a new cluster finalises.
-func FirstFeatures() []Feature {
+// InitialFeatures are the levels that a new cluster finalises.
+func InitialFeatures() []Feature {
 	return []Feature{
 		{VersionFeature, 1},
 		{ELRFeature, 1},
@@ -306,7 +306,7 @@ func FirstFeatures() []Feature {
 // SupportedFeatures are the ranges of levels that this build registers.
 func SupportedFeatures() map[string]request.FeatureRange {
 	m := map[string]request.FeatureRange{}
-	for _, f := range FirstFeatures() {
+	for _, f := range InitialFeatures() {
 		m[f.Name] = request.FeatureRange{Min: min(f.Level, 1), Max: f.Level}
 	}
 	m[VersionFeature] = request.FeatureRange{Min: 1, Max: command.Level}

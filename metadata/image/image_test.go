@@ -32,12 +32,12 @@ type log struct {
 
 func newLog(t require.TestingT) *log {
 	l := &log{t: t, img: Empty()}
-	l.tenure()
+	l.startController()
 	l.do(command.ClusterCreated{ClusterID: "c"}, command.FeatureSet{Name: VersionFeature, Level: 1})
 	return l
 }
 
-func (l *log) tenure() *Delta {
+func (l *log) startController() *Delta {
 	l.term, l.seq = l.term+1, 0
 	return l.apply(0, command.ControllerStarted{Node: 1})
 }
@@ -105,10 +105,10 @@ func TestEnvelope(t *testing.T) {
 	require.ErrorContains(t, err, "supports level 6")
 	l.refused("first record", command.ProducerIDsAllocated{Next: 5}, command.ControllerStarted{})
 	l.refused("has an id", command.ClusterCreated{ClusterID: "d"})
-	l.tenure()
+	l.startController()
 	require.Equal(t, uint64(0), l.img.Meta().Sequence)
 	require.Equal(t, cluster.ControllerEpoch(2), l.img.ControllerEpoch())
-	skipped := l.img.Skip(99)
+	skipped := l.img.SkipEntry(99)
 	require.Equal(t, uint64(99), skipped.Index())
 	require.NotEqual(t, uint64(99), l.img.Index())
 }
@@ -146,14 +146,14 @@ func TestTopics(t *testing.T) {
 
 	l.do(added(1, 3, 1, 5))
 	require.Equal(t, 3, l.img.PartitionCount(), "M4")
-	l.tenure()
+	l.startController()
 	d = l.do(added(1, 3, 2, 5))
 	require.Equal(t, []int32{3, 4}, d.Topics[0].Partitions)
 	require.Equal(t, 5, l.img.PartitionCount())
 	l.refused("already", added(1, 3, 2, 5))
 
 	l.do(created(2, 2))
-	l.tenure()
+	l.startController()
 	l.refused("does not exist", added(2, 0, 2, 2))
 	d = l.do(command.TopicDeleted{Topic: tid(1)}, command.TopicCreated{ID: tid(3), Name: "t1", Partitions: 1}, added(3, 0, 1, 1))
 	require.Len(t, d.Topics, 2, "deleted and created again under its name")
@@ -265,7 +265,7 @@ func TestEntries(t *testing.T) {
 			before := l.img
 			var d *Delta
 			if rapid.IntRange(0, 12).Draw(t, "tenure") == 0 {
-				d = l.tenure()
+				d = l.startController()
 			} else {
 				d = l.do(l.step(t)...)
 			}
@@ -280,7 +280,7 @@ func TestEntries(t *testing.T) {
 		if !reflect.DeepEqual(dump(again), dump(l.img)) || again.PartitionCount() != l.img.PartitionCount() || again.TopicCount() != l.img.TopicCount() {
 			t.Fatalf("the loaded image differs")
 		}
-		require.Equal(t, again.holdings, l.img.holdings, "counted anew, and command by command")
+		require.Equal(t, again.totals, l.img.totals, "counted anew, and command by command")
 		// One delta over the whole way does the same.
 		last := dump(from)
 		store(last, Diff(from, l.img))

@@ -21,24 +21,26 @@ const FoundedAtLevel4 = "strandline.founded.at.4"
 // could then not be downgraded, so it waits until the level has risen for another reason.
 func (i *Image) UploadsMayOverlap() bool {
 	_, founded := i.meta.Features[FoundedAtLevel4]
-	return i.Level() >= CompactionLevel || founded && i.CompactionObstacle() == ""
+	return i.Level() >= CompactionLevel || founded && i.CompactionUnsupportedReason() == ""
 }
 
-// CompactionObstacle says why no topic can be compacted in the tier yet, or "".
-func (i *Image) CompactionObstacle() string {
-	return i.obstacle("Compacted logs in the tier need", CompactionLevel)
+// CompactionUnsupportedReason says why no topic can be compacted in the tier yet, or "".
+func (i *Image) CompactionUnsupportedReason() string {
+	return i.levelUnsupportedReason("Compacted logs in the tier need", CompactionLevel)
 }
 
 // RepairLevel is the level of VersionFeature from which a bad object may be replaced by a new
 // upload of its records. The first repair raises the level.
 const RepairLevel cluster.FeatureLevel = 6
 
-// RepairObstacle says why no object can be repaired yet, or "".
-func (i *Image) RepairObstacle() string { return i.obstacle("Repairs of objects need", RepairLevel) }
+// RepairUnsupportedReason says why no object can be repaired yet, or "".
+func (i *Image) RepairUnsupportedReason() string {
+	return i.levelUnsupportedReason("Repairs of objects need", RepairLevel)
+}
 
-// obstacle names the nodes that lack a level. A node that is down counts with the build
+// levelUnsupportedReason names the nodes that lack a level. A node that is down counts with the build
 // that it ran last.
-func (i *Image) obstacle(whatNeeds string, level cluster.FeatureLevel) string {
+func (i *Image) levelUnsupportedReason(whatNeeds string, level cluster.FeatureLevel) string {
 	var old []string
 	for _, n := range i.nodes {
 		if n.MaxLevel != 0 && n.MaxLevel < level {

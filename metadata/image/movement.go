@@ -13,9 +13,9 @@ import (
 // The first of them raises the level.
 const MovementLevel cluster.FeatureLevel = 4
 
-// MovementObstacle says why no rebalance, drain or cordon can begin yet, or "".
-func (i *Image) MovementObstacle() string {
-	return i.obstacle("Rebalances, drains and cordons need", MovementLevel)
+// MovementUnsupportedReason says why no rebalance, drain or cordon can begin yet, or "".
+func (i *Image) MovementUnsupportedReason() string {
+	return i.levelUnsupportedReason("Rebalances, drains and cordons need", MovementLevel)
 }
 
 // Movement is the state of rebalances, drains and cordons. Read only.
@@ -29,9 +29,9 @@ func (p *Partition) Target() []cluster.BrokerID {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id cluster.BrokerID) bool { return slices.Contains(p.Removing, id) })
 }
 
-// OwnMove finds a running reassignment that the controller has started, unless a client
+// ControllerMove finds a running reassignment that the controller has started, unless a client
 // has since given it another target.
-func (i *Image) OwnMove(tp cluster.TopicPartition) (request.Move, bool) {
+func (i *Image) ControllerMove(tp cluster.TopicPartition) (request.Move, bool) {
 	for _, m := range i.movement.Moving {
 		if m.Partition == tp {
 			_, p, ok := i.Partition(tp)
@@ -44,7 +44,7 @@ func (i *Image) OwnMove(tp cluster.TopicPartition) (request.Move, bool) {
 // MoveRate returns the limit, in bytes per second, for copying a partition that the
 // controller moves. All such partitions of a broker share it.
 func (i *Image) MoveRate(tp cluster.TopicPartition) (rate int64, limited bool) {
-	if _, own := i.OwnMove(tp); !own || i.movement.Rate < 0 {
+	if _, own := i.ControllerMove(tp); !own || i.movement.Rate < 0 {
 		return 0, false
 	}
 	return cmp.Or(i.movement.Rate, request.DefaultMoveRate), true

@@ -20,15 +20,15 @@ import (
 // Notes are facts that only a recovery needs. They are stored as the configs of broker ids that no
 // broker can have. Every release keeps those and none shows them, so notes need no metadata level.
 const (
-	// restNotes holds unrecoveredKey and a key for each Exclusion, while there is unrecovered state.
-	restNotes cluster.BrokerID = -10
-	// deletedNotes has a DeletedTopic in JSON under each topic id.
-	deletedNotes cluster.BrokerID = -11
-	// schemaNotes has the highest schema id under schemaIDKey.
-	schemaNotes cluster.BrokerID = -12
+	// unrecoveredNotesID holds unrecoveredKey and a key for each Exclusion, while there is unrecovered state.
+	unrecoveredNotesID cluster.BrokerID = -10
+	// deletedTopicNotesID has a DeletedTopic in JSON under each topic id.
+	deletedTopicNotesID cluster.BrokerID = -11
+	// schemaNotesID has the highest schema id under schemaIDKey.
+	schemaNotesID cluster.BrokerID = -12
 
-	restKey     = "rest"
-	schemaIDKey = "id"
+	unrecoveredKey = "rest"
+	schemaIDKey    = "id"
 	// deletedNotesMax bounds the remembered deleted topics, whose whole map each deletion rewrites.
 	deletedNotesMax = 5000
 	noteBytesMax    = 4 << 10
@@ -36,112 +36,112 @@ const (
 	recordBytes = command.RecordsMaxBytes / 2
 )
 
-// Mark identifies a topic, group, user or setting that the recovery of a lost cluster must
+// Exclusion identifies a topic, group, user or setting that the recovery of a lost cluster must
 // leave out. All but FilterExclusion are hashes, because names may be long.
-type Mark string
+type Exclusion string
 
-func markOf(parts ...string) Mark {
+func hashExclusion(parts ...string) Exclusion {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x", parts))
-	return Mark(base64.RawURLEncoding.EncodeToString(sum[:12]))
+	return Exclusion(base64.RawURLEncoding.EncodeToString(sum[:12]))
 }
 
-// TopicMark excludes a topic from a recovery.
-func TopicMark(id cluster.TopicID) Mark { return markOf("topic", string(id[:])) }
+// TopicExclusion excludes a topic from a recovery.
+func TopicExclusion(id cluster.TopicID) Exclusion { return hashExclusion("topic", string(id[:])) }
 
-// GroupMark excludes a group and all its offsets from a recovery.
-func GroupMark(id string) Mark { return markOf("group", id) }
+// GroupExclusion excludes a group and all its offsets from a recovery.
+func GroupExclusion(id string) Exclusion { return hashExclusion("group", id) }
 
-// UserMark excludes all credentials of a user from a recovery.
-func UserMark(name string) Mark { return markOf("user", name) }
+// UserExclusion excludes all credentials of a user from a recovery.
+func UserExclusion(name string) Exclusion { return hashExclusion("user", name) }
 
-// RowMark excludes an ACL, a quota, or the user of a credential from a recovery.
-func RowMark(r access.Row) Mark {
+// RowExclusion excludes an ACL, a quota, or the user of a credential from a recovery.
+func RowExclusion(r access.Row) Exclusion {
 	if name, ok := r.User(); ok {
-		return UserMark(name)
+		return UserExclusion(name)
 	}
-	return markOf("row", r.Key)
+	return hashExclusion("row", r.Key)
 }
 
 const filterPrefix = "acls "
 
-// FilterMark excludes all ACLs that a filter selects from a recovery.
-func FilterMark(f access.Filter) Mark {
+// FilterExclusion excludes all ACLs that a filter selects from a recovery.
+func FilterExclusion(f access.Filter) Exclusion {
 	text, _ := json.Marshal(f) // the type always encodes
-	return Mark(filterPrefix + string(text))
+	return Exclusion(filterPrefix + string(text))
 }
 
-// Filter returns the filter of a FilterMark.
-func (m Mark) Filter() (f access.Filter, ok bool) {
+// Filter returns the filter of a FilterExclusion.
+func (m Exclusion) Filter() (f access.Filter, ok bool) {
 	text, ok := strings.CutPrefix(string(m), filterPrefix)
 	return f, ok && json.Unmarshal([]byte(text), &f) == nil
 }
 
-// ConfigMark excludes a group's config key from a recovery, or a cluster-wide one if group is "".
-func ConfigMark(group, key string) Mark { return markOf("config", group, key) }
+// ConfigExclusion excludes a group's config key from a recovery, or a cluster-wide one if group is "".
+func ConfigExclusion(group, key string) Exclusion { return hashExclusion("config", group, key) }
 
-// RestWaits reports whether this cluster has recovered chosen topics of a lost cluster,
+// HasUnrecoveredState reports whether this cluster has recovered chosen topics of a lost cluster,
 // and has neither recovered nor given up that cluster's other state.
-func (i *Image) RestWaits() bool {
-	_, waits := i.configs[restNotes][restKey]
+func (i *Image) HasUnrecoveredState() bool {
+	_, waits := i.configs[unrecoveredNotesID][unrecoveredKey]
 	return waits
 }
 
-// Settled returns, in order, what a later recovery of the unrecovered state must leave out: the
+// RecoveryExclusions returns, in order, what a later recovery of the unrecovered state must leave out: the
 // topics already recovered, and the groups and settings deleted here since the partial recovery.
-func (i *Image) Settled() (marks []Mark) {
-	for _, key := range slices.Sorted(maps.Keys(i.configs[restNotes])) {
-		if key != restKey {
-			marks = append(marks, Mark(key))
+func (i *Image) RecoveryExclusions() (marks []Exclusion) {
+	for _, key := range slices.Sorted(maps.Keys(i.configs[unrecoveredNotesID])) {
+		if key != unrecoveredKey {
+			marks = append(marks, Exclusion(key))
 		}
 	}
 	return marks
 }
 
-// SetRestWaits returns the records that change RestWaits.
-func (i *Image) SetRestWaits(waits bool) []command.Record {
+// SetUnrecoveredState returns the records that change HasUnrecoveredState.
+func (i *Image) SetUnrecoveredState(waits bool) []command.Record {
 	switch {
-	case waits == i.RestWaits():
+	case waits == i.HasUnrecoveredState():
 		return nil
 	case waits:
-		return noteRecords(restNotes, []command.ConfigChange{{Key: restKey}})
+		return noteRecords(unrecoveredNotesID, []command.ConfigChange{{Key: unrecoveredKey}})
 	}
 	// Deleting the exclusions may take several commands, so the flag is cleared first.
-	changes := []command.ConfigChange{{Key: restKey, Delete: true}}
-	for _, m := range i.Settled() {
+	changes := []command.ConfigChange{{Key: unrecoveredKey, Delete: true}}
+	for _, m := range i.RecoveryExclusions() {
 		changes = append(changes, command.ConfigChange{Key: string(m), Delete: true})
 	}
-	return noteRecords(restNotes, changes)
+	return noteRecords(unrecoveredNotesID, changes)
 }
 
-// Settle returns the records that keep a later recovery from undoing the given records. They
+// ExclusionRecordsFor returns the records that keep a later recovery from undoing the given records. They
 // must be proposed first, and there are none without unrecovered state.
-func (i *Image) Settle(records []command.Record) []command.Record {
-	if !i.RestWaits() {
+func (i *Image) ExclusionRecordsFor(records []command.Record) []command.Record {
+	if !i.HasUnrecoveredState() {
 		return nil
 	}
-	var marks []Mark
+	var marks []Exclusion
 	for _, r := range records {
-		marks = append(marks, settledBy(r)...)
+		marks = append(marks, exclusionsOf(r)...)
 	}
-	return i.Note(marks...)
+	return i.ExcludeFromRecovery(marks...)
 }
 
-// Note returns the records that add to RecoveryExclusions, or none without unrecovered state.
-func (i *Image) Note(marks ...Mark) []command.Record {
+// ExcludeFromRecovery returns the records that add to RecoveryExclusions, or none without unrecovered state.
+func (i *Image) ExcludeFromRecovery(marks ...Exclusion) []command.Record {
 	var changes []command.ConfigChange
 	for _, m := range marks {
-		if _, noted := i.configs[restNotes][string(m)]; !noted && i.RestWaits() && len(m) <= noteBytesMax {
+		if _, noted := i.configs[unrecoveredNotesID][string(m)]; !noted && i.HasUnrecoveredState() && len(m) <= noteBytesMax {
 			changes = append(changes, command.ConfigChange{Key: string(m)})
 		}
 	}
-	return noteRecords(restNotes, changes)
+	return noteRecords(unrecoveredNotesID, changes)
 }
 
-func settledBy(record command.Record) (marks []Mark) {
+func exclusionsOf(record command.Record) (marks []Exclusion) {
 	deleted := func(group string, changes []command.ConfigChange) {
 		for _, c := range changes {
 			if c.Delete {
-				marks = append(marks, ConfigMark(group, c.Key))
+				marks = append(marks, ConfigExclusion(group, c.Key))
 			}
 		}
 	}
@@ -149,12 +149,12 @@ func settledBy(record command.Record) (marks []Mark) {
 	case command.TopicHeld:
 		// An offline topic needs no exclusion: it cannot be deleted, and its unfinished recovery must be planned again.
 		if r.Hold != cluster.HoldOffline {
-			marks = append(marks, TopicMark(r.Topic))
+			marks = append(marks, TopicExclusion(r.Topic))
 		}
 	case command.AccessChanged:
 		for _, row := range r.Rows {
 			if row == row.Deletion() {
-				marks = append(marks, RowMark(row))
+				marks = append(marks, RowExclusion(row))
 			}
 		}
 	case command.GroupConfigsChanged:
@@ -178,19 +178,19 @@ type DeletedTopic struct {
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch,omitempty"`
 }
 
-// ExistsOrMayReturn reports whether a topic exists, or was deleted and may still be recovered.
-func (i *Image) ExistsOrMayReturn(id cluster.TopicID) bool {
+// ExistsOrRecoverable reports whether a topic exists, or was deleted and may still be recovered.
+func (i *Image) ExistsOrRecoverable(id cluster.TopicID) bool {
 	_, exists := i.TopicByID(id)
-	return exists || i.configs[deletedNotes][cluster.UUID(id).String()] != ""
+	return exists || i.configs[deletedTopicNotesID][cluster.UUID(id).String()] != ""
 }
 
 // DeletedTopics yields the remembered deleted topics that have not been recovered, in a stable order.
 func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	return func(yield func(cluster.TopicID, DeletedTopic) bool) {
-		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedNotes])) {
+		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedTopicNotesID])) {
 			var t DeletedTopic
 			id, err := cluster.ParseUUID(key)
-			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedNotes][key]), &t) != nil {
+			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedTopicNotesID][key]), &t) != nil {
 				continue
 			}
 			if !yield(cluster.TopicID(id), t) {
@@ -200,13 +200,13 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	}
 }
 
-// NoteDeletions returns the records that save topics' settings, and must precede their deletion.
+// DeletedTopicRecords returns the records that save topics' settings, and must precede their deletion.
 // They also drop the saved settings of topics that are recovered, or past the recovery window.
-func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.Record {
+func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []command.Record {
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
 		if key := cluster.UUID(id).String(); nowMs-t.DeletedMs < windowMs {
-			notes[key] = i.configs[deletedNotes][key]
+			notes[key] = i.configs[deletedTopicNotesID][key]
 		}
 	}
 	for _, t := range topics {
@@ -219,21 +219,21 @@ func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}
 	}
-	return noteRecords(deletedNotes, command.ChangesBetween(i.configs[deletedNotes], notes))
+	return noteRecords(deletedTopicNotesID, command.ChangesBetween(i.configs[deletedTopicNotesID], notes))
 }
 
 // LastSchemaID returns the highest id that the schema registry may have used, or 0.
 func (i *Image) LastSchemaID() int {
-	id, _ := strconv.Atoi(i.configs[schemaNotes][schemaIDKey])
+	id, _ := strconv.Atoi(i.configs[schemaNotesID][schemaIDKey])
 	return id
 }
 
-// NoteSchemaID returns the records that raise LastSchemaID.
-func (i *Image) NoteSchemaID(id int) []command.Record {
+// LastSchemaIDRecords returns the records that raise LastSchemaID.
+func (i *Image) LastSchemaIDRecords(id int) []command.Record {
 	if id <= i.LastSchemaID() {
 		return nil
 	}
-	return noteRecords(schemaNotes, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
+	return noteRecords(schemaNotesID, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
 }
 
 // BrokerConfigsChanged reports whether real broker configs changed, and not only notes for a recovery.

@@ -21,11 +21,11 @@ const (
 // Transactions returns the transaction.version, and whether transactions have started.
 // Until they have, no transactional record, marker or state may be written.
 func (i *Image) Transactions() (version cluster.FeatureLevel, started bool) {
-	return LevelIn(i.meta.Features, TransactionFeature), i.Level() >= TransactionsLevel
+	return FeatureLevelIn(i.meta.Features, TransactionFeature), i.Level() >= TransactionsLevel
 }
 
-// LevelIn returns the level of a feature, from the stored levels that Features gives.
-func LevelIn(stored map[string]cluster.FeatureLevel, name string) cluster.FeatureLevel {
+// FeatureLevelIn returns the level of a feature, from the stored levels that Features gives.
+func FeatureLevelIn(stored map[string]cluster.FeatureLevel, name string) cluster.FeatureLevel {
 	if name == TransactionFeature && stored[VersionFeature] < TransactionsLevel {
 		return firstTransactionVersion + min(stored[name], 0)
 	}
@@ -42,9 +42,9 @@ func (i *Image) SetTransactionVersion(version cluster.FeatureLevel) command.Reco
 	return command.FeatureSet{Name: TransactionFeature, Level: version}
 }
 
-// TransactionsObstacle says why transactions cannot start, or "".
-func (i *Image) TransactionsObstacle() string {
-	return i.obstacle("Transactions need", TransactionsLevel)
+// TransactionsUnsupportedReason says why transactions cannot start, or "".
+func (i *Image) TransactionsUnsupportedReason() string {
+	return i.levelUnsupportedReason("Transactions need", TransactionsLevel)
 }
 
 // ShownFeatures are the finalised levels as clients and operators see them. They include
@@ -55,15 +55,15 @@ func (i *Image) ShownFeatures() map[string]cluster.FeatureLevel {
 	delete(shown, FoundedAtLevel4)
 	if _, ok := shown[TransactionFeature]; ok {
 		shown[TransactionFeature] = 0
-		if i.TransactionsObstacle() == "" {
+		if i.TransactionsUnsupportedReason() == "" {
 			shown[TransactionFeature], _ = i.Transactions()
 		}
 	}
 	for name := range groupKindLevels {
 		if _, ok := shown[name]; ok {
 			shown[name] = 0
-			if i.GroupKindsObstacle() == "" {
-				shown[name] = LevelIn(i.meta.Features, name)
+			if i.GroupKindsUnsupportedReason() == "" {
+				shown[name] = FeatureLevelIn(i.meta.Features, name)
 			}
 		}
 	}

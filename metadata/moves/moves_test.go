@@ -78,13 +78,13 @@ func TestWhichPartitionsStayAndWhyMovesWait(t *testing.T) {
 			if c.ownTarget != nil {
 				b.Apply(command.MovementSet{Movement: request.Movement{Moving: []request.Move{{Partition: tp, To: c.ownTarget}}}})
 			}
-			require.Equal(t, []placement.Placed{{Topic: "jobs", Replicas: c.p.Replicas[:2], Bytes: 7, Pinned: c.pinned}},
+			require.Equal(t, []placement.PlacedPartition{{Topic: "jobs", Replicas: c.p.Replicas[:2], Bytes: 7, Pinned: c.pinned}},
 				Partitions(b.Image(), c.leaving, request.Sizes{tp: 7}))
 			var want []request.Wait
 			if c.cause != "" {
 				want = []request.Wait{{Cause: c.cause, Broker: c.broker, Partitions: 1}}
 			}
-			require.Equal(t, want, obstacles(t, Waits(b.Image(), c.leaving, nil, nil)))
+			require.Equal(t, want, obstacles(t, WaitReasons(b.Image(), c.leaving, nil, nil)))
 		})
 	}
 }
@@ -94,7 +94,7 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 		racks         string
 		down, drained ids
 		cordoned      []cluster.DirectoryID
-		limits        Limits
+		limits        ReplicaLimits
 		want          request.Wait // zero: the drain is accepted
 	}{
 		"a spare broker":          {racks: "aaa"},
@@ -105,17 +105,17 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 		"it is half cordoned":     {racks: "aaa", cordoned: images.Dirs(3)[:1]},
 		"starting it is no help":  {racks: "aaa", down: ids{3}, cordoned: images.Dirs(3), want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
 		"it is in a used rack":    {racks: "abb", want: request.Wait{Cause: request.WaitRack, Broker: 1, Partitions: 2}},
-		"it has just enough room": {racks: "aaa", limits: Limits{3: 2}},
-		"it has too little room":  {racks: "aaa", limits: Limits{3: 1}, want: request.Wait{Cause: request.WaitLimit, Broker: 1, Partitions: 1}},
+		"it has just enough room": {racks: "aaa", limits: ReplicaLimits{3: 2}},
+		"it has too little room":  {racks: "aaa", limits: ReplicaLimits{3: 1}, want: request.Wait{Cause: request.WaitLimit, Broker: 1, Partitions: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newCluster(t, c.racks, c.down...)
 			b.AddTopic(jobs, healthy, healthy)
 			b.Apply(command.MovementSet{Movement: request.Movement{Drained: c.drained, Cordoned: c.cordoned}})
 			img, leaving := b.Image(), append(c.drained, 1)
-			room := Room(img, c.limits)
-			got := Waits(img, leaving, placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room).Stuck, room)
-			err := CheckRoom(img, 1, c.limits)
+			room := Capacity(img, c.limits)
+			got := WaitReasons(img, leaving, placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room).Stuck, room)
+			err := CheckDrainCapacity(img, 1, c.limits)
 			if c.want.Cause == "" {
 				require.NoError(t, err)
 				require.Empty(t, got)
@@ -133,9 +133,9 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 func TestADrainIsJudgedByItsOwnReplicas(t *testing.T) {
 	b := newCluster(t, "aaa", 3)
 	b.AddTopic(jobs, offline)
-	require.ErrorIs(t, CheckRoom(b.Image(), 1, nil), request.ErrInvalidAssignment, "an offline partition needs a place too")
+	require.ErrorIs(t, CheckDrainCapacity(b.Image(), 1, nil), request.ErrInvalidAssignment, "an offline partition needs a place too")
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1}}})
-	require.NoError(t, CheckRoom(b.Image(), 3, nil), "only the drain of broker 1 is stuck")
+	require.NoError(t, CheckDrainCapacity(b.Image(), 3, nil), "only the drain of broker 1 is stuck")
 }
 
 func TestAPartitionWithTwoStuckReplicasCountsOnce(t *testing.T) {
@@ -144,7 +144,7 @@ func TestAPartitionWithTwoStuckReplicasCountsOnce(t *testing.T) {
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1, 2}}})
 	stuck := Rebalance(b.Image(), nil, nil).Stuck
 	require.Len(t, stuck, 6)
-	require.Equal(t, []request.Wait{{Cause: request.WaitRoom, Broker: 1, Partitions: 3}}, obstacles(t, Waits(b.Image(), ids{1, 2}, stuck, nil)))
+	require.Equal(t, []request.Wait{{Cause: request.WaitRoom, Broker: 1, Partitions: 3}}, obstacles(t, WaitReasons(b.Image(), ids{1, 2}, stuck, nil)))
 }
 
 func TestMembers(t *testing.T) {
@@ -166,15 +166,15 @@ func TestLimitsCountMovingReplicasButNoInternalOnes(t *testing.T) {
 	}
 	b.AddTopic(jobs, copying)
 	b.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic, Internal: true}, healthy)
-	require.Equal(t, placement.Room{1: {Held: 1, Limit: 10}, 3: {Held: 1, Limit: 5}}, Room(b.Image(), Limits{3: 5}))
-	require.EqualValues(t, 2, Hosted(b.Image(), 1))
+	require.Equal(t, placement.Capacity{1: {Held: 1, Limit: 10}, 3: {Held: 1, Limit: 5}}, Capacity(b.Image(), ReplicaLimits{3: 5}))
+	require.EqualValues(t, 2, ReplicaCount(b.Image(), 1))
 }
 
 func TestOnlyARunningFollowerCatchesUp(t *testing.T) {
 	catchesUp := func(p image.Partition, down ...cluster.BrokerID) bool {
 		b := newCluster(t, "aaa", down...)
 		b.AddTopic(jobs, healthy, p)
-		return CatchingUp(b.Image())
+		return AnyReplicaCatchingUp(b.Image())
 	}
 	require.True(t, catchesUp(lagging))
 	require.False(t, catchesUp(lagging, 2))
@@ -188,12 +188,12 @@ func TestNewPartitionsGoWhereThereAreFewest(t *testing.T) {
 	b.AddTopic(command.TopicCreated{Name: "other"}, images.Healthy(2), images.Healthy(2))
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{3}, Cordoned: images.Dirs(4)}})
 	for seed := range uint64(10) {
-		place := func(topic string, limits Limits) []ids {
-			return Planner(b.Image(), Room(b.Image(), limits), rand.New(rand.NewPCG(seed, 0))).Place(topic, 1, 1)
+		place := func(topic string, limits ReplicaLimits) []ids {
+			return Planner(b.Image(), Capacity(b.Image(), limits), rand.New(rand.NewPCG(seed, 0))).Place(topic, 1, 1)
 		}
 		require.Equal(t, []ids{{1}}, place("new", nil))
 		require.Equal(t, []ids{{2}}, place("jobs", nil), "the topic's own replicas count first")
-		require.Equal(t, []ids{{2}}, place("new", Limits{1: 1}))
+		require.Equal(t, []ids{{2}}, place("new", ReplicaLimits{1: 1}))
 	}
 }
 
@@ -212,7 +212,7 @@ func TestAnAcceptedDrainEmptiesItsBrokerInOnePlan(t *testing.T) {
 		}
 		topic := b.AddTopic(jobs, partitions...).Topic
 		b.Apply(command.MovementSet{Movement: request.Movement{Cordoned: images.Dirs(6)}})
-		ok := CheckRoom(b.Image(), 1, nil) == nil
+		ok := CheckDrainCapacity(b.Image(), 1, nil) == nil
 		accepted[ok]++
 		b.Apply(command.MovementSet{Movement: request.Movement{Cordoned: images.Dirs(6), Drained: ids{1}}})
 		for _, m := range Rebalance(b.Image(), nil, nil).Moves {
@@ -221,7 +221,7 @@ func TestAnAcceptedDrainEmptiesItsBrokerInOnePlan(t *testing.T) {
 			b.SetPartition(cluster.TopicPartition{Topic: topic, Partition: m.Index}, images.Healthy(m.Target...))
 		}
 		if ok {
-			require.Zero(t, Hosted(b.Image(), 1), "seed %d", seed)
+			require.Zero(t, ReplicaCount(b.Image(), 1), "seed %d", seed)
 		}
 		require.Empty(t, Rebalance(b.Image(), nil, nil).Moves, "seed %d", seed)
 	}

@@ -10,9 +10,9 @@ import (
 )
 
 // Rebalance plans the moves that empty the drained brokers and even out the others.
-func Rebalance(img *image.Image, sizes request.Sizes, known Limits) placement.Plan {
+func Rebalance(img *image.Image, sizes request.Sizes, known ReplicaLimits) placement.Plan {
 	leaving := img.Movement().Drained
-	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes), Room(img, known))
+	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes), Capacity(img, known))
 }
 
 // Members describes the registered brokers, and the leaving ones that are not registered.
@@ -33,16 +33,16 @@ func Members(img *image.Image, leaving []cluster.BrokerID) (members []placement.
 }
 
 // Partitions returns all partitions as input for the planner, and pins those that must not move.
-func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Sizes) []placement.Placed {
-	all := make([]placement.Placed, 0, img.PartitionCount())
+func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Sizes) []placement.PlacedPartition {
+	all := make([]placement.PlacedPartition, 0, img.PartitionCount())
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-			placed := placement.Placed{Topic: t.Name, Index: tp.Partition, Replicas: p.Target(), Bytes: sizes[tp]}
+			placed := placement.PlacedPartition{Topic: t.Name, Index: tp.Partition, Replicas: p.Target(), Bytes: sizes[tp]}
 			stays := !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return slices.Contains(placed.Replicas, id) })
 			placed.Pinned = p.Leader == cluster.NoBroker || stays && len(p.ISR) < int(p.MinISR)
 			if p.Reassigning() {
-				_, own := img.OwnMove(tp)
+				_, own := img.ControllerMove(tp)
 				placed.Pinned = placed.Pinned || !own || stays
 			}
 			all = append(all, placed)
@@ -51,13 +51,13 @@ func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Size
 	return all
 }
 
-// CatchingUp reports whether a running replica is out of sync. It can then neither lead
+// AnyReplicaCatchingUp reports whether a running replica is out of sync. It can then neither lead
 // nor count for the min ISR, so a later plan may differ.
-func CatchingUp(img *image.Image) bool {
+func AnyReplicaCatchingUp(img *image.Image) bool {
 	for t := range img.Topics() {
 		for _, p := range t.Partitions {
 			if len(p.ISR) < len(p.Replicas) && !p.Reassigning() && p.Leader != cluster.NoBroker &&
-				slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return running(img, id) && !slices.Contains(p.ISR, id) }) {
+				slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return isRunning(img, id) && !slices.Contains(p.ISR, id) }) {
 				return true
 			}
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // addStuck adds a reason, with the smallest remedy, for each replica that no broker can take.
-func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) {
+func (w *waitReasons) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) {
 	toStart := brokersToStart(img, leaving, stuck, room)
 	for _, s := range stuck {
 		p := partition{s.Topic, s.Index}
@@ -24,14 +24,16 @@ func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []p
 				})
 			}
 		case s.Full != nil:
-			w.add(request.WaitLimit, s.Broker, p, func() string { return "has no place to go. " + room.Explain(s.Full) + unusable(img, s) })
+			w.add(request.WaitLimit, s.Broker, p, func() string {
+				return "has no place to go. " + room.ExplainShortage(s.Full) + describeUnusableBrokers(img, s)
+			})
 		case s.Racks:
 			w.add(request.WaitRack, s.Broker, p, func() string {
 				rack := "a rack that it does not use yet"
 				if b, ok := img.Broker(s.Broker); ok && b.Rack != "" {
 					rack = "rack " + b.Rack
 				}
-				return fmt.Sprintf("would lose its spread over racks. Add a broker in %s.%s", rack, unusable(img, s))
+				return fmt.Sprintf("would lose its spread over racks. Add a broker in %s.%s", rack, describeUnusableBrokers(img, s))
 			})
 		default:
 			w.add(request.WaitRoom, s.Broker, p, func() string {
@@ -39,7 +41,7 @@ func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []p
 				if len(s.Replicas) > 1 {
 					remedy += ", or lower the replication factor"
 				}
-				return fmt.Sprintf("has a replication factor of %d, and no other broker can take its replica. %s.%s", len(s.Replicas), remedy, unusable(img, s))
+				return fmt.Sprintf("has a replication factor of %d, and no other broker can take its replica. %s.%s", len(s.Replicas), remedy, describeUnusableBrokers(img, s))
 			})
 		}
 	}
@@ -52,7 +54,7 @@ type stuckReplica struct {
 
 // brokersToStart plans the stuck partitions again as if every broker ran. It returns the
 // brokers that are down and would then take a replica.
-func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) map[stuckReplica][]cluster.BrokerID {
+func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) map[stuckReplica][]cluster.BrokerID {
 	if len(stuck) == 0 {
 		return nil
 	}
@@ -60,14 +62,14 @@ func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placem
 	for i := range members {
 		members[i].Running = true
 	}
-	var partitions []placement.Placed
+	var partitions []placement.PlacedPartition
 	for _, s := range stuck {
-		partitions = append(partitions, s.Placed)
+		partitions = append(partitions, s.PlacedPartition)
 	}
-	partitions = slices.CompactFunc(partitions, func(a, b placement.Placed) bool { return a.Topic == b.Topic && a.Index == b.Index })
+	partitions = slices.CompactFunc(partitions, func(a, b placement.PlacedPartition) bool { return a.Topic == b.Topic && a.Index == b.Index })
 	toStart := map[stuckReplica][]cluster.BrokerID{}
 	for _, m := range placement.Drain(members, partitions, room).Moves {
-		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return running(img, id) })
+		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return isRunning(img, id) })
 		for _, from := range m.Replicas {
 			if !slices.Contains(m.Target, from) {
 				toStart[stuckReplica{partition{m.Topic, m.Index}, from}] = down
@@ -77,8 +79,8 @@ func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placem
 	return toStart
 }
 
-// unusable says why the other brokers cannot take a stuck replica.
-func unusable(img *image.Image, s placement.Stuck) string {
+// describeUnusableBrokers says why the other brokers cannot take a stuck replica.
+func describeUnusableBrokers(img *image.Image, s placement.StuckReplica) string {
 	var text strings.Builder
 	for _, m := range Members(img, img.Movement().Drained) {
 		switch {

@@ -10,9 +10,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// Waits lists what holds up the running moves and the drains. stuck and room come from the latest plan.
-func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) []request.Wait {
-	var w waits
+// WaitReasons lists what holds up the running moves and the drains. stuck and room come from the latest plan.
+func WaitReasons(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) []request.Wait {
+	var w waitReasons
 	w.addStuck(img, leaving, stuck, room)
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
@@ -24,10 +24,10 @@ func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck
 	return w.list()
 }
 
-// waits lists why moves wait, with one entry for each distinct reason.
-type waits []wait
+// waitReasons lists why moves wait, with one entry for each distinct reason.
+type waitReasons []waitReason
 
-type wait struct {
+type waitReason struct {
 	request.Wait
 	text string // the message without the name of its first partition
 	last partition
@@ -39,13 +39,13 @@ type partition struct {
 }
 
 // add counts a partition for the entry of its cause and broker, or for one with the same text.
-func (w *waits) add(cause request.WaitCause, id cluster.BrokerID, p partition, describe func() string) {
-	at := slices.IndexFunc(*w, func(o wait) bool { return o.Cause == cause && o.Broker == id })
+func (w *waitReasons) add(cause request.WaitCause, id cluster.BrokerID, p partition, describe func() string) {
+	at := slices.IndexFunc(*w, func(o waitReason) bool { return o.Cause == cause && o.Broker == id })
 	if at < 0 {
 		text := describe()
-		if at = slices.IndexFunc(*w, func(o wait) bool { return o.text == text }); at < 0 {
+		if at = slices.IndexFunc(*w, func(o waitReason) bool { return o.text == text }); at < 0 {
 			first := request.Wait{Cause: cause, Broker: id, Message: fmt.Sprintf("%s-%d %s", p.topic, p.index, text)}
-			at, *w = len(*w), append(*w, wait{Wait: first, text: text})
+			at, *w = len(*w), append(*w, waitReason{Wait: first, text: text})
 		}
 	}
 	if entry := &(*w)[at]; entry.last != p {
@@ -54,7 +54,7 @@ func (w *waits) add(cause request.WaitCause, id cluster.BrokerID, p partition, d
 	}
 }
 
-func (w waits) list() (all []request.Wait) {
+func (w waitReasons) list() (all []request.Wait) {
 	for _, entry := range w {
 		if entry.Partitions > 1 {
 			entry.Message += fmt.Sprintf(" This concerns %d partitions.", entry.Partitions)
@@ -64,11 +64,11 @@ func (w waits) list() (all []request.Wait) {
 	return all
 }
 
-func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *image.Topic, number int32) {
+func (w *waitReasons) addPartition(img *image.Image, leaving []cluster.BrokerID, t *image.Topic, number int32) {
 	p := t.Partitions[number]
-	_, own := img.OwnMove(cluster.TopicPartition{Topic: t.ID, Partition: number})
-	left := first(p.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(leaving, id) })
-	down := first(p.Adding, func(id cluster.BrokerID) bool { return !running(img, id) })
+	_, own := img.ControllerMove(cluster.TopicPartition{Topic: t.ID, Partition: number})
+	left := firstBroker(p.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(leaving, id) })
+	down := firstBroker(p.Adding, func(id cluster.BrokerID) bool { return !isRunning(img, id) })
 	add := func(cause request.WaitCause, id cluster.BrokerID, format string, args ...any) {
 		w.add(cause, id, partition{t.Name, number}, func() string { return fmt.Sprintf(format, args...) })
 	}
@@ -81,17 +81,17 @@ func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *im
 		add(request.WaitReassignment, left, "is in a reassignment that a client has started. Wait for it, or cancel it.")
 	case down != cluster.NoBroker:
 		add(request.WaitBroker, down, "is moving to broker %d, which is down. Start it, or drain it.", down)
-	case first(p.Adding, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) }) == cluster.NoBroker:
+	case firstBroker(p.Adding, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) }) == cluster.NoBroker:
 		add(request.WaitInSync, left, "would have too few in-sync replicas. Start or drain those of the brokers %v that are down.", p.Target())
 	}
 }
 
-func running(img *image.Image, id cluster.BrokerID) bool {
+func isRunning(img *image.Image, id cluster.BrokerID) bool {
 	b, ok := img.Broker(id)
 	return ok && b.Active()
 }
 
-func first(ids []cluster.BrokerID, ok func(cluster.BrokerID) bool) cluster.BrokerID {
+func firstBroker(ids []cluster.BrokerID, ok func(cluster.BrokerID) bool) cluster.BrokerID {
 	if at := slices.IndexFunc(ids, ok); at >= 0 {
 		return ids[at]
 	}

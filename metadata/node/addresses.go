@@ -52,14 +52,14 @@ func (n *Node) addresses(id cluster.BrokerID) (all []string) {
 		r, _ := n.Image().Node(id)
 		add(r.Address)
 	}
-	if c := m.heard[id]; c.ClusterID != "" {
+	if c := m.receivedInfos[id]; c.ClusterID != "" {
 		add(c.Node.Address)
 	}
 	return all
 }
 
-// reach remembers the address at which a member of this cluster last answered.
-func (n *Node) reach(e peer.Endpoint) {
+// recordReachable remembers the address at which a member of this cluster last answered.
+func (n *Node) recordReachable(e peer.Endpoint) {
 	n.members.mu.Lock()
 	defer n.members.mu.Unlock()
 	n.members.reached[e.Node] = e.Address

@@ -16,69 +16,69 @@ import (
 
 const joinMethod = "quorum.join"
 
-// stage is how far a node has come in joining the cluster.
-type stage string
+// joinStage is how far a node has come in joining the cluster.
+type joinStage string
 
 const (
-	applying  stage = "applying"  // the node has no metadata, and asks whether it may join
-	following stage = "following" // the node runs Raft and wants the log
-	caughtUp  stage = "caughtUp"  // the node has the log and may become a voter
+	stageApplying  joinStage = "applying"  // the node has no metadata, and asks whether it may join
+	stageFollowing joinStage = "following" // the node runs Raft and wants the log
+	stageCaughtUp  joinStage = "caughtUp"  // the node has the log and may become a voter
 )
 
 type joinRequest struct {
-	Card  card  `json:"card"`
-	Stage stage `json:"stage"`
+	Info  nodeInfo  `json:"card"`
+	Stage joinStage `json:"stage"`
 	// History and Voters come from the joining node's metadata. Older releases send neither.
 	History state.History      `json:"history"`
 	Voters  []cluster.BrokerID `json:"voters"`
 }
 
 type joinReply struct {
-	Card    card   `json:"card"`
-	Refusal string `json:"refusal,omitempty"` // a permanent refusal; a call that fails may be retried
+	Info    nodeInfo `json:"card"`
+	Refusal string   `json:"refusal,omitempty"` // a permanent refusal; a call that fails may be retried
 	// Diverged makes the joining node stop until an operator tells it to rejoin.
 	Diverged bool `json:"diverged,omitempty"`
 }
 
 func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
-	err := n.admit(ctx, &req)
+	err := n.admitNode(ctx, &req)
 	if errors.Is(err, errOutvoted) {
-		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Card.Node.ID, req.Card.Node.Address, err))
+		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, err))
 		return joinReply{Diverged: true}, nil
 	}
 	if refusal, ok := errors.AsType[*ConfigError](err); ok {
-		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Card.Node.ID, req.Card.Node.Address, refusal))
+		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, refusal))
 		return joinReply{Refusal: refusal.Message}, nil
 	}
-	return joinReply{Card: n.card()}, err
+	return joinReply{Info: n.localInfo()}, err
 }
 
-// presiding fails unless this node is the active controller, whose image has every
+// checkActiveController fails unless this node is the active controller, whose image has every
 // decision of earlier controllers.
-func (n *Node) presiding() error {
+func (n *Node) checkActiveController() error {
 	if n.members.running.Load() && n.members.ctx.Err() == nil {
-		if t, _ := n.quorum.Tenure(); t.Leader && uint64(n.Image().ControllerEpoch()) == t.Term {
+		if t, _ := n.quorum.Leadership(); t.Leader && uint64(n.Image().ControllerEpoch()) == t.Term {
 			return nil
 		}
 	}
 	return errNotActive
 }
 
-// inTurn runs a change of the membership on the active controller, one at a time. A
+// withMembershipLock runs a change of the membership on the active controller, one at a time. A
 // change that has begun goes on if the caller gives up.
-func (n *Node) inTurn(ctx context.Context, change func(context.Context) error) error {
+func (n *Node) withMembershipLock(ctx context.Context, change func(context.Context) error) error {
 	m := &n.members
 	select {
-	case m.turn <- struct{}{}:
+	case m.changeLock <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-m.ctx.Done():
-		return n.presiding()
+		return n.checkActiveController()
 	}
 	done := make(chan error, 1)
 	go func() {
-		defer func() { <-m.turn }()
-		err := n.presiding()
+		defer func() { <-m.changeLock }()
+		err := n.checkActiveController()
 		if err == nil {
 			err = change(m.ctx)
 		}
@@ -89,54 +89,54 @@ func (n *Node) inTurn(ctx context.Context, change func(context.Context) error) e
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
-	case <-n.gone:
+	case <-n.failed:
 		return fmt.Errorf("%w: the node has failed", request.ErrOutcomeUnknown)
 	}
 }
 
-// admit handles a join request on the controller: it checks the node and adds it to the quorum.
-func (n *Node) admit(ctx context.Context, req *joinRequest) error {
-	if err := n.presiding(); err != nil {
+// admitNode handles a join request on the controller: it checks the node and adds it to the quorum.
+func (n *Node) admitNode(ctx context.Context, req *joinRequest) error {
+	if err := n.checkActiveController(); err != nil {
 		return err
 	}
-	self, c := n.card(), &req.Card
+	self, c := n.localInfo(), &req.Info
 	if c.Process != self.Process {
-		if err := n.examine(ctx, &self, c); err != nil {
+		if err := n.checkJoiner(ctx, &self, c); err != nil {
 			return err
 		}
 	}
-	if req.Stage == applying {
-		return n.examineNew(ctx, &self, req)
+	if req.Stage == stageApplying {
+		return n.checkNewNodeConfig(ctx, &self, req)
 	}
 	if c.ClusterID != self.ClusterID || c.Node.Directory.IsZero() {
 		return errors.New("the node has not applied to this cluster")
 	}
-	if err := n.judge(req); err != nil {
+	if err := n.checkJoinerHistory(req); err != nil {
 		return err
 	}
-	return n.inTurn(ctx, func(ctx context.Context) error {
-		if err := n.enrol(ctx, &self, c); err != nil {
+	return n.withMembershipLock(ctx, func(ctx context.Context) error {
+		if err := n.addMember(ctx, &self, c); err != nil {
 			return err
 		}
-		if req.Stage != caughtUp {
-			delete(n.members.applicants, c.server())
+		if req.Stage != stageCaughtUp {
+			delete(n.members.applicants, c.raftServerID())
 			return nil
 		}
-		n.members.applicants[c.server()] = c.claimsVote()
-		return n.reconcile(c.server())
+		n.members.applicants[c.raftServerID()] = c.isConfiguredVoter()
+		return n.reconcileMembers(c.raftServerID())
 	})
 }
 
-// examine checks that a joining process supports the metadata level, is reachable, and has
+// checkJoiner checks that a joining process supports the metadata level, is reachable, and has
 // a node id that no other process uses.
-func (n *Node) examine(ctx context.Context, self, c *card) error {
+func (n *Node) checkJoiner(ctx context.Context, self, c *nodeInfo) error {
 	m, img, id := &n.members, n.Image(), c.Node.ID
 	if level := max(img.Level(), image.ClusterLevel); c.Node.MaxLevel < level {
-		return misfit("the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
+		return configErrorf("the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
 			level, image.VersionFeature, c.Node.Version, id, c.Node.MaxLevel, self.Node.Version)
 	}
 	if id == n.id {
-		return duplicate(id, self.Node.Address)
+		return duplicateIDError(id, self.Node.Address)
 	}
 	if !img.Clustered() && !m.joinable.Load() {
 		return errors.New("it is still starting")
@@ -151,10 +151,10 @@ func (n *Node) examine(ctx context.Context, self, c *card) error {
 	if v, ok := n.cfg.Broker.Voter(int32(id)); ok && !registered {
 		known.Address = v.Address()
 	}
-	if err := n.callBack(ctx, c, known.Address); err != nil {
+	if err := n.verifyJoinerAddress(ctx, c, known.Address); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(n.roster(), func(s seat) bool { return s.node == id && s.server != c.server() && s.live }) {
+	if slices.ContainsFunc(n.raftMembers(), func(s raftMember) bool { return s.node == id && s.server != c.raftServerID() && s.live }) {
 		return fmt.Errorf("node %d still answers with its former metadata directory", id)
 	}
 	m.mu.Lock()
@@ -163,9 +163,9 @@ func (n *Node) examine(ctx context.Context, self, c *card) error {
 	return nil
 }
 
-// callBack connects back to a joining node, first at its former address and then at the
+// verifyJoinerAddress connects back to a joining node, first at its former address and then at the
 // one that it advertises. It fails if another process answers with that node id.
-func (n *Node) callBack(ctx context.Context, c *card, former string) error {
+func (n *Node) verifyJoinerAddress(ctx context.Context, c *nodeInfo, former string) error {
 	id := c.Node.ID
 	places := []string{former, c.Node.Address}
 	if v, ok := n.cfg.Broker.Voter(int32(id)); ok {
@@ -175,54 +175,54 @@ func (n *Node) callBack(ctx context.Context, c *card, former string) error {
 		if address == "" {
 			continue
 		}
-		switch found, err := n.hello(ctx, address); {
+		switch found, err := n.exchangeNodeInfo(ctx, address); {
 		case err != nil || found.Node.ID != id:
 		case found.Process == c.Process:
 			return nil
 		default:
-			return duplicate(id, address)
+			return duplicateIDError(id, address)
 		}
 	}
 	return fmt.Errorf("it cannot reach node %d at %s: check the firewall, listeners, advertised.listeners and controller.quorum.voters", id, c.Node.Address)
 }
 
-// examineNew checks the configuration of a node without metadata.
-func (n *Node) examineNew(ctx context.Context, self *card, req *joinRequest) error {
-	c, voters := &req.Card, n.roster().voterIDs()
+// checkNewNodeConfig checks the configuration of a node without metadata.
+func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *joinRequest) error {
+	c, voters := &req.Info, n.raftMembers().voterIDs()
 	_, known := n.Image().Node(c.Node.ID)
 	agrees := slices.Equal(c.Voters, self.Voters) || slices.Equal(c.Voters, voters) || known && len(self.Voters) == 0
-	if c.claimsVote() && !agrees {
+	if c.isConfiguredVoter() && !agrees {
 		if len(self.Voters) > 0 {
 			voters = self.Voters
 		}
-		return misfit("the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
+		return configErrorf("the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
 			"set the same list on every node (a node that is not in it joins as an observer, and `strandline cluster add-voter` gives it a vote)",
-			idList(c.Voters), c.Node.ID, n.id, idList(voters))
+			formatIDs(c.Voters), c.Node.ID, n.id, formatIDs(voters))
 	}
 	for _, b := range n.Image().Brokers() {
 		if _, ok := b.Listener(c.InterBroker); !ok && !b.Fenced && b.ID != c.Node.ID && b.ID != n.id && len(c.Listeners) > 0 {
-			return misfit("%s", missingListener(c.Node.ID, b.ID, c.InterBroker))
+			return configErrorf("%s", describeMissingListener(c.Node.ID, b.ID, c.InterBroker))
 		}
 	}
 	if n.cfg.CheckJoin == nil {
 		return nil
 	}
-	return hookError(ctx, n.cfg.CheckJoin(ctx, c.Node))
+	return classifyCheckJoinError(ctx, n.cfg.CheckJoin(ctx, c.Node))
 }
 
-// enrol registers a node and adds it to Raft as an observer, in the order of D7.
-func (n *Node) enrol(ctx context.Context, self, c *card) error {
+// addMember registers a node and adds it to Raft as an observer, in the order of D7.
+func (n *Node) addMember(ctx context.Context, self, c *nodeInfo) error {
 	if !n.Image().Clustered() {
-		if err := n.markDirectories(); err != nil {
+		if err := n.markDirectoriesClustered(); err != nil {
 			return err
 		}
 	}
-	member := slices.ContainsFunc(n.roster(), func(s seat) bool { return s.server == c.server() })
+	member := slices.ContainsFunc(n.raftMembers(), func(s raftMember) bool { return s.server == c.raftServerID() })
 	for _, r := range []request.Node{self.Node, c.Node} {
 		old, registered := n.Image().Node(r.ID)
 		// A voter that was removed and then unregistered has lost its record.
-		r.Demoted = old.Demoted || !registered && !member && r.ID == c.Node.ID && c.Returning && c.claimsVote()
-		if err := n.record(ctx, r); err != nil {
+		r.Demoted = old.Demoted || !registered && !member && r.ID == c.Node.ID && c.Returning && c.isConfiguredVoter()
+		if err := n.registerNode(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -230,21 +230,21 @@ func (n *Node) enrol(ctx context.Context, self, c *card) error {
 		return nil
 	}
 	n.log.Info("a node joins as an observer", "node", c.Node.ID, "address", c.Node.Address)
-	return n.quorum.AddObserver(c.server())
+	return n.quorum.AddObserver(c.raftServerID())
 }
 
-// record registers a node unless the image has the same registration already.
-func (n *Node) record(ctx context.Context, r request.Node) error {
+// registerNode registers a node unless the image has the same registration already.
+func (n *Node) registerNode(ctx context.Context, r request.Node) error {
 	if old, _ := n.Image().Node(r.ID); reflect.DeepEqual(old, r) {
 		return nil
 	}
-	_, err := n.loop.submit(ctx, request.RegisterNode{Node: r}, n.gone)
+	_, err := n.loop.submit(ctx, request.RegisterNode{Node: r}, n.failed)
 	return err
 }
 
-// markDirectories gives all directories the cluster format, which older releases refuse. The
+// markDirectoriesClustered gives all directories the cluster format, which older releases refuse. The
 // metadata directory comes first, so an unmarked one beside marked log directories is an old copy.
-func (n *Node) markDirectories() error {
+func (n *Node) markDirectoriesClustered() error {
 	if err := n.dir.markClustered(); err != nil || n.cfg.Logs == nil {
 		return err
 	}

@@ -8,12 +8,12 @@ import (
 	"strandline/metadata/quorum"
 )
 
-// barriers commits empty Raft entries, one for all callers that wait together. An
+// barrierBatcher commits empty Raft entries, one for all callers that wait together. An
 // entry carries the commit index to the followers, and proves that this node leads.
 //
 // Raft's VerifyLeader proves less: it counts observers, and answers that were sent
 // before the call.
-type barriers struct {
+type barrierBatcher struct {
 	q      *quorum.Quorum
 	wanted chan struct{} // capacity 1
 	// slow counts the latest barriers, in a row, that took slowAfter or longer.
@@ -31,7 +31,7 @@ type barrier struct {
 }
 
 // request returns a barrier that has not started yet.
-func (b *barriers) request() *barrier {
+func (b *barrierBatcher) request() *barrier {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.pending == nil {
@@ -41,7 +41,7 @@ func (b *barriers) request() *barrier {
 	return b.pending
 }
 
-func (b *barriers) run(stop <-chan struct{}) {
+func (b *barrierBatcher) run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-stop:

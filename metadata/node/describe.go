@@ -42,15 +42,15 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 	return q, err
 }
 
-// LeadersQuorum is Quorum as the leader sees it. If no leader answers within a second,
+// QuorumFromLeader is Quorum as the leader sees it. If no leader answers within a second,
 // it is this node's view without a leader.
-func (n *Node) LeadersQuorum(ctx context.Context) (watch.Quorum, error) {
+func (n *Node) QuorumFromLeader(ctx context.Context) (watch.Quorum, error) {
 	own, err := n.Quorum()
 	leader, known := n.endpoint(own.Leader)
 	if err != nil || own.Leader == n.id || !known {
 		return own, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, helloMax)
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	if q, err := peer.Call[watch.Quorum](ctx, n.cfg.Mesh, leader, describeMethod, struct{}{}); err == nil {
 		return q, nil
@@ -60,7 +60,7 @@ func (n *Node) LeadersQuorum(ctx context.Context) (watch.Quorum, error) {
 }
 
 func (n *Node) serveDescribe(context.Context, peer.Identity, struct{}) (watch.Quorum, error) {
-	if err := n.presiding(); err != nil {
+	if err := n.checkActiveController(); err != nil {
 		return watch.Quorum{}, err
 	}
 	return n.Quorum()

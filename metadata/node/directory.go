@@ -20,8 +20,8 @@ const (
 )
 
 var (
-	// ErrForeign: the directory belongs to another node, cluster or program.
-	ErrForeign = errors.New("directory belongs to something else")
+	// ErrForeignDirectory: the directory belongs to another node, cluster or program.
+	ErrForeignDirectory = errors.New("directory belongs to something else")
 	// ErrNewerFormat: a newer version has written the directory.
 	ErrNewerFormat = errors.New("directory was written by a newer version")
 	// ErrWiped: the metadata is gone while log directories have data.
@@ -35,7 +35,7 @@ type DirError struct {
 	Dir    string
 	Reason string // a sentence for the operator
 	Remedy string // what the operator can do; may be empty
-	Cause  error  // disk.ErrLocked, ErrForeign, ErrNewerFormat, ErrWiped, ErrDiverged, or another
+	Cause  error  // disk.ErrLocked, ErrForeignDirectory, ErrNewerFormat, ErrWiped, ErrDiverged, or another
 }
 
 func (e *DirError) Error() string {
@@ -92,8 +92,8 @@ func openDirectory(fs disk.FS, dir string, node cluster.BrokerID) (*directory, e
 
 // check reads meta.properties and refuses a directory of another node.
 func (d *directory) check(node cluster.BrokerID) error {
-	if name, found := d.kafka(); found {
-		return d.refuse(ErrForeign, "it holds %s: it is the metadata directory of Apache Kafka", name)
+	if name, found := d.findKafkaFile(); found {
+		return d.refuse(ErrForeignDirectory, "it holds %s: it is the metadata directory of Apache Kafka", name)
 	}
 	data, err := disk.ReadFile(d.fs, path.Join(d.path, metaName))
 	if errors.Is(err, os.ErrNotExist) {
@@ -109,24 +109,24 @@ func (d *directory) check(node cluster.BrokerID) error {
 	case p.Format > metaprops.NewestFormat || p.Format > 0 && p.Version != metaprops.Version:
 		return d.refuse(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows", p.Format, metaprops.NewestFormat)
 	case p.Format == 0 && p.NodeID == cluster.NoBroker && p.ClusterID == "":
-		e := d.refuse(ErrForeign, "its %s is empty or damaged: it names no node and no cluster", metaName)
+		e := d.refuse(ErrForeignDirectory, "its %s is empty or damaged: it names no node and no cluster", metaName)
 		e.Remedy = "restore " + metaName + " from a backup, or start with empty directories"
 		return e
 	case p.Format == 0:
-		return d.refuse(ErrForeign, "its %s is not of this program: it may be a data directory of Apache Kafka", metaName)
+		return d.refuse(ErrForeignDirectory, "its %s is not of this program: it may be a data directory of Apache Kafka", metaName)
 	case p.NodeID != node:
-		e := d.refuse(ErrForeign, "it belongs to node.id %d, this node is %d", p.NodeID, node)
+		e := d.refuse(ErrForeignDirectory, "it belongs to node.id %d, this node is %d", p.NodeID, node)
 		e.Remedy = fmt.Sprintf("set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.NodeID)
 		return e
 	case p.ClusterID == "" || p.DirectoryID.IsZero():
-		return d.refuse(ErrForeign, "%s lacks cluster.id or directory.id", metaName)
+		return d.refuse(ErrForeignDirectory, "%s lacks cluster.id or directory.id", metaName)
 	}
 	d.Properties, d.fresh = p, false
 	return nil
 }
 
-// kafka returns the name of a file that marks the directory as Apache Kafka's.
-func (d *directory) kafka() (string, bool) {
+// findKafkaFile returns the name of a file that marks the directory as Apache Kafka's.
+func (d *directory) findKafkaFile() (string, bool) {
 	for _, name := range []string{"__cluster_metadata-0", "bootstrap.checkpoint"} {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
 			return name, true
@@ -137,7 +137,7 @@ func (d *directory) kafka() (string, bool) {
 
 // checkFresh refuses a directory that has metadata but no meta.properties.
 func (d *directory) checkFresh() error {
-	for _, name := range storeNames {
+	for _, name := range storeDirNames {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
 			e := d.refuse(ErrWiped, "it holds %s/ but %s is missing", name, metaName)
 			e.Remedy = "restore " + metaName + " from a backup, or start with empty directories"
@@ -152,15 +152,15 @@ func (d *directory) refuse(cause error, format string, args ...any) *DirError {
 	return &DirError{Dir: d.path, Reason: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-func (d *directory) wiped(logDirs []string) *DirError {
+func (d *directory) missingMetadataError(logDirs []string) *DirError {
 	e := d.refuse(ErrWiped, "it has no metadata, but log directories have data (%s)", strings.Join(logDirs, ", "))
 	e.Remedy = "mount its disk or restore it from a backup; to begin anew and give the data up, empty the log directories too"
 	return e
 }
 
-// orElsewhere adds a hint to an error about metadata that does not match the logs: a
+// withRelativePathRemedy adds a hint to an error about metadata that does not match the logs: a
 // relative metadata.log.dir depends on the working directory.
-func (d *directory) orElsewhere(e *DirError) *DirError {
+func (d *directory) withRelativePathRemedy(e *DirError) *DirError {
 	if path.IsAbs(d.path) {
 		return e
 	}

@@ -69,8 +69,8 @@ func startDispatcher(img *image.Image) *dispatcher {
 	return d
 }
 
-// changed queues a change of the state for the subscribers. It does not block.
-func (d *dispatcher) changed(c state.Change) {
+// enqueueChange queues a change of the state for the subscribers. It does not block.
+func (d *dispatcher) enqueueChange(c state.Change) {
 	d.mu.Lock()
 	d.image, d.delta = c.Image, c.Delta
 	for _, t := range c.Delta.Topics {
@@ -80,10 +80,10 @@ func (d *dispatcher) changed(c state.Change) {
 		d.partitions[tp] = true
 	}
 	d.mu.Unlock()
-	d.poke()
+	d.wakeUp()
 }
 
-func (d *dispatcher) poke() { chans.Signal(d.wake) }
+func (d *dispatcher) wakeUp() { chans.Signal(d.wake) }
 
 func (d *dispatcher) run() {
 	defer close(d.done)
@@ -130,14 +130,14 @@ func (d *dispatcher) deliver() {
 		s.call(func() { s.fn(img, c) })
 		s.last = img
 	}
-	for _, tp := range sorted(partitions) {
+	for _, tp := range sortedPartitions(partitions) {
 		for _, s := range catalogs {
 			s.call(func() { s.fn(tp) })
 		}
 	}
 }
 
-func sorted(set map[cluster.TopicPartition]bool) []cluster.TopicPartition {
+func sortedPartitions(set map[cluster.TopicPartition]bool) []cluster.TopicPartition {
 	out := make([]cluster.TopicPartition, 0, len(set))
 	for tp := range set {
 		out = append(out, tp)
@@ -153,7 +153,7 @@ func (d *dispatcher) subscribe(fn func(*image.Image, *image.Delta)) (cancel func
 	d.mu.Lock()
 	d.images = append(d.images, s)
 	d.mu.Unlock()
-	d.poke()
+	d.wakeUp()
 	return func() {
 		d.mu.Lock()
 		d.images = slices.DeleteFunc(d.images, func(o *imageSubscriber) bool { return o == s })

@@ -21,13 +21,13 @@ const (
 	// checkedRaftStream is a raftStream on which the accepting node first sends its history.
 	checkedRaftStream = "raft.checked"
 	historyMaxBytes   = 1 << 20
-	// divergedName is a file that keeps a diverged directory refused, also while no
+	// divergedFileName is a file that keeps a diverged directory refused, also while no
 	// controller runs. It holds the reason, and stays until a rejoin is complete.
-	divergedName = "diverged"
+	divergedFileName = "diverged"
 )
 
-// serveChecked accepts a checkedRaftStream.
-func (s *streams) serveChecked(c net.Conn, from peer.Identity) {
+// serveCheckedStream accepts a checkedRaftStream.
+func (s *raftStreamLayer) serveCheckedStream(c net.Conn, from peer.Identity) {
 	history, _ := json.Marshal(s.n.state.History()) // numbers always encode
 	if _, err := c.Write(history); err != nil {
 		_ = c.Close()
@@ -36,9 +36,9 @@ func (s *streams) serveChecked(c net.Conn, from peer.Identity) {
 	s.serve(c, from)
 }
 
-// openChecked opens a stream for Raft, and returns the history of the node at its other
+// openCheckedRaftStream opens a stream for Raft, and returns the history of the node at its other
 // end. That is unknown for a node of an older release.
-func (n *Node) openChecked(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
+func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
 	c, found, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream)
 	if errors.Is(err, peer.ErrNotServed) {
 		var plain net.Conn
@@ -67,17 +67,17 @@ func (n *Node) openChecked(ctx context.Context, to peer.Endpoint) (c net.Conn, f
 	return c, found, h, err
 }
 
-// compare fails if another node has a different history (D9).
-func (n *Node) compare(id cluster.BrokerID, h state.History) error {
+// checkSameHistory fails if another node has a different history (D9).
+func (n *Node) checkSameHistory(id cluster.BrokerID, h state.History) error {
 	if !n.state.History().Differs(h) {
 		return nil
 	}
-	return n.part(id)
+	return n.disconnectDiverged(id)
 }
 
-// part ends the Raft streams to a node with a different history, and describes the problem.
-func (n *Node) part(id cluster.BrokerID) error {
-	n.members.streams.drop(id) // these connections were opened before the histories diverged
+// disconnectDiverged ends the Raft streams to a node with a different history, and describes the problem.
+func (n *Node) disconnectDiverged(id cluster.BrokerID) error {
+	n.members.streams.closeConnsTo(id) // these connections were opened before the histories diverged
 	err := fmt.Errorf("the metadata of node %d and node %d have diverged, as after a restore from backups, so they do not vote together; "+
 		"start all voters, and the nodes in the minority then stop and name the remedy; "+
 		"if no majority agrees, restore all nodes again and start the newest backup first", min(n.id, id), max(n.id, id))
@@ -88,15 +88,15 @@ func (n *Node) part(id cluster.BrokerID) error {
 // errOutvoted means that a node must discard its metadata, because most voters have another history.
 var errOutvoted = errors.New("the node's metadata has diverged from that of most voters")
 
-// judge compares a joining node's history with this controller's. The controller may be
+// checkJoinerHistory compares a joining node's history with this controller's. The controller may be
 // the one that has diverged, so only a majority of the voters overrules the node.
-func (n *Node) judge(req *joinRequest) error {
-	id, own := req.Card.Node.ID, n.state.History()
+func (n *Node) checkJoinerHistory(req *joinRequest) error {
+	id, own := req.Info.Node.ID, n.state.History()
 	// own must have been read while this node was the active controller, so that is checked afterwards.
-	if !own.Differs(req.History) && (!req.History.Overruns(own, n.quorum.LastIndex()) || n.presiding() != nil) {
+	if !own.Differs(req.History) && (!req.History.AppliedPastLog(own, n.quorum.LastIndex()) || n.checkActiveController() != nil) {
 		return nil
 	}
-	err, voters := n.part(id), n.voterServers()
+	err, voters := n.disconnectDiverged(id), n.voterServers()
 	agreeing := []cluster.BrokerID{n.id}
 	for voter, server := range voters {
 		if voter == n.id || voter == id {
@@ -104,7 +104,7 @@ func (n *Node) judge(req *joinRequest) error {
 		}
 		if c, err := n.members.streams.dial(server); err == nil {
 			_ = c.Close()
-			if c.history.Reaches(own) {
+			if c.history.ReachesLastMarkOf(own) {
 				agreeing = append(agreeing, voter)
 			}
 		}
@@ -123,70 +123,70 @@ func outvoted(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID
 	return 2*len(agreeing) > voters && (voters > len(theirs) || 2*len(shared) > len(theirs))
 }
 
-// contest announces a sole voter to any other controller of its cluster. Such a node
+// checkForOtherController announces a sole voter to any other controller of its cluster. Such a node
 // elects itself, also if it is a backup from before the cluster got more voters.
-func (n *Node) contest(ctx context.Context) {
+func (n *Node) checkForOtherController(ctx context.Context) {
 	if voters := n.voterServers(); len(voters) > 1 || voters[n.id] == "" {
 		return
 	}
-	v := n.survey(ctx)
-	text, _ := v.stranger()
+	v := n.probeNodes(ctx)
+	text, _ := v.describeOtherCluster()
 	n.warn(text)
-	v.sightings = slices.DeleteFunc(v.sightings, func(s sighting) bool { return s.card.Leader.Node == n.id })
+	v.results = slices.DeleteFunc(v.results, func(s probeResult) bool { return s.info.Leader.Node == n.id })
 	rival, ok := v.controller()
 	if !ok {
 		return
 	}
-	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod, n.introduce(joinRequest{Stage: following}))
+	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod, n.fillJoinRequest(joinRequest{Stage: stageFollowing}))
 	if err == nil && reply.Diverged && n.cfg.Fatal != nil {
-		n.fatal()(n.dir.condemn(rival.Node))
+		n.fatalHandler()(n.dir.markDiverged(rival.Node))
 	}
 }
 
-// introduce adds this node's info, history and voters to a join request.
-func (n *Node) introduce(req joinRequest) joinRequest {
-	if req.Card = n.card(); req.Card.Running {
-		req.History, req.Voters = n.state.History(), n.roster().voterIDs()
+// fillJoinRequest adds this node's info, history and voters to a join request.
+func (n *Node) fillJoinRequest(req joinRequest) joinRequest {
+	if req.Info = n.localInfo(); req.Info.Running {
+		req.History, req.Voters = n.state.History(), n.raftMembers().voterIDs()
 	}
 	return req
 }
 
-// condemn records on disk that the controller found this metadata diverged, and returns the error.
-func (d *directory) condemn(controller cluster.BrokerID) error {
+// markDiverged records on disk that the controller found this metadata diverged, and returns the error.
+func (d *directory) markDiverged(controller cluster.BrokerID) error {
 	reason := fmt.Sprintf("its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups", controller)
-	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedName), []byte(reason+"\n"))
-	return errors.Join(d.diverged(reason), err)
+	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedFileName), []byte(reason+"\n"))
+	return errors.Join(d.divergedError(reason), err)
 }
 
-// checkVerdict refuses a directory that is marked as diverged.
-func (d *directory) checkVerdict() error {
-	reason, err := disk.ReadFile(d.fs, path.Join(d.path, divergedName))
+// checkNotDiverged refuses a directory that is marked as diverged.
+func (d *directory) checkNotDiverged() error {
+	reason, err := disk.ReadFile(d.fs, path.Join(d.path, divergedFileName))
 	if err != nil {
 		return nil //nolint:nilerr // the controller repeats a verdict that cannot be read
 	}
-	return d.diverged(strings.TrimSpace(string(reason)))
+	return d.divergedError(strings.TrimSpace(string(reason)))
 }
 
 // finishRejoin ends a rejoin, if there is one, once the node has caught up.
 func (n *Node) finishRejoin(ctx context.Context) error {
-	if !n.dir.rejoins() {
+	if !n.dir.rejoinRequested() {
 		return nil
 	}
 	// Logs that are ahead of the cluster have diverged too, even without the marker file.
-	if logs := n.cfg.Logs; logs != nil && (n.dir.checkVerdict() != nil || logs.SeenIndex() > n.Image().Index()) {
+	if logs := n.cfg.Logs; logs != nil && (n.dir.checkNotDiverged() != nil || logs.SeenIndex() > n.Image().Index()) {
 		if err := logs.Adopt(ctx); err != nil {
 			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)
 		}
 	}
-	if err := n.dir.remove(divergedName); err != nil {
+	if err := n.dir.remove(divergedFileName); err != nil {
 		return err
 	}
-	return n.dir.remove(rejoinName)
+	return n.dir.remove(rejoinFileName)
 }
 
-func (d *directory) diverged(reason string) error {
+func (d *directory) divergedError(reason string) error {
 	return &DirError{
 		Dir: d.path, Reason: reason, Cause: ErrDiverged,
-		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " + path.Join(d.path, rejoinName),
+		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " + path.Join(d.path, rejoinFileName),
 	}
 }

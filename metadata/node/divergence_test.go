@@ -148,7 +148,7 @@ func TestNewestBackupStartsLast(t *testing.T) {
 				err := all[2].ended() // without a controller
 				f.up(a)
 				all[2].requireRejoin(err)
-				require.Equal(t, "1 2 3", c.seats())
+				require.Equal(t, "1 2 3", c.memberList())
 				c.crash()
 				f.up(c)
 				requireOneState(t, all...)
@@ -206,7 +206,7 @@ func TestDivergedObserver(t *testing.T) {
 		f.up(a)
 		all[3].spawn()
 		all[3].requireRejoin(all[3].ended())
-		require.Equal(t, "1 2 3 (4)", a.seats())
+		require.Equal(t, "1 2 3 (4)", a.memberList())
 		requireOneState(t, all...)
 	})
 }
@@ -321,7 +321,7 @@ func TestOneStateDiffersAtRunTime(t *testing.T) {
 				known, _ := r.Image().Topic("known")
 				require.Equal(t, topic.ID, known.ID)
 			}
-			require.Equal(t, "1 2 3", c.seats())
+			require.Equal(t, "1 2 3", c.memberList())
 		})
 	}
 }

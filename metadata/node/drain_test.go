@@ -29,7 +29,7 @@ func TestDrainHandsTheVoteOver(t *testing.T) {
 		require.NoError(t, d.ask(request.Drain{Broker: 1}))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		require.Equal(t, "(1) 2 (3) (4) 5 6", d.seats())
+		require.Equal(t, "(1) 2 (3) (4) 5 6", d.memberList())
 		status, err := d.Submit(t.Context(), request.DescribeMoves{})
 		require.NoError(t, err)
 		require.Equal(t, []request.DrainStatus{{Broker: 3}, {Broker: 1}}, status.(request.MovesStatus).Drains)
@@ -40,6 +40,6 @@ func TestDrainHandsTheVoteOver(t *testing.T) {
 		require.NoError(t, d.ask(request.Drain{Broker: 6}))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		require.Equal(t, "1 2 (3) (4) 5 (6)", d.seats())
+		require.Equal(t, "1 2 (3) (4) 5 (6)", d.memberList())
 	})
 }

@@ -12,7 +12,7 @@ import (
 // goroutines running, which a synctest bubble does not allow.
 func (n *Node) CloseWhole() {
 	n.closeOnce.Do(func() {
-		n.Detach()
+		n.StopForwarding()
 		n.live.cancel()
 		n.closeMembers()
 		n.loop.close()

@@ -127,7 +127,7 @@ func (m *machine) spawn() *machine {
 	go func() {
 		defer close(m.started)
 		if m.err = m.Start(ctx, m.logsID); m.err == nil {
-			m.err = m.Assemble(ctx)
+			m.err = m.AllowJoins(ctx)
 		} else if ctx.Err() == nil { // otherwise stop closes the node, and then the mesh
 			_, _ = m.Close(), m.mesh.Close() // the process exits
 		}
@@ -210,12 +210,12 @@ func (m *machine) properties() string {
 	return string(data)
 }
 
-// seats lists the members as the leader has them, observers in brackets.
-func (m *machine) seats() string {
+// memberList lists the members as the leader has them, observers in brackets.
+func (m *machine) memberList() string {
 	t := m.farm.t
 	t.Helper()
 	require.NoError(t, m.ask(nil))
-	q, err := m.LeadersQuorum(t.Context())
+	q, err := m.QuorumFromLeader(t.Context())
 	require.NoError(t, err)
 	var all []string
 	for _, r := range q.Replicas {

@@ -40,7 +40,7 @@ func TestFormsInAnyOrder(t *testing.T) {
 			}
 			f.up(a, b, c, observer)
 			for _, m := range f.machines {
-				require.Equal(t, "1 2 3 (4)", m.seats())
+				require.Equal(t, "1 2 3 (4)", m.memberList())
 				require.Equal(t, a.ClusterID(), m.ClusterID())
 				require.Contains(t, m.properties(), "strandline.format=2")
 				require.NotRegexp(t, "level=(WARN|ERROR)", m.log.String())
@@ -49,7 +49,7 @@ func TestFormsInAnyOrder(t *testing.T) {
 				m.crash()
 			}
 			f.up(observer, c, b)
-			q, err := observer.LeadersQuorum(t.Context())
+			q, err := observer.QuorumFromLeader(t.Context())
 			require.NoError(t, err)
 			for _, r := range q.Replicas {
 				require.Equal(t, r.Node != 1, r.LogEnd > 0 && r.FetchedMs > 0, "%+v", r)
@@ -91,7 +91,7 @@ func TestFormsDespiteCrashes(t *testing.T) {
 			f.up(a, b, c)
 			time.Sleep(3 * time.Second)
 			for _, m := range f.machines {
-				require.Equal(t, "1 2 3", m.seats())
+				require.Equal(t, "1 2 3", m.memberList())
 				require.Equal(t, a.ClusterID(), m.ClusterID())
 			}
 		})
@@ -122,7 +122,7 @@ func TestWipedVoterIsReplaced(t *testing.T) {
 		for _, m := range f.machines {
 			m.wipe()
 			f.up(m)
-			require.Equal(t, "1 2 3", m.seats())
+			require.Equal(t, "1 2 3", m.memberList())
 			require.Equal(t, 1, m.Image().TopicCount())
 		}
 	})
@@ -135,7 +135,7 @@ func TestNewDiskDoesNotVoteForTheOld(t *testing.T) {
 		f.up(a, b, c)
 		c.wipe()
 		f.up(c.set("process.roles=broker", "controller.quorum.voters=", "controller.quorum.bootstrap.servers=m1:9093"))
-		require.Equal(t, "1 2 3 (3)", a.seats())
+		require.Equal(t, "1 2 3 (3)", a.memberList())
 		b.crash()
 		require.Error(t, a.ask(nil))
 	})
@@ -177,15 +177,15 @@ func TestLoneBrokerGrows(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		require.Contains(t, a.Waiting(), "the log disk is full")
 		require.False(t, lone.Image().Clustered())
-		require.Equal(t, "2", lone.seats())
+		require.Equal(t, "2", lone.memberList())
 
 		diskWorks.Store(true)
 		f.up(a)
 		time.Sleep(5 * time.Second)
-		require.Equal(t, "(1) 2", a.seats(), "two voters are worse than one")
+		require.Equal(t, "(1) 2", a.memberList(), "two voters are worse than one")
 		f.up(c)
 		lone.crash()
-		require.Equal(t, "1 2 3", c.seats())
+		require.Equal(t, "1 2 3", c.memberList())
 		require.Equal(t, lone.logsID, c.ClusterID())
 	})
 }
@@ -197,7 +197,7 @@ func TestLoneBrokerStartsLast(t *testing.T) {
 		b.spawn()
 		time.Sleep(10 * time.Second)
 		f.up(lone, a, b)
-		require.Equal(t, "1 2 3", a.seats())
+		require.Equal(t, "1 2 3", a.memberList())
 		require.Equal(t, lone.logsID, a.ClusterID())
 	})
 }
@@ -208,7 +208,7 @@ func TestBootstrapServersOnlyJoin(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Contains(t, d.Waiting(), "only joins a running cluster")
 		f.up(a, b, c, d)
-		require.Equal(t, "(0) 1 2 3", d.seats())
+		require.Equal(t, "(0) 1 2 3", d.memberList())
 
 		// Only the greeting shows that this name is the node's own.
 		alone := f.add(1, "controller.quorum.voters=", "controller.quorum.bootstrap.servers=m5:9093", "listeners=PLAINTEXT://x:1,CONTROLLER://:9093")
@@ -229,7 +229,7 @@ func TestOperatorChangesVoters(t *testing.T) {
 		require.ErrorContains(t, b.ask(request.AddVoter{Node: 4, Address: "m4:1"}), "m4:9093")
 		require.NoError(t, b.ask(request.AddVoter{Node: 4, Directory: d.DirectoryID(), Address: "m4:9093"}))
 		require.NoError(t, b.ask(request.RemoveVoter{Node: 1}), "the controller itself")
-		require.Equal(t, "(1) 2 3 4 (5)", b.seats())
+		require.Equal(t, "(1) 2 3 4 (5)", b.memberList())
 
 		for _, m := range []*machine{a, d} {
 			m.crash()
@@ -237,7 +237,7 @@ func TestOperatorChangesVoters(t *testing.T) {
 			m.wipe()
 			f.up(m)
 			time.Sleep(3 * time.Second)
-			require.Equal(t, "(1) 2 3 4 (5)", b.seats(), "the membership counts, not the file")
+			require.Equal(t, "(1) 2 3 4 (5)", b.memberList(), "the membership counts, not the file")
 		}
 
 		require.ErrorContains(t, b.ask(request.UnregisterBroker{Broker: 1}), "is running")
@@ -246,13 +246,13 @@ func TestOperatorChangesVoters(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		require.ErrorContains(t, b.ask(request.RemoveVoter{Node: 3}), "too few voters")
 		require.NoError(t, b.ask(request.UnregisterBroker{Broker: 1}))
-		require.Equal(t, "2 3 4 (5)", b.seats())
+		require.Equal(t, "2 3 4 (5)", b.memberList())
 		f.up(a)
-		require.Equal(t, "(1) 2 3 4 (5)", b.seats())
+		require.Equal(t, "(1) 2 3 4 (5)", b.memberList())
 		require.NoError(t, b.ask(request.RemoveVoter{Node: 4}))
 		require.NoError(t, b.ask(request.AddVoter{Node: 1}))
 		time.Sleep(3 * time.Second)
-		require.Equal(t, "1 2 3 (4) (5)", b.seats())
+		require.Equal(t, "1 2 3 (4) (5)", b.memberList())
 	})
 }
 
@@ -270,7 +270,7 @@ func TestVoterMoves(t *testing.T) {
 		record, _ := b.Image().Node(3)
 		require.Equal(t, "m4:9093", record.Address)
 		a.crash()
-		require.Equal(t, "1 2 3", b.seats())
+		require.Equal(t, "1 2 3", b.memberList())
 	})
 }
 
@@ -290,7 +290,7 @@ func TestNodeFarBehindReturns(t *testing.T) {
 		for i := range 99 {
 			create(t, a.Node, fmt.Sprint("t", i))
 		}
-		f.net.MendAll()
+		f.net.RepairAll()
 		require.NoError(t, c.ask(nil))
 		synctest.Wait()
 		require.NotZero(t, c.Counts().Restores)
@@ -323,7 +323,7 @@ func TestLostMetadataIsFetchedOnRequest(t *testing.T) {
 			f.up(c)
 			require.NotEqual(t, before, c.DirectoryID())
 			require.Equal(t, 1, c.Image().TopicCount())
-			require.Equal(t, "1 2 3", c.seats())
+			require.Equal(t, "1 2 3", c.memberList())
 			before = c.DirectoryID()
 			c.crash()
 			f.up(c)

@@ -24,9 +24,9 @@ const (
 const (
 	// Backoff between attempts to forward a request. A new controller ends a pause early.
 	forwardRetryFirst = 2 * time.Millisecond
-	forwardRetryMost  = 250 * time.Millisecond
-	// deposedGrace is how long a replaced controller may still take to answer.
-	deposedGrace = 50 * time.Millisecond
+	forwardRetryMax   = 250 * time.Millisecond
+	// oldControllerGrace is how long a replaced controller may still take to answer.
+	oldControllerGrace = 50 * time.Millisecond
 )
 
 var (
@@ -36,9 +36,9 @@ var (
 	errNodeStopped = request.Refuse(request.ErrNotController, "the node has stopped")
 )
 
-// forwarded is a request on its way to the controller. An empty Request asks only for the
+// forwardedRequest is a request on its way to the controller. An empty Request asks only for the
 // controller's applied index.
-type forwarded struct {
+type forwardedRequest struct {
 	Request json.RawMessage `json:"request,omitempty"`
 }
 
@@ -54,9 +54,9 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 	var unknown error // the ErrOutcomeUnknown of an earlier attempt, if any
 	for failures := 0; ; failures++ {
 		leader, changed := n.Controller()
-		result, err := n.attempt(ctx, leader, req)
+		result, err := n.submitOnce(ctx, leader, req)
 		switch {
-		case errors.Is(err, request.ErrOutcomeUnknown) && repeatable(req):
+		case errors.Is(err, request.ErrOutcomeUnknown) && isIdempotent(req):
 			unknown = err
 		case errors.Is(err, errNodeStopped):
 			return nil, cmp.Or(unknown, err)
@@ -66,11 +66,11 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 		select {
 		case <-changed:
 			failures = 0
-		case <-time.After(backoff.Pause(failures, forwardRetryFirst, forwardRetryMost)):
+		case <-time.After(backoff.Pause(failures, forwardRetryFirst, forwardRetryMax)):
 		case <-ctx.Done():
-		case <-n.detached:
+		case <-n.forwardingStopped:
 			return nil, cmp.Or(unknown, errNodeStopped)
-		case <-n.gone:
+		case <-n.failed:
 			return nil, cmp.Or(unknown, errNodeStopped)
 		}
 		if ctx.Err() != nil {
@@ -93,8 +93,8 @@ func (n *Node) Controller() (cluster.BrokerID, <-chan struct{}) {
 	return serverNode(n.quorum.Leader()), changed
 }
 
-// repeatable reports whether carrying req out twice has the same effect as once.
-func repeatable(req request.Request) bool {
+// isIdempotent reports whether carrying req out twice has the same effect as once.
+func isIdempotent(req request.Request) bool {
 	switch req := req.(type) {
 	case request.ChangeAccess:
 		return req.Seed
@@ -105,15 +105,15 @@ func repeatable(req request.Request) bool {
 	return false
 }
 
-// attempt sends req to the given leader, which may be this node. It does not retry.
-func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request.Request) (request.Result, error) {
+// submitOnce sends req to the given leader, which may be this node. It does not retry.
+func (n *Node) submitOnce(ctx context.Context, leader cluster.BrokerID, req request.Request) (request.Result, error) {
 	if leader == n.id {
-		if _, ok := req.(request.Heartbeat); ok && !n.quorum.Lone() { // this node's disk may hang
+		if _, ok := req.(request.Heartbeat); ok && !n.quorum.HasSingleMember() { // this node's disk may hang
 			var cancel context.CancelFunc
-			ctx, cancel = n.untilSucceeded(ctx, leader)
+			ctx, cancel = n.untilLeaderReplaced(ctx, leader)
 			defer cancel()
 		}
-		return n.control(ctx, req)
+		return n.handleAsController(ctx, req)
 	}
 	if leader == cluster.NoBroker || n.cfg.Mesh == nil {
 		return nil, errNotActive
@@ -134,7 +134,7 @@ func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request
 
 func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request.Request) (answer forwardedReply, err error) {
 	select {
-	case <-n.detached:
+	case <-n.forwardingStopped:
 		return answer, errNodeStopped
 	default:
 	}
@@ -142,7 +142,7 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	if !ok {
 		return answer, errNotActive
 	}
-	method, body := methodCatchUp, forwarded{}
+	method, body := methodCatchUp, forwardedRequest{}
 	if req != nil {
 		method = methodSubmit
 		if body.Request, err = request.Encode(req); err != nil {
@@ -152,7 +152,7 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	if _, ok := req.(request.Heartbeat); ok {
 		method = methodHeartbeat
 	}
-	ctx, cancel := n.untilSucceeded(ctx, leader)
+	ctx, cancel := n.untilLeaderReplaced(ctx, leader)
 	defer cancel()
 	answer, err = peer.Call[forwardedReply](ctx, n.cfg.Mesh, to, method, body)
 	_, unsent := errors.AsType[*peer.DialError](err)
@@ -168,8 +168,8 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	return answer, nil
 }
 
-// untilSucceeded returns a context that ends soon after another controller replaces leader.
-func (n *Node) untilSucceeded(ctx context.Context, leader cluster.BrokerID) (context.Context, context.CancelFunc) {
+// untilLeaderReplaced returns a context that ends soon after another controller replaces leader.
+func (n *Node) untilLeaderReplaced(ctx context.Context, leader cluster.BrokerID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
@@ -184,29 +184,29 @@ func (n *Node) awaitSuccessor(ctx context.Context, leader cluster.BrokerID) {
 	for {
 		now, changed := n.Controller()
 		if now != leader && now != cluster.NoBroker && grace == nil {
-			grace = time.After(deposedGrace)
+			grace = time.After(oldControllerGrace)
 		}
 		select {
 		case <-changed:
 			continue
 		case <-grace:
 		case <-ctx.Done():
-		case <-n.detached:
-		case <-n.gone:
+		case <-n.forwardingStopped:
+		case <-n.failed:
 		}
 		return
 	}
 }
 
-// control carries out a local or forwarded request on the controller's node.
-func (n *Node) control(ctx context.Context, req request.Request) (request.Result, error) {
+// handleAsController carries out a local or forwarded request on the controller's node.
+func (n *Node) handleAsController(ctx context.Context, req request.Request) (request.Result, error) {
 	if handled, err := n.changeMembers(ctx, req); handled {
 		return nil, err
 	}
 	if _, ok := req.(request.DescribeMoves); ok {
 		return n.describeMoves(ctx)
 	}
-	return n.loop.submit(ctx, req, n.gone)
+	return n.loop.submit(ctx, req, n.failed)
 }
 
 // serveForwarded registers the handlers of forwarded requests, and starts to monitor the other nodes.
@@ -217,15 +217,15 @@ func (n *Node) serveForwarded() {
 	for _, method := range []string{methodSubmit, methodHeartbeat, methodCatchUp} {
 		peer.Handle(n.cfg.Mesh, method, peer.Controller, n.answerForwarded)
 	}
-	peer.Handle(n.cfg.Mesh, methodOutlook, peer.Controller, n.answerOutlook)
+	peer.Handle(n.cfg.Mesh, methodQuorumView, peer.Controller, n.serveQuorumView)
 	n.live.wg.Go(n.live.run)
 	if n.reachable() {
-		n.live.wg.Go(func() { n.watchOwnOffice(n.live.ctx) })
-		n.live.wg.Go(func() { n.passVotes(n.live.ctx) })
+		n.live.wg.Go(func() { n.resignWhenUnfit(n.live.ctx) })
+		n.live.wg.Go(func() { n.runVoteTransfers(n.live.ctx) })
 	}
 }
 
-func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded) (forwardedReply, error) {
+func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwardedRequest) (forwardedReply, error) {
 	var (
 		req   request.Request
 		reply request.Reply
@@ -237,8 +237,8 @@ func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded
 	if err != nil {
 		reply.Err = request.Refuse(request.ErrInvalidRequest, "controller %d: %v", n.id, err)
 	} else {
-		n.live.arrived(req)
-		reply.Result, reply.Err = n.control(ctx, req)
+		n.live.recordRequest(req)
+		reply.Result, reply.Err = n.handleAsController(ctx, req)
 	}
 	if errors.Is(reply.Err, errNotActive) || errors.Is(reply.Err, errNodeStopped) {
 		return forwardedReply{NotActive: true}, nil

@@ -79,7 +79,7 @@ func TestCutOffControllerAnswersNothing(t *testing.T) {
 		defer cancel()
 		require.ErrorIs(t, c.boss.CatchUp(ctx), context.DeadlineExceeded)
 
-		time.AfterFunc(time.Second, c.boss.Detach)
+		time.AfterFunc(time.Second, c.boss.StopForwarding)
 		err := c.boss.try(time.Minute, newTopic("u", 1))
 		require.ErrorIs(t, err, request.ErrNotController)
 		require.NotErrorIs(t, err, context.DeadlineExceeded)

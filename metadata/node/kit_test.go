@@ -74,7 +74,7 @@ func submit[R any](t require.TestingT, n *node.Node, req request.Request) R {
 // register makes node 1 an active broker, and returns its epoch.
 func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
 	features := map[string]request.FeatureRange{}
-	for _, f := range image.FirstFeatures() {
+	for _, f := range image.InitialFeatures() {
 		features[f.Name] = request.FeatureRange{Min: 0, Max: max(f.Level, image.ClusterLevel)}
 	}
 	r := submit[request.BrokerRegistered](t, n, request.RegisterBroker{

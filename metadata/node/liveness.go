@@ -21,32 +21,32 @@ const streamPresence = "presence"
 const (
 	probeEvery     = 25 * time.Millisecond // probe interval while counting refused connections
 	probeIdleEvery = time.Second           // probe interval once a node is down or unreachable
-	probeMax       = 2 * time.Second       // bounds one attempt to connect
+	probeTimeout   = 2 * time.Second       // bounds one attempt to connect
 )
 
-// liveness detects that another node's process has ended. Every node keeps a connection to
+// livenessMonitor detects that another node's process has ended. Every node keeps a connection to
 // every other, so a new controller knows at once which nodes are dead.
-type liveness struct {
-	n           *Node
-	incarnation cluster.IncarnationID
-	ctx         context.Context // ends when the node closes or fails
-	cancel      context.CancelFunc
-	wg          sync.WaitGroup
-	deaths      broadcast // fires when another node's process has ended
-	echoes      broadcast // a node has answered a ping
-	visits      broadcast // a node has connected, so it may be back
+type livenessMonitor struct {
+	n               *Node
+	incarnation     cluster.IncarnationID
+	ctx             context.Context // ends when the node closes or fails
+	cancel          context.CancelFunc
+	wg              sync.WaitGroup
+	deaths          broadcast // fires when another node's process has ended
+	echoes          broadcast // a node has answered a ping
+	inboundConnects broadcast // a node has connected, so it may be back
 
 	mu      sync.Mutex
-	nodes   map[cluster.BrokerID]evidence
+	nodes   map[cluster.BrokerID]livenessEvidence
 	streams map[cluster.BrokerID]net.Conn // the last outgoing presence streams
 }
 
-func newLiveness(n *Node) *liveness {
-	v := &liveness{n: n, incarnation: cluster.NewIncarnationID(), nodes: map[cluster.BrokerID]evidence{}}
+func newLiveness(n *Node) *livenessMonitor {
+	v := &livenessMonitor{n: n, incarnation: cluster.NewIncarnationID(), nodes: map[cluster.BrokerID]livenessEvidence{}}
 	v.streams = map[cluster.BrokerID]net.Conn{}
 	v.ctx, v.cancel = context.WithCancel(context.Background())
 	if n.cfg.Mesh != nil {
-		n.cfg.Mesh.HandleStream(streamPresence, peer.Controller, v.present)
+		n.cfg.Mesh.HandleStream(streamPresence, peer.Controller, v.servePresence)
 	}
 	return v
 }
@@ -54,51 +54,51 @@ func newLiveness(n *Node) *liveness {
 // Incarnation identifies this run of the process. The broker must register with it.
 func (n *Node) Incarnation() cluster.IncarnationID { return n.live.incarnation }
 
-func (v *liveness) present(c net.Conn, _ peer.Identity) {
+func (v *livenessMonitor) servePresence(c net.Conn, _ peer.Identity) {
 	defer c.Close()
 	defer context.AfterFunc(v.ctx, func() { _ = c.Close() })()
 	if v.ctx.Err() != nil {
 		return
 	}
-	v.visits.wake()
+	v.inboundConnects.wake()
 	if _, err := c.Write(v.incarnation[:]); err == nil {
-		echo(c)
+		answerPings(c)
 	}
 }
 
 // run keeps one watcher for each other node of the image.
-func (v *liveness) run() {
+func (v *livenessMonitor) run() {
 	defer v.cancel()
 	watched := map[peer.Endpoint]context.CancelFunc{}
 	for {
-		moved := v.n.moved.next()
-		others := v.n.others()
+		moved := v.n.indexAdvanced.next()
+		others := v.n.otherEndpoints()
 		for to, cancel := range watched {
 			if !slices.Contains(others, to) {
 				cancel()
 				delete(watched, to)
-				v.update(to.Node, func(e *evidence) { *e = evidence{} })
+				v.update(to.Node, func(e *livenessEvidence) { *e = livenessEvidence{} })
 			}
 		}
 		for _, to := range others {
 			if watched[to] == nil {
 				ctx, cancel := context.WithCancel(v.ctx)
 				watched[to] = cancel
-				v.wg.Go(func() { v.watch(ctx, to) })
+				v.wg.Go(func() { v.watchNode(ctx, to) })
 			}
 		}
 		select {
 		case <-moved:
 		case <-v.ctx.Done():
 			return
-		case <-v.n.gone:
+		case <-v.n.failed:
 			return
 		}
 	}
 }
 
-// others returns the endpoints of all other nodes.
-func (n *Node) others() (all []peer.Endpoint) {
+// otherEndpoints returns the endpoints of all other nodes.
+func (n *Node) otherEndpoints() (all []peer.Endpoint) {
 	for _, node := range n.Image().Nodes() {
 		if to, ok := n.endpoint(node.ID); ok && node.ID != n.id {
 			all = append(all, to)
@@ -107,28 +107,28 @@ func (n *Node) others() (all []peer.Endpoint) {
 	return all
 }
 
-func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
+func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 	for {
-		visited, began := v.visits.next(), time.Now()
-		err := v.attend(ctx, to)
+		visited, began := v.inboundConnects.next(), time.Now()
+		err := v.holdPresenceStream(ctx, to)
 		if ctx.Err() != nil {
 			return
 		}
 		pause, died := probeEvery, false
-		v.update(to.Node, func(e *evidence) {
+		v.update(to.Node, func(e *livenessEvidence) {
 			if err == nil {
 				e.open, e.closed = false, time.Now()
-			} else if died = e.failed(err, time.Now()); e.refusals == 0 || !e.downSince.IsZero() {
+			} else if died = e.recordDialFailure(err, time.Now()); e.refusals == 0 || !e.downSince.IsZero() {
 				pause = probeIdleEvery
 			}
 		})
-		if isRefusal(err) {
-			for _, other := range v.n.others() {
-				v.awaitsEcho(other.Node, time.Now()) // livenessEvidence.incarnationEnded needs a fresh echo from each node
+		if isConnectionRefused(err) {
+			for _, other := range v.n.otherEndpoints() {
+				v.pingPending(other.Node, time.Now()) // livenessEvidence.incarnationEnded needs a fresh echo from each node
 			}
 		}
 		if died {
-			v.died(to.Node)
+			v.onNodeDied(to.Node)
 		}
 		if pause == probeEvery {
 			visited = nil
@@ -142,9 +142,9 @@ func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
 	}
 }
 
-// attend connects to a node. It returns nil once that connection has ended.
-func (v *liveness) attend(ctx context.Context, to peer.Endpoint) error {
-	opening, cancel := context.WithTimeout(ctx, probeMax)
+// holdPresenceStream connects to a node. It returns nil once that connection has ended.
+func (v *livenessMonitor) holdPresenceStream(ctx context.Context, to peer.Endpoint) error {
+	opening, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, _, err := v.n.cfg.Mesh.Open(opening, to, streamPresence)
 	if err != nil {
@@ -157,24 +157,24 @@ func (v *liveness) attend(ctx context.Context, to peer.Endpoint) error {
 		return err
 	}
 	unnoticed := false
-	v.update(to.Node, func(e *evidence) {
+	v.update(to.Node, func(e *livenessEvidence) {
 		v.streams[to.Node], e.pinged, e.opened = c, time.Time{}, time.Now()
 		known := !e.downSince.IsZero()
-		unnoticed = e.connected(run) && !known
+		unnoticed = e.recordConnect(run) && !known
 	})
 	if unnoticed {
-		v.died(to.Node)
+		v.onNodeDied(to.Node)
 	}
 	v.readEchoes(to.Node, c)
 	return nil
 }
 
-func (v *liveness) died(id cluster.BrokerID) {
+func (v *livenessMonitor) onNodeDied(id cluster.BrokerID) {
 	v.deaths.wake()
-	v.wg.Go(func() { v.n.hastenElection(v.ctx, id) })
+	v.wg.Go(func() { v.n.triggerEarlyElection(v.ctx, id) })
 }
 
-func (v *liveness) update(id cluster.BrokerID, change func(*evidence)) {
+func (v *livenessMonitor) update(id cluster.BrokerID, change func(*livenessEvidence)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	e := v.nodes[id]
@@ -182,33 +182,33 @@ func (v *liveness) update(id cluster.BrokerID, change func(*evidence)) {
 	v.nodes[id] = e
 }
 
-func (v *liveness) of(id cluster.BrokerID) evidence {
+func (v *livenessMonitor) evidenceFor(id cluster.BrokerID) livenessEvidence {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.nodes[id]
 }
 
-// ended reports whether a broker's process is known to have ended. This node must have
+// processEnded reports whether a broker's process is known to have ended. This node must have
 // reached a majority of the voters meanwhile. A lone voter must have reached an observer,
 // if it has another.
-func (v *liveness) ended(b *image.Broker) bool {
-	e := v.of(b.ID)
+func (v *livenessMonitor) processEnded(b *image.Broker) bool {
+	e := v.evidenceFor(b.ID)
 	if !e.down() {
-		return e.ended(b.Incarnation, nil, 0)
+		return e.incarnationEnded(b.Incarnation, nil, 0)
 	}
 	voters := v.n.voterServers()
-	var others []evidence
-	for _, to := range v.n.others() {
+	var others []livenessEvidence
+	for _, to := range v.n.otherEndpoints() {
 		if to.Node != b.ID && (voters[to.Node] != "" || len(voters) == 1) {
-			others = append(others, v.of(to.Node))
+			others = append(others, v.evidenceFor(to.Node))
 		}
 	}
-	return e.ended(b.Incarnation, others, max(len(voters)/2, min(len(others), 1)))
+	return e.incarnationEnded(b.Incarnation, others, max(len(voters)/2, min(len(others), 1)))
 }
 
-// arrived records the time of a heartbeat or registration, which proves its broker alive.
-func (v *liveness) arrived(req request.Request) {
-	heard := func(e *evidence) { e.heard = time.Now() }
+// recordRequest records the time of a heartbeat or registration, which proves its broker alive.
+func (v *livenessMonitor) recordRequest(req request.Request) {
+	heard := func(e *livenessEvidence) { e.heard = time.Now() }
 	switch r := req.(type) {
 	case request.Heartbeat:
 		v.update(r.Broker, heard)
@@ -217,12 +217,12 @@ func (v *liveness) arrived(req request.Request) {
 	}
 }
 
-// rollCallMax is how long a new controller waits for the live brokers' heartbeats before
+// firstHeartbeatsTimeout is how long a new controller waits for the live brokers' heartbeats before
 // it fences dead brokers. Only a broker that has sent one can be elected.
-const rollCallMax = 100 * time.Millisecond
+const firstHeartbeatsTimeout = 100 * time.Millisecond
 
 // fenceDead fences the brokers whose process has ended.
-func (l *loop) fenceDead() {
+func (l *controllerLoop) fenceDead() {
 	img := l.state.Image()
 	if !l.ctrl.Active() || !img.Clustered() {
 		return
@@ -231,16 +231,16 @@ func (l *loop) fenceDead() {
 	for _, b := range img.Brokers() {
 		switch {
 		case b.Fenced:
-		case l.live.ended(b):
+		case l.live.processEnded(b):
 			dead = append(dead, b)
-		case !l.ctrl.Heard(b.ID) && time.Since(l.activeSince) < rollCallMax:
+		case !l.ctrl.HasHeartbeat(b.ID) && time.Since(l.activeSince) < firstHeartbeatsTimeout:
 			return
 		}
 	}
 	for _, b := range dead {
-		if out := l.ctrl.Suspect(b.ID, b.Epoch, l.now()); len(out.Commands) > 0 {
+		if out := l.ctrl.FenceDeadBroker(b.ID, b.Epoch, l.now()); len(out.Commands) > 0 {
 			l.log.Warn("broker fenced, its process has ended or its port refuses connections", "broker", b.ID, "epoch", b.Epoch)
-			l.emit(out, nil)
+			l.proposeOutput(out, nil)
 		}
 	}
 }

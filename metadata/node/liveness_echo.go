@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// echoFresh is how long an echo counts as a sign of life. It bounds the rate of pings.
-	echoFresh = 2 * time.Millisecond
-	// echoMax is how long an unanswered ping delays clients.
-	echoMax = 50 * time.Millisecond
+	// echoValidFor is how long an echo counts as a sign of life. It bounds the rate of pings.
+	echoValidFor = 2 * time.Millisecond
+	// echoTimeout is how long an unanswered ping delays clients.
+	echoTimeout = 50 * time.Millisecond
 )
 
 // AwaitFailover waits while the image names a leader that seems to have just died,
-// for lostRecently at most. A client asks for metadata as soon as its connection
+// for failoverWindow at most. A client asks for metadata as soon as its connection
 // breaks, and after a stale answer it may not ask again for seconds.
 func (n *Node) AwaitFailover(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < lostRecently; {
-		moved, echoed := n.moved.next(), n.live.echoes.next()
+	for began := time.Now(); time.Since(began) < failoverWindow; {
+		moved, echoed := n.indexAdvanced.next(), n.live.echoes.next()
 		img, unsure := n.Image(), false
 		for _, b := range img.Brokers() {
-			silent := !b.Fenced && n.live.awaitsEcho(b.ID, began)
-			e := n.live.of(b.ID)
-			unsure = unsure || silent || time.Since(e.closed) < lostRecently && e.doubted(b.Incarnation) && leadsAny(img, b.ID)
+			silent := !b.Fenced && n.live.pingPending(b.ID, began)
+			e := n.live.evidenceFor(b.ID)
+			unsure = unsure || silent || time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAny(img, b.ID)
 		}
 		if !unsure {
 			return
@@ -36,7 +36,7 @@ func (n *Node) AwaitFailover(ctx context.Context) {
 		case <-moved:
 		case <-echoed:
 		case <-time.After(probeEvery): // the broker may answer again
-		case <-n.detached:
+		case <-n.forwardingStopped:
 			return
 		case <-ctx.Done():
 			return
@@ -53,19 +53,19 @@ func leadsAny(img *image.Image, id cluster.BrokerID) bool {
 	return false
 }
 
-// awaitsEcho pings a node unless it has answered lately, and reports whether the echo
+// pingPending pings a node unless it has answered lately, and reports whether the echo
 // is worth waiting for. The kernel closes the sockets of a dead process one by one, so
 // a client often notices before this node does. At most one ping is under way.
-func (v *liveness) awaitsEcho(id cluster.BrokerID, asked time.Time) (waits bool) {
+func (v *livenessMonitor) pingPending(id cluster.BrokerID, asked time.Time) (waits bool) {
 	var ping net.Conn
-	v.update(id, func(e *evidence) {
-		if !e.open || asked.Sub(e.echoed) < echoFresh {
+	v.update(id, func(e *livenessEvidence) {
+		if !e.open || asked.Sub(e.echoed) < echoValidFor {
 			return
 		}
 		if e.pinged.IsZero() {
 			e.pinged, ping = time.Now(), v.streams[id]
 		}
-		waits = time.Since(e.pinged) < echoMax
+		waits = time.Since(e.pinged) < echoTimeout
 	})
 	if ping != nil {
 		_, _ = ping.Write([]byte{0}) // the reader notices a failure
@@ -74,17 +74,17 @@ func (v *liveness) awaitsEcho(id cluster.BrokerID, asked time.Time) (waits bool)
 }
 
 // readEchoes returns when a node's presence stream ends.
-func (v *liveness) readEchoes(id cluster.BrokerID, c net.Conn) {
+func (v *livenessMonitor) readEchoes(id cluster.BrokerID, c net.Conn) {
 	for b := make([]byte, 1); ; v.echoes.wake() {
 		if _, err := c.Read(b); err != nil {
 			return
 		}
-		v.update(id, func(e *evidence) { e.echoed, e.pinged = e.pinged, time.Time{} })
+		v.update(id, func(e *livenessEvidence) { e.echoed, e.pinged = e.pinged, time.Time{} })
 	}
 }
 
-// echo answers the pings of a presence stream until it ends.
-func echo(c net.Conn) {
+// answerPings answers the pings of a presence stream until it ends.
+func answerPings(c net.Conn) {
 	for b := make([]byte, 1); ; {
 		if _, err := c.Read(b); err != nil {
 			return

@@ -11,16 +11,16 @@ import (
 
 const (
 	// A node is down once it has refused refusalsMin connections in a row, over at
-	// least refusedFor.
-	refusalsMin = 3
-	refusedFor  = 100 * time.Millisecond
-	// unseenRefusedFor replaces refusedFor for a node that this process never reached.
+	// least refusalWindow.
+	refusalsMin   = 3
+	refusalWindow = 100 * time.Millisecond
+	// unseenRefusalWindow replaces refusalWindow for a node that this process never reached.
 	// It may be starting together with this one.
-	unseenRefusedFor = time.Second
+	unseenRefusalWindow = time.Second
 )
 
-// evidence is what this node has observed of whether another node's process runs. It is pure.
-type evidence struct {
+// livenessEvidence is what this node has observed of whether another node's process runs. It is pure.
+type livenessEvidence struct {
 	running  cluster.IncarnationID // the last incarnation that answered
 	replaced cluster.IncarnationID // the previous incarnation, which has therefore ended
 	closed   time.Time             // when the last connection ended
@@ -37,19 +37,19 @@ type evidence struct {
 	downSince    time.Time // zero: not known to be down
 }
 
-// connected records a successful connection. It reports whether the node has restarted.
-func (e *evidence) connected(run cluster.IncarnationID) (restarted bool) {
-	if restarted = e.seen() && run != e.running; restarted {
+// recordConnect records a successful connection. It reports whether the node has restarted.
+func (e *livenessEvidence) recordConnect(run cluster.IncarnationID) (restarted bool) {
+	if restarted = e.everConnected() && run != e.running; restarted {
 		e.replaced = e.running
 	}
 	e.running, e.open, e.refusals, e.downSince = run, true, 0, time.Time{}
 	return restarted
 }
 
-// failed records a failed attempt to connect. It reports whether the node has just
+// recordDialFailure records a failed attempt to connect. It reports whether the node has just
 // turned out to be down.
-func (e *evidence) failed(err error, now time.Time) bool {
-	if !isRefusal(err) {
+func (e *livenessEvidence) recordDialFailure(err error, now time.Time) bool {
+	if !isConnectionRefused(err) {
 		e.refusals, e.downSince = 0, time.Time{}
 		return false
 	}
@@ -57,9 +57,9 @@ func (e *evidence) failed(err error, now time.Time) bool {
 	if e.refusals++; e.refusals == 1 {
 		e.firstRefusal = now
 	}
-	window := unseenRefusedFor
-	if e.seen() {
-		window = refusedFor
+	window := unseenRefusalWindow
+	if e.everConnected() {
+		window = refusalWindow
 	}
 	if !e.downSince.IsZero() || e.refusals < refusalsMin || now.Sub(e.firstRefusal) < window {
 		return false
@@ -68,32 +68,32 @@ func (e *evidence) failed(err error, now time.Time) bool {
 	return true
 }
 
-func (e evidence) seen() bool { return e.running != cluster.IncarnationID{} }
+func (e livenessEvidence) everConnected() bool { return e.running != cluster.IncarnationID{} }
 
 // down reports whether no process of the node runs. A later heartbeat disproves it.
-func (e evidence) down() bool { return e.downSince.After(e.heard) }
+func (e livenessEvidence) down() bool { return e.downSince.After(e.heard) }
 
-// ended reports whether one incarnation of the node is known to have ended. Refusals
+// incarnationEnded reports whether one incarnation of the node is known to have ended. Refusals
 // prove that only if this node was not cut off itself. So its connections to enough
 // other nodes must have stayed open while the refusals added up. An idle connection
 // looks open on a broken link, so each must also have answered a ping since they began.
-func (e evidence) ended(run cluster.IncarnationID, others []evidence, enough int) bool {
+func (e livenessEvidence) incarnationEnded(run cluster.IncarnationID, others []livenessEvidence, enough int) bool {
 	for _, o := range others {
-		if o.open && e.lastRefusal.Sub(o.opened) >= refusedFor && !o.echoed.Before(e.firstRefusal) {
+		if o.open && e.lastRefusal.Sub(o.opened) >= refusalWindow && !o.echoed.Before(e.firstRefusal) {
 			enough--
 		}
 	}
 	return e.down() && enough <= 0 || run == e.replaced
 }
 
-// doubted reports whether an incarnation has ended, or its connection has closed.
-func (e evidence) doubted(run cluster.IncarnationID) bool {
+// mayHaveEnded reports whether an incarnation has ended, or its connection has closed.
+func (e livenessEvidence) mayHaveEnded(run cluster.IncarnationID) bool {
 	return run == e.replaced || run == e.running && !e.open
 }
 
-// isRefusal reports whether the other machine answered that nothing listens. A proxy
+// isConnectionRefused reports whether the other machine answered that nothing listens. A proxy
 // says so by accepting and closing. A timeout or a missing route says nothing.
-func isRefusal(err error) bool {
+func isConnectionRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) ||
 		errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
 }

@@ -140,7 +140,7 @@ func TestReturningControllerFencesNoBroker(t *testing.T) {
 func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTrio(t)
-		vouching, down := c.a.Witnesses(t.Context())
+		vouching, down := c.a.LeaseWitnesses(t.Context())
 		require.Empty(t, vouching)
 		require.Empty(t, down)
 
@@ -149,7 +149,7 @@ func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
 		killed := time.Now()
 		c.a.AwaitQuorumLoss(t.Context())
 		require.Less(t, time.Since(killed), time.Second)
-		_, down = c.a.Witnesses(t.Context())
+		_, down = c.a.LeaseWitnesses(t.Context())
 		for _, id := range []cluster.BrokerID{c.boss.id, c.b.id} {
 			require.WithinDuration(t, killed, down[id], 10*time.Millisecond)
 		}

@@ -19,49 +19,49 @@ import (
 const (
 	// retryEvery is the pause between two attempts to found or join a cluster.
 	retryEvery = 200 * time.Millisecond
-	// remindEvery is how often the log repeats a problem that lasts.
-	remindEvery = time.Minute
+	// logRepeatInterval is how often the log repeats a problem that lasts.
+	logRepeatInterval = time.Minute
 )
 
-// members is a node's state for forming a cluster and keeping its membership.
-type members struct {
-	began   time.Time
-	streams *streams
-	news    chan struct{}   // capacity 1; signals that another node's info has changed
-	ctx     context.Context // ends when the node closes or fails
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	founded bool // this process founded a cluster that is to have several voters
+// membershipState is a node's state for forming a cluster and keeping its membership.
+type membershipState struct {
+	began       time.Time
+	streams     *raftStreamLayer
+	infoChanged chan struct{}   // capacity 1; signals that another node's info has changed
+	ctx         context.Context // ends when the node closes or fails
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup
+	founded     bool // this process founded a cluster that is to have several voters
 
 	running  atomic.Bool // state, quorum and loop may be used
 	joinable atomic.Bool // other nodes may join; set by Node.AllowJoins
 	waiting  atomic.Pointer[string]
 
-	// turn is a channel used as a lock during a change of the Raft membership. It guards
+	// changeLock is a channel used as a lock during a change of the Raft membership. It guards
 	// applicants and replacedVoters.
-	turn chan struct{}
+	changeLock chan struct{}
 	// applicants are the servers that have caught up, with whether each is configured as a voter.
 	applicants map[string]bool
-	// heirs are the nodes whose old directory this controller removed from the voters.
-	heirs map[cluster.BrokerID]bool
+	// replacedVoters are the nodes whose old directory this controller removed from the voters.
+	replacedVoters map[cluster.BrokerID]bool
 
-	mu      sync.Mutex
-	self    card
-	heard   map[cluster.BrokerID]card   // from the nodes that have probed this one
-	reached map[cluster.BrokerID]string // address that last worked
-	checked map[cluster.BrokerID]string // process that this controller last admitted
-	said    ratelimit.Log
+	mu            sync.Mutex
+	self          nodeInfo
+	receivedInfos map[cluster.BrokerID]nodeInfo // from the nodes that have probed this one
+	reached       map[cluster.BrokerID]string   // address that last worked
+	checked       map[cluster.BrokerID]string   // process that this controller last admitted
+	said          ratelimit.Log
 }
 
 func (n *Node) initMembers() {
 	m := &n.members
 	m.began, m.streams = time.Now(), newStreams(n)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.news, m.turn = make(chan struct{}, 1), make(chan struct{}, 1)
-	m.applicants, m.heirs = map[string]bool{}, map[cluster.BrokerID]bool{}
-	m.heard, m.said = map[cluster.BrokerID]card{}, ratelimit.Log{KindsMax: heardMax, ResetWhenFull: true}
+	m.infoChanged, m.changeLock = make(chan struct{}, 1), make(chan struct{}, 1)
+	m.applicants, m.replacedVoters = map[string]bool{}, map[cluster.BrokerID]bool{}
+	m.receivedInfos, m.said = map[cluster.BrokerID]nodeInfo{}, ratelimit.Log{KindsMax: nodeInfosMax, ResetWhenFull: true}
 	m.reached, m.checked = map[cluster.BrokerID]string{}, map[cluster.BrokerID]string{}
-	n.present(n.dir.ClusterID, n.dir.DirectoryID)
+	n.setMeshIdentity(n.dir.ClusterID, n.dir.DirectoryID)
 }
 
 // reachable reports whether other nodes can connect to this one.
@@ -69,8 +69,8 @@ func (n *Node) reachable() bool {
 	return n.cfg.Mesh != nil && len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
 }
 
-// present sets the cluster id and directory id that this node sends when a connection opens.
-func (n *Node) present(clusterID string, dir cluster.DirectoryID) {
+// setMeshIdentity sets the cluster id and directory id that this node sends when a connection opens.
+func (n *Node) setMeshIdentity(clusterID string, dir cluster.DirectoryID) {
 	if n.cfg.Mesh != nil {
 		self := n.cfg.Mesh.Self()
 		self.ClusterID, self.Directory = clusterID, dir
@@ -78,13 +78,13 @@ func (n *Node) present(clusterID string, dir cluster.DirectoryID) {
 	}
 }
 
-// serveMembers fills in this node's info and begins to answer other nodes.
-func (n *Node) serveMembers() {
+// serveMembershipCalls fills in this node's info and begins to answer other nodes.
+func (n *Node) serveMembershipCalls() {
 	b := n.cfg.Broker
 	if n.cfg.Bound != nil {
 		b = n.cfg.Bound()
 	}
-	c := card{Process: cluster.NewUUID().String(), InterBroker: b.InterBrokerListener, Node: request.Node{
+	c := nodeInfo{Process: cluster.NewUUID().String(), InterBroker: b.InterBrokerListener, Node: request.Node{
 		ID: n.id, Roles: b.Roles, Address: b.ControllerAddress(), Version: n.cfg.Mesh.Self().Version,
 		MaxLevel: image.SupportedFeatures()[image.VersionFeature].Max,
 	}}
@@ -105,7 +105,9 @@ func (n *Node) serveMembers() {
 }
 
 // due reports whether a sentence should be logged now.
-func (m *members) due(text string) bool { return text != "" && m.said.Allow(text, remindEvery) }
+func (m *membershipState) due(text string) bool {
+	return text != "" && m.said.Allow(text, logRepeatInterval)
+}
 
 func (n *Node) warn(text string) {
 	if n.members.due(text) {
@@ -121,21 +123,21 @@ func (n *Node) Waiting() string {
 	return ""
 }
 
-// final reports whether another attempt cannot help.
-func final(err error) bool {
+// isPermanent reports whether another attempt cannot help.
+func isPermanent(err error) bool {
 	var config *ConfigError
 	var dir *DirError
 	return errors.As(err, &config) || errors.As(err, &dir)
 }
 
-// persist repeats a step of the start until it succeeds or fails for good, and says
+// retryStartupStep repeats a step of the start until it succeeds or fails for good, and says
 // what it waits for. Only ctx bounds it: other nodes may start much later.
-func (n *Node) persist(ctx context.Context, step func(context.Context) error) error {
+func (n *Node) retryStartupStep(ctx context.Context, step func(context.Context) error) error {
 	m := &n.members
 	defer m.waiting.Store(nil)
 	for failures := 0; ; failures++ {
 		err := step(ctx)
-		if err == nil || final(err) {
+		if err == nil || isPermanent(err) {
 			return err
 		}
 		text := err.Error()
@@ -145,11 +147,11 @@ func (n *Node) persist(ctx context.Context, step func(context.Context) error) er
 		}
 		select {
 		case <-time.After(backoff.Pause(failures, retryEvery/16, retryEvery)):
-		case <-m.news:
+		case <-m.infoChanged:
 			failures = 0
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
-		case <-n.gone:
+		case <-n.failed:
 			return n.failErr
 		}
 	}
@@ -161,7 +163,7 @@ func (n *Node) closeMembers() {
 	m.cancel()
 	m.wg.Wait()
 	select {
-	case m.turn <- struct{}{}:
-	case <-n.gone:
+	case m.changeLock <- struct{}{}:
+	case <-n.failed:
 	}
 }

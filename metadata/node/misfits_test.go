@@ -108,6 +108,6 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 		c.crash()
 		c.fs = foreign
 		refused[*node.DirError](c, "belongs to another cluster")
-		require.Equal(t, "1 2 3", a.seats())
+		require.Equal(t, "1 2 3", a.memberList())
 	})
 }

@@ -47,36 +47,36 @@ type Config struct {
 	MoveSizes func(context.Context) request.Sizes
 
 	// CheckJoin is called on the active controller before a join changes anything.
-	// Its error ends the start of the joining node, unless it wraps ErrNotYet. It may
+	// Its error ends the start of the joining node, unless it wraps ErrCannotJoinYet. It may
 	// be nil, and may be called before Start returns.
 	CheckJoin func(ctx context.Context, joiner request.Node) error
 }
 
-// ErrNotYet makes a joining node wait and try again.
-var ErrNotYet = errors.New("the node cannot join yet")
+// ErrCannotJoinYet makes a joining node wait and try again.
+var ErrCannotJoinYet = errors.New("the node cannot join yet")
 
 // Node is the metadata plane of this node. It implements watch.Watch.
 type Node struct {
-	cfg  Config
-	id   cluster.BrokerID
-	log  *slog.Logger
-	dir  *directory
-	gone chan struct{} // closed after a fatal error
+	cfg    Config
+	id     cluster.BrokerID
+	log    *slog.Logger
+	dir    *directory
+	failed chan struct{} // closed after a fatal error
 
 	failOnce sync.Once
 	failErr  error
 
-	state    *state.State
-	quorum   *quorum.Quorum
-	loop     *loop
-	dispatch *dispatcher
-	members  members
-	moved    broadcast // fires when the applied index advances
+	state         *state.State
+	quorum        *quorum.Quorum
+	loop          *controllerLoop
+	dispatch      *dispatcher
+	members       membershipState
+	indexAdvanced broadcast // fires when the applied index advances
 
-	live       *liveness
-	retiring   atomic.Bool   // set by HandOver: this node must not become the controller
-	detached   chan struct{} // closed by StopForwarding
-	detachOnce sync.Once
+	live               *livenessMonitor
+	retiring           atomic.Bool   // set by HandOver: this node must not become the controller
+	forwardingStopped  chan struct{} // closed by StopForwarding
+	stopForwardingOnce sync.Once
 
 	closeOnce sync.Once
 	closeErr  error
@@ -94,21 +94,21 @@ func Open(cfg Config) (*Node, error) {
 		cfg.Now = time.Now
 	}
 	if cfg.Disks == nil {
-		cfg.Disks = func() cluster.Condition { return cluster.Fit }
+		cfg.Disks = func() cluster.Condition { return cluster.Healthy }
 	}
-	n := &Node{cfg: cfg, id: cluster.BrokerID(cfg.Broker.NodeID), log: cfg.Logger, gone: make(chan struct{})}
+	n := &Node{cfg: cfg, id: cluster.BrokerID(cfg.Broker.NodeID), log: cfg.Logger, failed: make(chan struct{})}
 	dir, err := openDirectory(cfg.FS, cfg.Dir, n.id)
 	if err != nil {
 		return nil, err
 	}
 	n.dir = dir
-	n.live, n.detached = newLiveness(n), make(chan struct{})
+	n.live, n.forwardingStopped = newLiveness(n), make(chan struct{})
 	n.initMembers()
 	return n, nil
 }
 
-// unreadable wraps an error about the directory's contents in a *DirError.
-func (n *Node) unreadable(err error) error {
+// unreadableDirError wraps an error about the directory's contents in a *DirError.
+func (n *Node) unreadableDirError(err error) error {
 	if errors.Is(err, state.ErrNewerFormat) {
 		return n.dir.refuse(errors.Join(ErrNewerFormat, err), "%v", err)
 	}
@@ -117,27 +117,27 @@ func (n *Node) unreadable(err error) error {
 		dir := path.Join(n.dir.path, "state")
 		e.Remedy = fmt.Sprintf("the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)
 	}
-	return n.orRejoin(e)
+	return n.withRejoinRemedy(e)
 }
 
-// applied passes the state's changes to the dispatcher. A restore at startup comes before
+// onApplied passes the state's changes to the dispatcher. A restore at startup comes before
 // the dispatcher exists, and is already in its first image.
-func (n *Node) applied(c state.Change) {
+func (n *Node) onApplied(c state.Change) {
 	if n.dispatch != nil {
-		n.dispatch.changed(c)
+		n.dispatch.enqueueChange(c)
 	}
 }
 
-// fatal returns the failure callback for store and state, or nil without
+// fatalHandler returns the failure callback for store and state, or nil without
 // Config.Fatal.
-func (n *Node) fatal() func(error) {
+func (n *Node) fatalHandler() func(error) {
 	if n.cfg.Fatal == nil {
 		return nil
 	}
 	return func(err error) {
 		n.failOnce.Do(func() {
 			n.failErr = err
-			close(n.gone)
+			close(n.failed)
 			n.members.cancel()
 			_ = n.members.streams.Close() // a failed leader must stop sending Raft heartbeats
 			n.cfg.Fatal(err)
@@ -148,8 +148,8 @@ func (n *Node) fatal() func(error) {
 // ClusterID is the cluster's id, once Start returned.
 func (n *Node) ClusterID() string { return n.dir.ClusterID }
 
-// FoundIndex is the index of a lone broker's last command before this start, once Start returned.
-func (n *Node) FoundIndex() uint64 { return n.loop.foundIndex }
+// IndexBeforeStart is the index of a lone broker's last command before this start, once Start returned.
+func (n *Node) IndexBeforeStart() uint64 { return n.loop.indexBeforeStart }
 
 // Image implements watch.Watch, as do the methods below.
 func (n *Node) Image() *image.Image { return n.state.Image() }
@@ -181,24 +181,24 @@ func (c nodeCatalog) SubscribeCatalog(fn func(tp cluster.TopicPartition)) (cance
 // Close answers the requests in flight and stops the node. After a fatal error it leaves
 // the stores open. A second Close returns the same result.
 func (n *Node) Close() error {
-	n.closeOnce.Do(func() { n.closeErr = n.shut() })
+	n.closeOnce.Do(func() { n.closeErr = n.shutDown() })
 	return n.closeErr
 }
 
-func (n *Node) shut() error {
+func (n *Node) shutDown() error {
 	if n.loop != nil {
 		n.HandOver(n.live.ctx)
 	}
-	n.Detach()
+	n.StopForwarding()
 	n.live.cancel()
 	defer n.live.wg.Wait()
 	n.closeMembers()
 	select {
-	case <-n.gone:
+	case <-n.failed:
 		if n.loop != nil {
 			close(n.loop.stop)
 		}
-		return n.abandon()
+		return n.stopWithoutWaiting()
 	default:
 	}
 	if n.loop != nil {
@@ -209,15 +209,15 @@ func (n *Node) shut() error {
 		}()
 		select {
 		case <-stopped:
-		case <-n.gone: // closing the stores would wait forever for the one that failed
-			return n.abandon()
+		case <-n.failed: // closing the stores would wait forever for the one that failed
+			return n.stopWithoutWaiting()
 		}
 	}
 	return errors.Join(n.closeStores(), n.dir.lock.Close())
 }
 
-// abandon tells the parts of a failed node to stop, and waits for none of them.
-func (n *Node) abandon() error {
+// stopWithoutWaiting tells the parts of a failed node to stop, and waits for none of them.
+func (n *Node) stopWithoutWaiting() error {
 	if n.quorum != nil {
 		n.quorum.Abandon()
 	}

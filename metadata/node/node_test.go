@@ -244,16 +244,16 @@ func TestRefusals(t *testing.T) {
 		cause   error
 		reason  string
 	}{
-		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeign, reason: "belongs to node.id 1, this node is 2 (set metadata.log.dir"},
-		"another cluster": {logDirs: "other", cause: node.ErrForeign, reason: "the log directories to other"},
+		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeignDirectory, reason: "belongs to node.id 1, this node is 2 (set metadata.log.dir"},
+		"another cluster": {logDirs: "other", cause: node.ErrForeignDirectory, reason: "the log directories to other"},
 		"newer format":    {damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer"},
-		"empty name":      {damage: rewrite(""), cause: node.ErrForeign, reason: "meta.properties is empty or damaged"},
-		"of kafka":        {damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeign, reason: "Apache Kafka"},
+		"empty name":      {damage: rewrite(""), cause: node.ErrForeignDirectory, reason: "meta.properties is empty or damaged"},
+		"of kafka":        {damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeignDirectory, reason: "Apache Kafka"},
 		"kafka's log": {damage: func(fs *disktest.Crash) {
 			require.NoError(t, fs.MkdirAll(dir+"/__cluster_metadata-0"))
-		}, cause: node.ErrForeign, reason: "__cluster_metadata-0"},
+		}, cause: node.ErrForeignDirectory, reason: "__cluster_metadata-0"},
 		"garbage":   {damage: rewrite("what"), reason: "cannot be understood"},
-		"no ids":    {damage: rewrite("version=1\nnode.id=1\nstrandline.format=1\n"), cause: node.ErrForeign, reason: "lacks cluster.id"},
+		"no ids":    {damage: rewrite("version=1\nnode.id=1\nstrandline.format=1\n"), cause: node.ErrForeignDirectory, reason: "lacks cluster.id"},
 		"name lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.Remove(dir+"/meta.properties")) }, cause: node.ErrWiped, reason: "meta.properties is missing"},
 		"raft lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir+"/raft")) }, cause: node.ErrWiped, reason: "raft log is missing"},
 		"raft cut short": {damage: func(fs *disktest.Crash) {
@@ -276,7 +276,7 @@ func TestRefusals(t *testing.T) {
 			require.NoError(t, fs.RemoveAll(dir+"/raft"))
 			require.NoError(t, fs.RemoveAll(dir+"/state"))
 		}, logDirs: id, cause: node.ErrWiped, reason: "/data"},
-		"another id in the image": {damage: rewrite("version=1\nnode.id=1\ncluster.id=zzz\ndirectory.id=" + n.DirectoryID().String() + "\nstrandline.format=1\n"), cause: node.ErrForeign, reason: "its contents are of " + id},
+		"another id in the image": {damage: rewrite("version=1\nnode.id=1\ncluster.id=zzz\ndirectory.id=" + n.DirectoryID().String() + "\nstrandline.format=1\n"), cause: node.ErrForeignDirectory, reason: "its contents are of " + id},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := base.Kill()

@@ -33,19 +33,19 @@ func (b *broadcast) wake() {
 	}
 }
 
-// watchedMachine reports every move of the applied index, also over commands that
+// notifyingMachine reports every move of the applied index, also over commands that
 // change nothing.
-type watchedMachine struct {
+type notifyingMachine struct {
 	quorum.Machine
 	moved *broadcast
 }
 
-func (m watchedMachine) Apply(index, term uint64, data []byte) any {
+func (m notifyingMachine) Apply(index, term uint64, data []byte) any {
 	defer m.moved.wake()
 	return m.Machine.Apply(index, term, data)
 }
 
-func (m watchedMachine) Restore(dir string) error {
+func (m notifyingMachine) Restore(dir string) error {
 	defer m.moved.wake()
 	return m.Machine.Restore(dir)
 }
@@ -53,7 +53,7 @@ func (m watchedMachine) Restore(dir string) error {
 // awaitApplied waits until the local image and catalog have reached index.
 func (n *Node) awaitApplied(ctx context.Context, index uint64) error {
 	for {
-		moved := n.moved.next()
+		moved := n.indexAdvanced.next()
 		if n.state.Applied() >= index {
 			return nil
 		}
@@ -61,9 +61,9 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) error {
 		case <-moved:
 		case <-ctx.Done():
 			return fmt.Errorf("the metadata of node %d lags behind the controller: %w", n.id, ctx.Err())
-		case <-n.detached:
+		case <-n.forwardingStopped:
 			return quorum.ErrClosed
-		case <-n.gone:
+		case <-n.failed:
 			return n.failErr
 		}
 	}

@@ -32,32 +32,32 @@ type Logs interface {
 // directories, "" where all of them are new. After an error the node must be closed.
 func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 	began := time.Now()
-	if err := n.prepare(ctx, logDirsClusterID); err != nil {
+	if err := n.prepareDirectory(ctx, logDirsClusterID); err != nil {
 		return err
 	}
-	if err := n.run(); err != nil {
+	if err := n.startRaftAndController(); err != nil {
 		return err
 	}
-	await := n.awaitLead
+	await := n.awaitLeadership
 	if n.dir.clustered() {
-		await = n.enter
+		await = n.joinAndCatchUp
 	}
 	if err := await(ctx); err != nil {
 		return err
 	}
 	if id := n.Image().ClusterID(); id != n.dir.ClusterID {
-		return n.dir.refuse(ErrForeign, "%s names cluster.id %s, its contents are of %s", metaName, n.dir.ClusterID, id)
+		return n.dir.refuse(ErrForeignDirectory, "%s names cluster.id %s, its contents are of %s", metaName, n.dir.ClusterID, id)
 	}
 	if n.reachable() {
-		n.members.wg.Go(n.stay)
+		n.members.wg.Go(n.runAnnouncements)
 	}
 	n.log.Info("metadata ready", "cluster.id", n.dir.ClusterID, "index", n.Image().Index(),
 		"topics", n.Image().TopicCount(), "took", time.Since(began))
 	return nil
 }
 
-// run starts Raft and the controller's loop.
-func (n *Node) run() error {
+// startRaftAndController starts Raft and the controller's loop.
+func (n *Node) startRaftAndController() error {
 	ctrl := controller.New(controller.Config{
 		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.ClusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
 	})
@@ -68,72 +68,72 @@ func (n *Node) run() error {
 	n.serveForwarded()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {
-		n.cfg.Mesh.HandleStream(checkedRaftStream, peer.Controller, n.members.streams.serveChecked)
+		n.cfg.Mesh.HandleStream(checkedRaftStream, peer.Controller, n.members.streams.serveCheckedStream)
 		n.cfg.Mesh.HandleStream(raftStream, peer.Controller, n.members.streams.serve)
 	}
 	return nil
 }
 
-func (n *Node) awaitLead(ctx context.Context) error {
+func (n *Node) awaitLeadership(ctx context.Context) error {
 	select {
-	case <-n.loop.led:
+	case <-n.loop.activated:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for a controller: %w", ctx.Err())
-	case <-n.gone:
+	case <-n.failed:
 		return n.failErr
 	}
 }
 
-// prepare ensures that meta.properties exists and the stores are open, so that Raft is safe to start.
-func (n *Node) prepare(ctx context.Context, logsID string) error {
+// prepareDirectory ensures that meta.properties exists and the stores are open, so that Raft is safe to start.
+func (n *Node) prepareDirectory(ctx context.Context, logsID string) error {
 	d := n.dir
-	rejoins := len(n.cfg.Broker.Peers()) > 0 && d.rejoins()
+	rejoins := len(n.cfg.Broker.Peers()) > 0 && d.rejoinRequested()
 	switch {
 	case d.fresh && logsID != "" && !rejoins:
-		return n.wiped()
+		return n.missingMetadataError()
 	case !d.fresh && logsID != "" && logsID != d.ClusterID:
-		return d.orElsewhere(d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.ClusterID, logsID))
+		return d.withRelativePathRemedy(d.refuse(ErrForeignDirectory, "it belongs to cluster.id %s, the log directories to %s", d.ClusterID, logsID))
 	case n.cfg.Mesh == nil && (d.clustered() || len(n.cfg.Broker.Peers()) > 0):
 		return errors.New("a node of a cluster needs a mesh")
 	case d.fresh:
-		n.present(logsID, d.DirectoryID)
+		n.setMeshIdentity(logsID, d.DirectoryID)
 	}
 	if n.cfg.Mesh != nil {
-		n.serveMembers()
+		n.serveMembershipCalls()
 	}
 	resumed := false
 	if !d.fresh && !rejoins {
 		var err error
-		if resumed, err = n.resume(ctx, logsID); err != nil {
+		if resumed, err = n.openExisting(ctx, logsID); err != nil {
 			return err
 		}
 	}
 	if !resumed {
-		if err := n.begin(ctx); err != nil {
+		if err := n.foundOrJoinCluster(ctx); err != nil {
 			return err
 		}
 	}
 	// A new cluster's first node has no logs that a downgrade would need, so it is marked at once.
 	n.members.founded = !d.clustered() && n.state.Applied() == 0 && logsID == "" && len(n.cfg.Broker.Voters) > 1
 	if d.clustered() || n.members.founded {
-		return n.markDirectories()
+		return n.markDirectoriesClustered()
 	}
 	return nil
 }
 
-// begin founds or joins a cluster, for a node without metadata.
-func (n *Node) begin(ctx context.Context) (err error) {
+// foundOrJoinCluster founds or joins a cluster, for a node without metadata.
+func (n *Node) foundOrJoinCluster(ctx context.Context) (err error) {
 	if len(n.cfg.Broker.Peers()) == 0 && n.dir.fresh {
-		err = n.dir.found(n.id)
+		err = n.dir.initNewCluster(n.id)
 	} else {
-		err = n.persist(ctx, n.findCluster)
+		err = n.retryStartupStep(ctx, n.findCluster)
 	}
 	if err != nil {
 		return err
 	}
-	n.present(n.dir.ClusterID, n.dir.DirectoryID)
-	if err := n.open(); err != nil || n.dir.clustered() {
+	n.setMeshIdentity(n.dir.ClusterID, n.dir.DirectoryID)
+	if err := n.openStores(); err != nil || n.dir.clustered() {
 		return err
 	}
 	return n.bootstrap()
@@ -144,25 +144,25 @@ func (n *Node) bootstrap() error {
 	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID(n.id, n.dir.DirectoryID), Voter: true}})
 }
 
-// resume opens a directory that has meta.properties. It returns false if the node stopped
+// openExisting opens a directory that has meta.properties. It returns false if the node stopped
 // while it joined, before it had a log: it then joins again under a new directory id.
-func (n *Node) resume(ctx context.Context, logsID string) (bool, error) {
-	if err := n.dir.checkVerdict(); err != nil {
+func (n *Node) openExisting(ctx context.Context, logsID string) (bool, error) {
+	if err := n.dir.checkNotDiverged(); err != nil {
 		return false, err
 	}
-	if err := n.open(); err != nil {
+	if err := n.openStores(); err != nil {
 		return false, err
 	}
 	empty, err := n.quorum.Empty()
 	switch {
 	case err != nil:
-		err = n.unreadable(err)
+		err = n.unreadableDirError(err)
 	case !empty:
-		err = n.checkAge()
+		err = n.checkNotOlderThanLogs()
 	case n.state.Applied() > 0:
-		err = n.orRejoin(n.dir.refuse(ErrWiped, "its raft log is missing, but its state is of index %d", n.state.Applied()))
+		err = n.withRejoinRemedy(n.dir.refuse(ErrWiped, "its raft log is missing, but its state is of index %d", n.state.Applied()))
 	case logsID != "":
-		err = n.wiped()
+		err = n.missingMetadataError()
 	case n.dir.clustered():
 		err = n.closeStores()
 		n.state, n.quorum, n.dispatch = nil, nil, nil
@@ -173,28 +173,28 @@ func (n *Node) resume(ctx context.Context, logsID string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return true, n.checkCompany(ctx)
+	return true, n.checkPeersBeforeStart(ctx)
 }
 
-// checkAge refuses a member's metadata that is older than its logs. Raft relies on
+// checkNotOlderThanLogs refuses a member's metadata that is older than its logs. Raft relies on
 // the entries and votes that such a copy lacks (D8).
-func (n *Node) checkAge() error {
+func (n *Node) checkNotOlderThanLogs() error {
 	logs := n.cfg.Logs
 	if logs == nil || !logs.Clustered() {
 		return nil
 	}
 	if seen, last := logs.SeenIndex(), n.quorum.StoredIndex(); seen > last || !n.dir.clustered() {
-		return n.orRejoin(n.dir.refuse(ErrWiped, "it is an older copy: it ends at metadata index %d, and the log directories have seen %d", last, seen))
+		return n.withRejoinRemedy(n.dir.refuse(ErrWiped, "it is an older copy: it ends at metadata index %d, and the log directories have seen %d", last, seen))
 	}
 	return nil
 }
 
-// checkCompany probes the other nodes before Raft starts, so that a cloned or foreign
+// checkPeersBeforeStart probes the other nodes before Raft starts, so that a cloned or foreign
 // directory never takes part.
-func (n *Node) checkCompany(ctx context.Context) error {
+func (n *Node) checkPeersBeforeStart(ctx context.Context) error {
 	if !n.reachable() {
 		if count := len(n.Image().Nodes()); count > 1 {
-			return misfit("%s belongs to a cluster of %d nodes, but the configuration is a lone broker's: "+
+			return configErrorf("%s belongs to a cluster of %d nodes, but the configuration is a lone broker's: "+
 				"set controller.quorum.voters, controller.listener.names and listeners as on the other nodes", n.dir.path, count)
 		}
 		return nil
@@ -206,40 +206,42 @@ func (n *Node) checkCompany(ctx context.Context) error {
 	n.members.mu.Lock()
 	n.members.self.Returning = returning
 	n.members.mu.Unlock()
-	v, err := n.look(ctx)
+	v, err := n.probeAndCheckIdentity(ctx)
 	if err != nil {
 		return err
 	}
-	if err := v.dispute(v.brokers(), listenersDiffer); final(err) {
+	if err := v.resolveMismatch(v.brokers(), describeListenerMismatch); isPermanent(err) {
 		return err
 	}
 	return nil
 }
 
-func (n *Node) wiped() error { return n.dir.orElsewhere(n.orRejoin(n.dir.wiped(n.cfg.LogDirs))) }
+func (n *Node) missingMetadataError() error {
+	return n.dir.withRelativePathRemedy(n.withRejoinRemedy(n.dir.missingMetadataError(n.cfg.LogDirs)))
+}
 
-// orRejoin sets the error's remedy to a rejoin, if this node is a member of a cluster.
-func (n *Node) orRejoin(e *DirError) *DirError {
+// withRejoinRemedy sets the error's remedy to a rejoin, if this node is a member of a cluster.
+func (n *Node) withRejoinRemedy(e *DirError) *DirError {
 	if n.dir.clustered() || n.cfg.Logs != nil && n.cfg.Logs.Clustered() {
-		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinName)
+		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinFileName)
 	}
 	return e
 }
 
-func (n *Node) open() (err error) {
+func (n *Node) openStores() (err error) {
 	n.state, err = state.Open(state.Config{
-		FS: n.cfg.FS, Dir: path.Join(n.dir.path, "state"), Logger: n.log, Fatal: n.fatal(), Applied: n.applied,
+		FS: n.cfg.FS, Dir: path.Join(n.dir.path, "state"), Logger: n.log, Fatal: n.fatalHandler(), Applied: n.onApplied,
 	})
 	if err != nil {
-		return n.unreadable(err)
+		return n.unreadableDirError(err)
 	}
 	n.dispatch = startDispatcher(n.state.Image())
 	n.quorum, err = quorum.Open(quorum.Config{
-		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID(n.id, n.dir.DirectoryID), Machine: watchedMachine{n.state, &n.moved},
-		Streams: n.members.streams, Logger: n.log, Fatal: n.fatal(), Limits: n.cfg.Limits,
+		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID(n.id, n.dir.DirectoryID), Machine: notifyingMachine{n.state, &n.indexAdvanced},
+		Streams: n.members.streams, Logger: n.log, Fatal: n.fatalHandler(), Limits: n.cfg.Limits,
 	})
 	if err != nil {
-		return n.unreadable(err)
+		return n.unreadableDirError(err)
 	}
 	return nil
 }

@@ -14,40 +14,40 @@ import (
 
 const (
 	raftStream = "raft"
-	// dialMax bounds the attempt to connect to one address.
-	dialMax = 2 * time.Second
+	// dialTimeout bounds the attempt to connect to one address.
+	dialTimeout = 2 * time.Second
 )
 
-// streams implements quorum.StreamLayer over the mesh.
-type streams struct {
+// raftStreamLayer implements quorum.StreamLayer over the mesh.
+type raftStreamLayer struct {
 	n        *Node
 	accepted chan net.Conn
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
 
 	mu      sync.Mutex
-	dialled map[*stream]cluster.BrokerID
+	dialled map[*raftConn]cluster.BrokerID
 }
 
-// stream is a Raft connection that is closed when its stream layer closes.
-type stream struct {
+// raftConn is a Raft connection that is closed when its stream layer closes.
+type raftConn struct {
 	net.Conn
-	layer   *streams
+	layer   *raftStreamLayer
 	history state.History // the metadata history of the node that was dialled
 	release func() bool
 }
 
-func newStreams(n *Node) *streams {
-	s := &streams{n: n, accepted: make(chan net.Conn), dialled: map[*stream]cluster.BrokerID{}}
+func newStreams(n *Node) *raftStreamLayer {
+	s := &raftStreamLayer{n: n, accepted: make(chan net.Conn), dialled: map[*raftConn]cluster.BrokerID{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
 
-func (s *streams) adopt(c net.Conn) *stream {
-	return &stream{Conn: c, layer: s, release: context.AfterFunc(s.ctx, func() { _ = c.Close() })}
+func (s *raftStreamLayer) wrapConn(c net.Conn) *raftConn {
+	return &raftConn{Conn: c, layer: s, release: context.AfterFunc(s.ctx, func() { _ = c.Close() })}
 }
 
-func (c *stream) Close() error {
+func (c *raftConn) Close() error {
 	c.release()
 	c.layer.mu.Lock()
 	delete(c.layer.dialled, c)
@@ -55,18 +55,18 @@ func (c *stream) Close() error {
 	return c.Conn.Close()
 }
 
-func (s *streams) serve(c net.Conn, from peer.Identity) {
+func (s *raftStreamLayer) serve(c net.Conn, from peer.Identity) {
 	if from.ClusterID == "" {
 		_ = c.Close()
 		return
 	}
 	select {
-	case s.accepted <- s.adopt(c):
+	case s.accepted <- s.wrapConn(c):
 	case <-s.ctx.Done():
 	}
 }
 
-func (s *streams) Accept() (net.Conn, error) {
+func (s *raftStreamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
 		return c, nil
@@ -75,7 +75,7 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-func (s *streams) Dial(server string, _ time.Duration) (net.Conn, error) {
+func (s *raftStreamLayer) Dial(server string, _ time.Duration) (net.Conn, error) {
 	c, err := s.dial(server)
 	if err != nil {
 		return nil, err
@@ -83,11 +83,11 @@ func (s *streams) Dial(server string, _ time.Duration) (net.Conn, error) {
 	return c, nil
 }
 
-func (s *streams) dial(server string) (*stream, error) {
+func (s *raftStreamLayer) dial(server string) (*raftConn, error) {
 	id := serverNode(server)
 	err := fmt.Errorf("no address is known for node %d", id)
 	for _, address := range s.n.addresses(id) {
-		var c *stream
+		var c *raftConn
 		if c, err = s.open(server, peer.Endpoint{Node: id, Address: address}); err == nil {
 			return c, nil
 		}
@@ -95,10 +95,10 @@ func (s *streams) dial(server string) (*stream, error) {
 	return nil, err
 }
 
-func (s *streams) open(server string, to peer.Endpoint) (*stream, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, dialMax)
+func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, dialTimeout)
 	defer cancel()
-	raw, found, history, err := s.n.openChecked(ctx, to)
+	raw, found, history, err := s.n.openCheckedRaftStream(ctx, to)
 	if err != nil {
 		return nil, err
 	}
@@ -107,12 +107,12 @@ func (s *streams) open(server string, to peer.Endpoint) (*stream, error) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("node %d has another metadata directory now", to.Node)
 	}
-	if err := s.n.compare(to.Node, history); err != nil {
+	if err := s.n.checkSameHistory(to.Node, history); err != nil {
 		_ = raw.Close()
 		return nil, err
 	}
-	s.n.reach(to)
-	c := s.adopt(raw)
+	s.n.recordReachable(to)
+	c := s.wrapConn(raw)
 	c.history = history
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,9 +120,9 @@ func (s *streams) open(server string, to peer.Endpoint) (*stream, error) {
 	return c, nil
 }
 
-// drop closes the connections to a node that has diverged or restarted. If its machine
+// closeConnsTo closes the connections to a node that has diverged or restarted. If its machine
 // lost power, each would otherwise have to time out.
-func (s *streams) drop(id cluster.BrokerID) {
+func (s *raftStreamLayer) closeConnsTo(id cluster.BrokerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, to := range s.dialled {
@@ -132,7 +132,7 @@ func (s *streams) drop(id cluster.BrokerID) {
 	}
 }
 
-func (s *streams) Close() error {
+func (s *raftStreamLayer) Close() error {
 	s.cancel()
 	return nil
 }

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// canvassMax bounds the wait for the voters' quorum views before an early election.
-	canvassMax = 100 * time.Millisecond
-	// successorSearchMax bounds the search for a successor before a planned hand-over.
-	successorSearchMax = 500 * time.Millisecond
-	// leaderlessMax is how long a stopping node waits for an election.
-	leaderlessMax = 1500 * time.Millisecond
+	// quorumViewTimeout bounds the wait for the voters' quorum views before an early election.
+	quorumViewTimeout = 100 * time.Millisecond
+	// successorSearchTimeout bounds the search for a successor before a planned hand-over.
+	successorSearchTimeout = 500 * time.Millisecond
+	// leaderlessTimeout is how long a stopping node waits for an election.
+	leaderlessTimeout = 1500 * time.Millisecond
 )
 
 // voterServers returns the voters' server ids by node.
@@ -31,21 +31,21 @@ func (n *Node) voterServers() map[cluster.BrokerID]string {
 	return voters
 }
 
-func longestLogFirst(a, b outlook) int {
+func longestLogFirst(a, b quorumView) int {
 	return cmp.Or(cmp.Compare(b.LastIndex, a.LastIndex), cmp.Compare(a.Node, b.Node))
 }
 
-// hastenElection replaces a leader whose process has ended, ahead of Raft's timers.
-func (n *Node) hastenElection(ctx context.Context, dead cluster.BrokerID) {
+// triggerEarlyElection replaces a leader whose process has ended, ahead of Raft's timers.
+func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) {
 	voters := n.voterServers()
 	for ctx.Err() == nil && voters[n.id] != "" {
-		if own := n.outlook(n.id); own.Leader != dead || !own.LeaderLost {
+		if own := n.localQuorumView(n.id); own.Leader != dead || !own.LeaderLost {
 			return
 		}
-		asking, cancel := context.WithTimeout(ctx, canvassMax)
-		others := n.canvass(asking, outlookQuery{}, func(id cluster.BrokerID) bool { return id != dead && voters[id] != "" })
+		asking, cancel := context.WithTimeout(ctx, quorumViewTimeout)
+		others := n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return id != dead && voters[id] != "" })
 		cancel()
-		if id, ok := nominee(n.outlook(n.id), others, len(voters)); ok {
+		if id, ok := chooseNominee(n.localQuorumView(n.id), others, len(voters)); ok {
 			err := n.quorum.Nominate(voters[id])
 			n.log.Debug("called an early election", "dead", dead, "candidate", id, "err", err)
 			return
@@ -54,18 +54,18 @@ func (n *Node) hastenElection(ctx context.Context, dead cluster.BrokerID) {
 	}
 }
 
-// nominee returns the voter that own's node should nominate, if any. A majority must have
+// chooseNominee returns the voter that own's node should nominate, if any. A majority must have
 // lost the same leader, so one broken link deposes no leader. The voter with the longest
 // log is the candidate, and only the runner-up nominates it, so the vote does not split.
-func nominee(own outlook, others []outlook, voters int) (cluster.BrokerID, bool) {
-	bereft := slices.DeleteFunc(append(slices.Clone(others), own), func(o outlook) bool {
+func chooseNominee(own quorumView, others []quorumView, voters int) (cluster.BrokerID, bool) {
+	leaderless := slices.DeleteFunc(append(slices.Clone(others), own), func(o quorumView) bool {
 		return !o.LeaderLost || o.Leader != own.Leader || o.Term != own.Term
 	})
-	slices.SortFunc(bereft, longestLogFirst)
-	if len(bereft) <= max(voters/2, 1) || bereft[1].Node != own.Node {
+	slices.SortFunc(leaderless, longestLogFirst)
+	if len(leaderless) <= max(voters/2, 1) || leaderless[1].Node != own.Node {
 		return cluster.NoBroker, false
 	}
-	return bereft[0].Node, true
+	return leaderless[0].Node, true
 }
 
 // HandOver passes the controller's role to another voter, if this node has it. Other
@@ -75,20 +75,20 @@ func (n *Node) HandOver(ctx context.Context) {
 		return
 	}
 	voters := n.voterServers()
-	asking, cancel := context.WithTimeout(ctx, successorSearchMax)
+	asking, cancel := context.WithTimeout(ctx, successorSearchTimeout)
 	defer cancel()
-	able := slices.DeleteFunc(n.canvass(asking, outlookQuery{}, func(id cluster.BrokerID) bool { return voters[id] != "" }),
-		func(o outlook) bool { return o.Retiring || o.Condition == cluster.Unfit })
+	able := slices.DeleteFunc(n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return voters[id] != "" }),
+		func(o quorumView) bool { return o.Retiring || o.Condition == cluster.Unhealthy })
 	if len(able) == 0 {
 		return
 	}
 	successor := slices.MinFunc(able, longestLogFirst).Node
 	// Requests in flight finish first. New ones wait for the successor.
-	n.loop.yielding.Store(true)
-	defer n.loop.yielding.Store(false)
-	settling, cancel := context.WithTimeout(ctx, successorSearchMax)
+	n.loop.handingOver.Store(true)
+	defer n.loop.handingOver.Store(false)
+	settling, cancel := context.WithTimeout(ctx, successorSearchTimeout)
 	defer cancel()
-	if !n.loop.confirm(settling, n.quorum.Term(), n.gone) {
+	if !n.loop.confirmLeadership(settling, n.quorum.Term(), n.failed) {
 		return
 	}
 	if err := n.quorum.HandOver(voters[successor]); err != nil {
@@ -98,30 +98,30 @@ func (n *Node) HandOver(ctx context.Context) {
 	n.awaitSuccessor(settling, n.id) // the successor may need this node's vote
 }
 
-// Detach fails the requests that wait for another node, now and from now on. A stopping
+// StopForwarding fails the requests that wait for another node, now and from now on. A stopping
 // node calls it so that a missing quorum cannot delay its shutdown.
-func (n *Node) Detach() { n.detachOnce.Do(func() { close(n.detached) }) }
+func (n *Node) StopForwarding() { n.stopForwardingOnce.Do(func() { close(n.forwardingStopped) }) }
 
 // AwaitQuorumLoss returns once a controller can no longer be expected, or ctx ends.
 func (n *Node) AwaitQuorumLoss(ctx context.Context) {
-	var patience <-chan time.Time
+	var timeout <-chan time.Time
 	for {
 		died := n.live.deaths.next()
 		leader, changed := n.Controller()
 		switch {
 		case leader != cluster.NoBroker:
-			patience = nil
+			timeout = nil
 		case n.majorityImpossible():
 			return
-		case patience == nil:
-			patience = time.After(leaderlessMax)
+		case timeout == nil:
+			timeout = time.After(leaderlessTimeout)
 		}
 		select {
 		case <-died:
 		case <-changed:
-		case <-patience:
+		case <-timeout:
 			return
-		case <-n.gone:
+		case <-n.failed:
 			return
 		case <-ctx.Done():
 			return
@@ -132,7 +132,7 @@ func (n *Node) AwaitQuorumLoss(ctx context.Context) {
 func (n *Node) majorityImpossible() bool {
 	voters, down := n.voterServers(), 0
 	for id := range voters {
-		if n.live.of(id).down() {
+		if n.live.evidenceFor(id).down() {
 			down++
 		}
 	}

@@ -14,74 +14,74 @@ import (
 	"strandline/metadata/request"
 )
 
-// contactMax is how long after its last answer a server counts as live.
-const contactMax = time.Second
+// contactTimeout is how long after its last answer a server counts as live.
+const contactTimeout = time.Second
 
-// roster returns the state of each Raft server. It leaves autoPromote for reconcileMembers to set.
-func (n *Node) roster() (r roster) {
+// raftMembers returns the state of each Raft server. It leaves autoPromote for reconcileMembers to set.
+func (n *Node) raftMembers() (r raftMembers) {
 	servers, _ := n.quorum.Servers() // reads memory and does not fail
 	img := n.Image()
 	for _, srv := range servers {
-		s := seat{server: srv.ID, node: serverNode(srv.ID), voter: srv.Voter}
+		s := raftMember{server: srv.ID, node: serverNode(srv.ID), voter: srv.Voter}
 		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.DirectoryID)
-		s.live = own || !p.Failing && time.Since(p.Contact) < contactMax
-		s.current = own || s.live && time.Since(p.CaughtUp) < contactMax
+		s.live = own || !p.Failing && time.Since(p.Contact) < contactTimeout
+		s.caughtUp = own || s.live && time.Since(p.CaughtUp) < contactTimeout
 		record, _ := img.Node(s.node)
-		s.former = !own && record.Directory != serverDirectory(srv.ID)
-		s.demoted, s.able = record.Demoted, slices.Contains(record.Roles, config.RoleController)
+		s.obsolete = !own && record.Directory != serverDirectory(srv.ID)
+		s.demoted, s.hasControllerRole = record.Demoted, slices.Contains(record.Roles, config.RoleController)
 		r = append(r, s)
 	}
 	return r
 }
 
-// reconcile makes the changes of membership that are due, each committed before the next.
+// reconcileMembers makes the changes of membership that are due, each committed before the next.
 // caller has just reported that it has caught up. The caller holds the membership lock.
-func (n *Node) reconcile(caller string) error {
+func (n *Node) reconcileMembers(caller string) error {
 	m := &n.members
 	for {
-		r := n.roster()
+		r := n.raftMembers()
 		for i := range r {
 			s := &r[i]
 			claims, applied := m.applicants[s.server]
 			_, listed := n.cfg.Broker.Voter(int32(s.node))
 			// The caller's first acknowledgement may still be on its way.
 			p := n.quorum.Progress(s.server)
-			s.current = applied && (s.current || s.server == caller && !p.Failing && p.CaughtUp.IsZero())
-			s.entitled = claims && listed || m.heirs[s.node]
+			s.caughtUp = applied && (s.caughtUp || s.server == caller && !p.Failing && p.CaughtUp.IsZero())
+			s.autoPromote = claims && listed || m.replacedVoters[s.node]
 		}
-		what, s := r.next(len(n.cfg.Broker.Voters))
-		if what == rest {
+		what, s := r.nextChange(len(n.cfg.Broker.Voters))
+		if what == noChange {
 			return nil
 		}
-		if err := n.move(what, s); err != nil {
+		if err := n.commitMemberChange(what, s); err != nil {
 			return err
 		}
 	}
 }
 
-// move commits one change of the membership. The caller holds the membership lock.
-func (n *Node) move(what move, s seat) error {
-	if err := n.presiding(); err != nil {
+// commitMemberChange commits one change of the membership. The caller holds the membership lock.
+func (n *Node) commitMemberChange(what memberChange, s raftMember) error {
+	if err := n.checkActiveController(); err != nil {
 		return err
 	}
 	m := &n.members
 	change, text := n.quorum.AddVoter, "a node is a voter now"
 	switch what {
-	case demote:
+	case demoteMember:
 		change, text = n.quorum.Demote, "a voter is an observer now"
-	case remove:
+	case removeMember:
 		change, text = n.quorum.Remove, "a metadata directory has left the quorum"
 		delete(m.applicants, s.server)
-		m.heirs[s.node] = m.heirs[s.node] || s.voter
+		m.replacedVoters[s.node] = m.replacedVoters[s.node] || s.voter
 	default:
 	}
 	if err := change(s.server); err != nil {
 		return fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, err)
 	}
-	if what != remove {
-		delete(m.heirs, s.node)
+	if what != removeMember {
+		delete(m.replacedVoters, s.node)
 	}
-	n.log.Info(text, "node", s.node, "directory", serverDirectory(s.server).String(), "voters", idList(n.roster().voterIDs()))
+	n.log.Info(text, "node", s.node, "directory", serverDirectory(s.server).String(), "voters", formatIDs(n.raftMembers().voterIDs()))
 	return nil
 }
 
@@ -92,11 +92,11 @@ func (n *Node) changeMembers(ctx context.Context, req request.Request) (bool, er
 	case request.AddVoter:
 		return true, n.addVoter(ctx, r)
 	case request.RemoveVoter:
-		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.removeVoter(ctx, r) })
+		return true, n.withMembershipLock(ctx, func(ctx context.Context) error { return n.removeVoter(ctx, r) })
 	case request.Drain:
-		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.drain(ctx, r) })
+		return true, n.withMembershipLock(ctx, func(ctx context.Context) error { return n.drain(ctx, r) })
 	case request.UnregisterBroker:
-		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.unregister(ctx, r) })
+		return true, n.withMembershipLock(ctx, func(ctx context.Context) error { return n.unregister(ctx, r) })
 	}
 	return false, nil
 }
@@ -106,7 +106,7 @@ var errBehind = errors.New("the node is behind")
 // addVoter waits until the node has caught up, and then promotes it.
 func (n *Node) addVoter(ctx context.Context, req request.AddVoter) error {
 	for {
-		err := n.inTurn(ctx, func(ctx context.Context) error { return n.promoteOnRequest(ctx, req) })
+		err := n.withMembershipLock(ctx, func(ctx context.Context) error { return n.promoteOnRequest(ctx, req) })
 		if !errors.Is(err, errBehind) {
 			return err
 		}
@@ -117,8 +117,8 @@ func (n *Node) addVoter(ctx context.Context, req request.AddVoter) error {
 }
 
 func (n *Node) promoteOnRequest(ctx context.Context, req request.AddVoter) error {
-	r, id := n.roster(), req.Node
-	s, member := r.find(func(s seat) bool { return s.node == id && !s.former })
+	r, id := n.raftMembers(), req.Node
+	s, member := r.find(func(s raftMember) bool { return s.node == id && !s.obsolete })
 	record, _ := n.Image().Node(id)
 	switch {
 	case slices.Contains(r.voterIDs(), id):
@@ -127,19 +127,19 @@ func (n *Node) promoteOnRequest(ctx context.Context, req request.AddVoter) error
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is not running in this cluster. Start it first; it joins as an observer.", id)
 	case !req.Directory.IsZero() && req.Directory != record.Directory:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d has the metadata directory %s, not %s.", id, record.Directory, req.Directory)
-	case !s.able:
+	case !s.hasControllerRole:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d lacks the controller role. Add it to process.roles and restart the node.", id)
-	case !s.current:
+	case !s.caughtUp:
 		return errBehind
 	}
 	if req.Address != "" && !sameAddress(req.Address, record.Address) {
 		return request.Refuse(request.ErrInvalidRequest, "Node %d has its controller listener at %s, not %s.", id, record.Address, req.Address)
 	}
 	record.Demoted = false
-	if err := n.record(ctx, record); err != nil {
+	if err := n.registerNode(ctx, record); err != nil {
 		return err
 	}
-	return n.move(promote, s)
+	return n.commitMemberChange(promoteMember, s)
 }
 
 // sameAddress compares two host:port. A host has many names, and Kafka's tool says
@@ -150,55 +150,55 @@ func sameAddress(a, b string) bool {
 
 // removeVoter records the demotion first, so that a later controller completes it.
 func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
-	r, id := n.roster(), req.Node
-	s, ok := r.find(func(s seat) bool { return s.node == id && s.voter })
+	r, id := n.raftMembers(), req.Node
+	s, ok := r.find(func(s raftMember) bool { return s.node == id && s.voter })
 	switch {
 	case !ok:
-		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.", id, idList(r.voterIDs()))
+		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.", id, formatIDs(r.voterIDs()))
 	case !req.Directory.IsZero() && req.Directory != serverDirectory(s.server):
 		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.", id, serverDirectory(s.server), req.Directory)
 	case len(r.voterIDs()) == 1:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is the only voter. Add another one first.", id)
-	case !r.survives(s):
+	case !r.hasMajorityWithout(s):
 		return request.Refuse(request.ErrInvalidRequest, "Without node %d, too few voters would be running to elect a controller. Start or remove the stopped ones first.", id)
 	}
 	if record, ok := n.Image().Node(id); ok {
 		record.Demoted = true
-		if err := n.record(ctx, record); err != nil {
+		if err := n.registerNode(ctx, record); err != nil {
 			return err
 		}
 	}
-	return n.move(demote, s)
+	return n.commitMemberChange(demoteMember, s)
 }
 
 // unregister forgets a stopped broker, and removes it from Raft if it is an observer.
 func (n *Node) unregister(ctx context.Context, req request.UnregisterBroker) error {
 	id := req.Broker
-	seats := slices.DeleteFunc(n.roster(), func(s seat) bool { return s.node != id })
-	if err := n.mayUnregister(id, seats); err != nil {
+	servers := slices.DeleteFunc(n.raftMembers(), func(s raftMember) bool { return s.node != id })
+	if err := n.mayUnregister(id, servers); err != nil {
 		return err
 	}
-	if _, err := n.loop.submit(ctx, req, n.gone); err != nil {
+	if _, err := n.loop.submit(ctx, req, n.failed); err != nil {
 		return err
 	}
-	delete(n.members.heirs, id)
-	for _, s := range seats {
+	delete(n.members.replacedVoters, id)
+	for _, s := range servers {
 		if s.voter {
 			continue
 		}
-		if err := n.move(remove, s); err != nil {
+		if err := n.commitMemberChange(removeMember, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (n *Node) mayUnregister(id cluster.BrokerID, seats roster) error {
+func (n *Node) mayUnregister(id cluster.BrokerID, servers raftMembers) error {
 	_, broker := n.Image().Broker(id)
-	_, live := seats.find(func(s seat) bool { return s.live })
+	_, live := servers.find(func(s raftMember) bool { return s.live })
 	switch {
 	case broker || !n.Image().Clustered(): // the controller validates the request itself
-	case len(seats.voterIDs()) > 0:
+	case len(servers.voterIDs()) > 0:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is a voter. Remove it from the voters first.", id)
 	case live:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is running. Stop it before it is unregistered.", id)

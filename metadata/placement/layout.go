@@ -14,12 +14,12 @@ type layout struct {
 	racks   []int
 	open    []int // the brokers that may take replicas
 	leading []int // the brokers that may lead
-	parts   []*part
+	parts   []*plannedPartition
 	topics  []*topicLoad
 	total   counts
 	steps   int // changes so far
 	// room counts a replica that moves on both brokers, so the moves fit in any order.
-	room Room
+	room Capacity
 }
 
 // counts holds the number of replicas and of preferred leaders for each broker.
@@ -27,17 +27,17 @@ type counts struct{ replicas, leaders []int }
 
 type topicLoad struct {
 	counts
-	parts []*part // the partitions that may move, smallest first
+	parts []*plannedPartition // the partitions that may move, smallest first
 }
 
-type part struct {
-	Placed
+type plannedPartition struct {
+	PlacedPartition
 	topic  *topicLoad
 	on     []int
 	reason Reason
 }
 
-func newLayout(members []Member, partitions []Placed, room Room) *layout {
+func newLayout(members []Member, partitions []PlacedPartition, room Capacity) *layout {
 	l := &layout{members: slices.Clone(members), room: maps.Clone(room)}
 	index := map[cluster.BrokerID]int{}
 	for b, m := range members {
@@ -51,7 +51,7 @@ func newLayout(members []Member, partitions []Placed, room Room) *layout {
 			}
 			on[n] = index[id]
 		}
-		l.parts = append(l.parts, &part{Placed: p, on: on})
+		l.parts = append(l.parts, &plannedPartition{PlacedPartition: p, on: on})
 	}
 	for b, m := range l.members {
 		l.racks = append(l.racks, slices.IndexFunc(l.members, func(o Member) bool { return o.Rack == m.Rack }))
@@ -64,7 +64,7 @@ func newLayout(members []Member, partitions []Placed, room Room) *layout {
 	zero := func() counts { return counts{make([]int, len(l.members)), make([]int, len(l.members))} }
 	l.total = zero()
 	topics := map[string]*topicLoad{}
-	for _, p := range l.bySize() {
+	for _, p := range l.partitionsBySize() {
 		if topics[p.Topic] == nil {
 			topics[p.Topic] = &topicLoad{counts: zero()}
 			l.topics = append(l.topics, topics[p.Topic])
@@ -72,16 +72,16 @@ func newLayout(members []Member, partitions []Placed, room Room) *layout {
 		if p.topic = topics[p.Topic]; !p.Pinned {
 			p.topic.parts = append(p.topic.parts, p)
 		}
-		l.count(p, 1)
+		l.addToCounts(p, 1)
 	}
 	return l
 }
 
-func (l *layout) bySize() []*part {
-	return slices.SortedStableFunc(slices.Values(l.parts), func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
+func (l *layout) partitionsBySize() []*plannedPartition {
+	return slices.SortedStableFunc(slices.Values(l.parts), func(a, b *plannedPartition) int { return cmp.Compare(a.Bytes, b.Bytes) })
 }
 
-func (l *layout) count(p *part, n int) {
+func (l *layout) addToCounts(p *plannedPartition, n int) {
 	for i, b := range p.on {
 		p.topic.replicas[b] += n
 		l.total.replicas[b] += n
@@ -93,28 +93,28 @@ func (l *layout) count(p *part, n int) {
 }
 
 // move replaces a replica, or exchanges the places of two.
-func (l *layout) move(p *part, from, to int, why Reason) {
-	l.count(p, -1)
+func (l *layout) move(p *plannedPartition, from, to int, why Reason) {
+	l.addToCounts(p, -1)
 	i, j := slices.Index(p.on, from), slices.Index(p.on, to)
 	if p.on[i] = to; j >= 0 {
 		p.on[j] = from
 	} else {
-		l.hold(p, from, -1)
-		l.hold(p, to, 1)
+		l.reserveCapacity(p, from, -1)
+		l.reserveCapacity(p, to, 1)
 	}
-	l.count(p, 1)
+	l.addToCounts(p, 1)
 	p.reason = min(cmp.Or(p.reason, why), why)
 	l.steps++
 }
 
-// hold adds n to a broker's used capacity, for a replica that the plan adds or no longer adds.
-func (l *layout) hold(p *part, b, n int) {
+// reserveCapacity adds n to a broker's used capacity, for a replica that the plan adds or no longer adds.
+func (l *layout) reserveCapacity(p *plannedPartition, b, n int) {
 	if id := l.members[b].ID; !slices.Contains(p.Replicas, id) {
 		l.room.Add(p.Topic, n, id)
 	}
 }
 
-func (l *layout) untilStable(steps ...func()) {
+func (l *layout) repeatUntilStable(steps ...func()) {
 	for before := -1; before != l.steps; {
 		before = l.steps
 		for _, step := range steps {
@@ -123,8 +123,8 @@ func (l *layout) untilStable(steps ...func()) {
 	}
 }
 
-// inRack counts a partition's replicas in a broker's rack.
-func (l *layout) inRack(p *part, b int) (n int) {
+// replicasInRack counts a partition's replicas in a broker's rack.
+func (l *layout) replicasInRack(p *plannedPartition, b int) (n int) {
 	for _, other := range p.on {
 		if l.racks[other] == l.racks[b] {
 			n++
@@ -134,24 +134,24 @@ func (l *layout) inRack(p *part, b int) (n int) {
 }
 
 // mayMove reports whether a move keeps the spread over racks, and the target has capacity.
-func (l *layout) mayMove(p *part, from, to int) bool {
+func (l *layout) mayMove(p *plannedPartition, from, to int) bool {
 	id := l.members[to].ID
-	return l.suits(p, from, to) && (l.room.Left(p.Topic, id) > 0 || slices.Contains(p.Replicas, id))
+	return l.keepsRackSpread(p, from, to) && (l.room.Remaining(p.Topic, id) > 0 || slices.Contains(p.Replicas, id))
 }
 
-// suits reports whether a replica can move without harm to the spread over racks.
-func (l *layout) suits(p *part, from, to int) bool {
-	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.inRack(p, to) < l.inRack(p, from))
+// keepsRackSpread reports whether a replica can move without harm to the spread over racks.
+func (l *layout) keepsRackSpread(p *plannedPartition, from, to int) bool {
+	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.replicasInRack(p, to) < l.replicasInRack(p, from))
 }
 
-// best returns the best broker to move a replica to, or -1.
-func (l *layout) best(p *part, from int) int {
+// bestDestination returns the best broker to move a replica to, or -1.
+func (l *layout) bestDestination(p *plannedPartition, from int) int {
 	best := -1
 	others := func(b int) int { // the partition's other replicas in the rack
 		if l.racks[b] == l.racks[from] {
-			return l.inRack(p, b) - 1
+			return l.replicasInRack(p, b) - 1
 		}
-		return l.inRack(p, b)
+		return l.replicasInRack(p, b)
 	}
 	for _, b := range l.open {
 		if l.mayMove(p, from, b) && (best < 0 || cmp.Or(others(b)-others(best),

@@ -15,13 +15,13 @@ type Broker struct {
 	Running bool
 }
 
-// share counts a broker's replicas and preferred leaders, of one topic or of all.
-type share struct{ replicas, leaders int }
+// brokerLoad counts a broker's replicas and preferred leaders, of one topic or of all.
+type brokerLoad struct{ replicas, leaders int }
 
 // member is a broker with its load over all topics.
 type member struct {
 	Broker
-	share
+	brokerLoad
 	index  int // the broker's position in each topic's list of loads
 	closed bool
 }
@@ -32,14 +32,14 @@ type Planner struct {
 	rand    *rand.Rand
 	members []*member
 	byID    map[cluster.BrokerID]*member
-	topics  map[string][]share
-	room    Room
+	topics  map[string][]brokerLoad
+	room    Capacity
 	lookUp  func(topic string) [][]cluster.BrokerID
 }
 
 // New returns a planner for empty brokers. CountPartition adds what they already hold.
 func New(brokers []Broker, ties *rand.Rand) *Planner {
-	pl := &Planner{rand: ties, byID: map[cluster.BrokerID]*member{}, topics: map[string][]share{}}
+	pl := &Planner{rand: ties, byID: map[cluster.BrokerID]*member{}, topics: map[string][]brokerLoad{}}
 	for i, b := range brokers {
 		pl.byID[b.ID] = &member{Broker: b, index: i}
 		pl.members = append(pl.members, pl.byID[b.ID])
@@ -47,38 +47,38 @@ func New(brokers []Broker, ties *rand.Rand) *Planner {
 	return pl
 }
 
-// Count adds an existing partition. Its first replica is the preferred leader.
-func (pl *Planner) Count(topic string, replicas []cluster.BrokerID) {
-	shares := pl.shares(topic)
-	pl.add(shares, share{leaders: 1}, replicas[0])
-	pl.add(shares, share{replicas: 1}, replicas...)
+// CountPartition adds an existing partition. Its first replica is the preferred leader.
+func (pl *Planner) CountPartition(topic string, replicas []cluster.BrokerID) {
+	shares := pl.topicLoads(topic)
+	pl.add(shares, brokerLoad{leaders: 1}, replicas[0])
+	pl.add(shares, brokerLoad{replicas: 1}, replicas...)
 }
 
 // CountBroker adds a broker's replicas and preferred leaders of all topics. Together with
 // SetTopicLookup it replaces CountPartition, for a plan that concerns few of many topics.
 func (pl *Planner) CountBroker(id cluster.BrokerID, replicas, leaders int) {
-	pl.byID[id].share = share{replicas, leaders}
+	pl.byID[id].brokerLoad = brokerLoad{replicas, leaders}
 }
 
-// LookUpTopics sets the function that returns the replicas of a topic's existing partitions.
-func (pl *Planner) LookUpTopics(lookUp func(topic string) [][]cluster.BrokerID) { pl.lookUp = lookUp }
+// SetTopicLookup sets the function that returns the replicas of a topic's existing partitions.
+func (pl *Planner) SetTopicLookup(lookUp func(topic string) [][]cluster.BrokerID) { pl.lookUp = lookUp }
 
-// Within keeps the planner within the brokers' limits. It adds its choices to room.
-func (pl *Planner) Within(room Room) { pl.room = room }
+// SetCapacity keeps the planner within the brokers' limits. It adds its choices to room.
+func (pl *Planner) SetCapacity(room Capacity) { pl.room = room }
 
-// Close keeps Grow and Resize from adding replicas to a broker.
-func (pl *Planner) Close(id cluster.BrokerID) {
+// ExcludeBroker keeps Grow and Resize from adding replicas to a broker.
+func (pl *Planner) ExcludeBroker(id cluster.BrokerID) {
 	if m := pl.byID[id]; m != nil {
 		m.closed = true
 	}
 }
 
-func (pl *Planner) shares(topic string) []share {
+func (pl *Planner) topicLoads(topic string) []brokerLoad {
 	shares, ok := pl.topics[topic]
 	if ok {
 		return shares
 	}
-	shares = make([]share, len(pl.members))
+	shares = make([]brokerLoad, len(pl.members))
 	pl.topics[topic] = shares
 	if pl.lookUp == nil {
 		return shares
@@ -97,11 +97,11 @@ func (pl *Planner) shares(topic string) []share {
 }
 
 // add adds n to each broker's load, for the topic and in total. It skips unknown brokers.
-func (pl *Planner) add(topic []share, n share, brokers ...cluster.BrokerID) {
+func (pl *Planner) add(topic []brokerLoad, n brokerLoad, brokers ...cluster.BrokerID) {
 	for _, id := range brokers {
 		if m := pl.byID[id]; m != nil {
-			m.share = share{m.replicas + n.replicas, m.leaders + n.leaders}
-			topic[m.index] = share{topic[m.index].replicas + n.replicas, topic[m.index].leaders + n.leaders}
+			m.brokerLoad = brokerLoad{m.replicas + n.replicas, m.leaders + n.leaders}
+			topic[m.index] = brokerLoad{topic[m.index].replicas + n.replicas, topic[m.index].leaders + n.leaders}
 		}
 	}
 }
@@ -111,7 +111,7 @@ type cost [5]int
 
 func (c cost) compare(other cost) int { return slices.Compare(c[:], other[:]) }
 
-func (pl *Planner) replicaCost(topic []share, replicas []cluster.BrokerID, m *member) cost {
+func (pl *Planner) replicaCost(topic []brokerLoad, replicas []cluster.BrokerID, m *member) cost {
 	c := cost{2: topic[m.index].replicas, 3: m.replicas}
 	for _, id := range replicas {
 		if mate := pl.byID[id]; mate != nil && mate != m && mate.Rack == m.Rack {
@@ -124,7 +124,7 @@ func (pl *Planner) replicaCost(topic []share, replicas []cluster.BrokerID, m *me
 	return c
 }
 
-func leaderCost(topic []share, m *member) cost { return cost{topic[m.index].leaders, m.leaders} }
+func leaderCost(topic []brokerLoad, m *member) cost { return cost{topic[m.index].leaders, m.leaders} }
 
 // cheapest returns the allowed broker with the lowest cost, or nil.
 func (pl *Planner) cheapest(price func(*member) (c cost, allowed bool)) (best *member) {
@@ -141,24 +141,24 @@ func (pl *Planner) cheapest(price func(*member) (c cost, allowed bool)) (best *m
 // Place returns the replicas of new partitions, or nil if they do not all fit. At least one
 // broker must be running. Brokers that are down get replicas too, but lead none.
 func (pl *Planner) Place(topic string, partitions, factor int) [][]cluster.BrokerID {
-	for _, place := range []func(string, [][]cluster.BrokerID, int){pl.placeEvenly, pl.placeByRoom} {
+	for _, place := range []func(string, [][]cluster.BrokerID, int){pl.placeEvenly, pl.placeByCapacity} {
 		lists := make([][]cluster.BrokerID, partitions)
 		place(topic, lists, factor)
-		if complete(lists, factor) {
+		if fullyReplicated(lists, factor) {
 			return lists
 		}
 		for _, list := range lists {
-			pl.add(pl.shares(topic), share{leaders: -1}, list[:min(len(list), 1)]...)
-			pl.hold(topic, -1, list...)
+			pl.add(pl.topicLoads(topic), brokerLoad{leaders: -1}, list[:min(len(list), 1)]...)
+			pl.reserveCapacity(topic, -1, list...)
 		}
 	}
 	return nil
 }
 
-// Lacking returns the brokers that cannot take one replica of each new partition.
-func (pl *Planner) Lacking(topic string, partitions int) (short []cluster.BrokerID) {
+// BrokersWithoutCapacity returns the brokers that cannot take one replica of each new partition.
+func (pl *Planner) BrokersWithoutCapacity(topic string, partitions int) (short []cluster.BrokerID) {
 	for _, m := range pl.members {
-		if pl.room.Left(topic, m.ID) < partitions {
+		if pl.room.Remaining(topic, m.ID) < partitions {
 			short = append(short, m.ID)
 		}
 	}
@@ -166,19 +166,19 @@ func (pl *Planner) Lacking(topic string, partitions int) (short []cluster.Broker
 	return short
 }
 
-func complete(lists [][]cluster.BrokerID, factor int) bool {
+func fullyReplicated(lists [][]cluster.BrokerID, factor int) bool {
 	return !slices.ContainsFunc(lists, func(l []cluster.BrokerID) bool { return len(l) < factor })
 }
 
-// hold adds n replicas to each broker's used capacity. A negative n releases them.
-func (pl *Planner) hold(topic string, n int, brokers ...cluster.BrokerID) {
-	pl.add(pl.shares(topic), share{replicas: n}, brokers...)
+// reserveCapacity adds n replicas to each broker's used capacity. A negative n releases them.
+func (pl *Planner) reserveCapacity(topic string, n int, brokers ...cluster.BrokerID) {
+	pl.add(pl.topicLoads(topic), brokerLoad{replicas: n}, brokers...)
 	pl.room.Add(topic, n, brokers...)
 }
 
 func (pl *Planner) placeEvenly(topic string, lists [][]cluster.BrokerID, factor int) {
 	for n := range lists {
-		if lists[n] = pl.lead(topic, 0); lists[n] == nil {
+		if lists[n] = pl.chooseLeader(topic, 0); lists[n] == nil {
 			return
 		}
 	}
@@ -187,38 +187,38 @@ func (pl *Planner) placeEvenly(topic string, lists [][]cluster.BrokerID, factor 
 	}
 }
 
-// placeByRoom prefers the brokers with the most room. An even share can fill the small
+// placeByCapacity prefers the brokers with the most room. An even share can fill the small
 // brokers so early that too few remain for the last partitions.
-func (pl *Planner) placeByRoom(topic string, lists [][]cluster.BrokerID, factor int) {
+func (pl *Planner) placeByCapacity(topic string, lists [][]cluster.BrokerID, factor int) {
 	for n := range lists {
-		if lists[n] = pl.lead(topic, len(lists)-n); lists[n] == nil {
+		if lists[n] = pl.chooseLeader(topic, len(lists)-n); lists[n] == nil {
 			return
 		}
 		lists[n] = pl.grow(topic, lists[n], factor, true, len(lists)-n)
 	}
 }
 
-// withRoom makes a broker's lack of capacity for wanted replicas the most significant part
+// addCapacityCost makes a broker's lack of capacity for wanted replicas the most significant part
 // of its cost. It returns false if the broker is full.
-func (pl *Planner) withRoom(c cost, topic string, m *member, wanted int) (cost, bool) {
-	left := pl.room.Left(topic, m.ID)
+func (pl *Planner) addCapacityCost(c cost, topic string, m *member, wanted int) (cost, bool) {
+	left := pl.room.Remaining(topic, m.ID)
 	return cost{max(wanted-left, 0), c[0], c[1], c[2], c[3]}, left > 0
 }
 
-// lead returns a new partition's leader as a list of one, or nil if no running broker has room.
-func (pl *Planner) lead(topic string, wanted int) []cluster.BrokerID {
-	shares := pl.shares(topic)
+// chooseLeader returns a new partition's leader as a list of one, or nil if no running broker has room.
+func (pl *Planner) chooseLeader(topic string, wanted int) []cluster.BrokerID {
+	shares := pl.topicLoads(topic)
 	leader := pl.cheapest(func(m *member) (cost, bool) {
 		c := leaderCost(shares, m)
 		c[2] = m.replicas
-		c, fits := pl.withRoom(c, topic, m, wanted)
+		c, fits := pl.addCapacityCost(c, topic, m, wanted)
 		return c, fits && m.Running
 	})
 	if leader == nil {
 		return nil
 	}
-	pl.add(shares, share{leaders: 1}, leader.ID)
-	pl.hold(topic, 1, leader.ID)
+	pl.add(shares, brokerLoad{leaders: 1}, leader.ID)
+	pl.reserveCapacity(topic, 1, leader.ID)
 	return []cluster.BrokerID{leader.ID}
 }
 
@@ -229,16 +229,16 @@ func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) [
 }
 
 func (pl *Planner) grow(topic string, replicas []cluster.BrokerID, factor int, downToo bool, wanted int) []cluster.BrokerID {
-	shares := pl.shares(topic)
+	shares := pl.topicLoads(topic)
 	for len(replicas) < factor {
 		best := pl.cheapest(func(m *member) (cost, bool) {
-			c, fits := pl.withRoom(pl.replicaCost(shares, replicas, m), topic, m, wanted)
+			c, fits := pl.addCapacityCost(pl.replicaCost(shares, replicas, m), topic, m, wanted)
 			return c, fits && (m.Running || downToo) && !m.closed && !slices.Contains(replicas, m.ID)
 		})
 		if best == nil {
 			break
 		}
-		pl.hold(topic, 1, best.ID)
+		pl.reserveCapacity(topic, 1, best.ID)
 		replicas = append(replicas, best.ID)
 	}
 	return replicas
@@ -258,28 +258,28 @@ func (pl *Planner) Resize(partitions []*Partition, factor int) {
 	for n, p := range partitions {
 		grown[n] = pl.Grow(p.Topic, p.Replicas, factor)
 	}
-	if !complete(grown, factor) { // an even spread has filled the small brokers too early
+	if !fullyReplicated(grown, factor) { // an even spread has filled the small brokers too early
 		for n, p := range partitions {
-			pl.hold(p.Topic, -1, grown[n][len(p.Replicas):]...)
+			pl.reserveCapacity(p.Topic, -1, grown[n][len(p.Replicas):]...)
 		}
 		for n, p := range partitions {
 			grown[n] = pl.grow(p.Topic, slices.Clone(p.Replicas), factor, false, len(partitions)-n)
 		}
 	}
 	for n, p := range partitions {
-		shares := pl.shares(p.Topic)
-		pl.add(shares, share{leaders: -1}, p.Replicas[0])
+		shares := pl.topicLoads(p.Topic)
+		pl.add(shares, brokerLoad{leaders: -1}, p.Replicas[0])
 		p.Replicas = grown[n]
 		for len(p.Replicas) > factor {
 			pl.shrink(shares, p)
 		}
-		pl.add(shares, share{leaders: 1}, p.Replicas[0])
+		pl.add(shares, brokerLoad{leaders: 1}, p.Replicas[0])
 	}
 	// Each change lowers the imbalance, so this ends.
 	for changed := true; changed; {
 		changed = false
 		for _, p := range partitions {
-			changed = pl.prefer(pl.shares(p.Topic), p) || changed
+			changed = pl.choosePreferredLeader(pl.topicLoads(p.Topic), p) || changed
 		}
 	}
 }
@@ -289,7 +289,7 @@ func (pl *Planner) running(id cluster.BrokerID) bool {
 }
 
 // shrink drops a replica that is down or lags if there is one, else the costliest.
-func (pl *Planner) shrink(topic []share, p *Partition) {
+func (pl *Planner) shrink(topic []brokerLoad, p *Partition) {
 	defects := func(id cluster.BrokerID) (n int) {
 		if !pl.running(id) {
 			n++
@@ -309,12 +309,12 @@ func (pl *Planner) shrink(topic []share, p *Partition) {
 		return cmp.Or(defects(a)-defects(b), price(a).compare(price(b)), slices.Index(p.Replicas, a)-slices.Index(p.Replicas, b))
 	})
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(id cluster.BrokerID) bool { return id == worst })
-	pl.add(topic, share{replicas: -1}, worst)
+	pl.add(topic, brokerLoad{replicas: -1}, worst)
 }
 
-// prefer puts the running replica with the fewest leaders first, and reports a change.
-func (pl *Planner) prefer(topic []share, p *Partition) bool {
-	pl.add(topic, share{leaders: -1}, p.Replicas[0])
+// choosePreferredLeader puts the running replica with the fewest leaders first, and reports a change.
+func (pl *Planner) choosePreferredLeader(topic []brokerLoad, p *Partition) bool {
+	pl.add(topic, brokerLoad{leaders: -1}, p.Replicas[0])
 	best := 0
 	for i, id := range p.Replicas {
 		if pl.running(id) && (!pl.running(p.Replicas[best]) ||
@@ -323,6 +323,6 @@ func (pl *Planner) prefer(topic []share, p *Partition) bool {
 		}
 	}
 	p.Replicas = slices.Concat(p.Replicas[best:], p.Replicas[:best])
-	pl.add(topic, share{leaders: 1}, p.Replicas[0])
+	pl.add(topic, brokerLoad{leaders: 1}, p.Replicas[0])
 	return best > 0
 }

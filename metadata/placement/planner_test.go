@@ -61,7 +61,7 @@ func onFirstBroker(pl *Planner, count int, oneTopic bool) (all []*Partition) {
 		if !oneTopic {
 			p.Topic = fmt.Sprint("t", i)
 		}
-		pl.Count(p.Topic, p.Replicas)
+		pl.CountPartition(p.Topic, p.Replicas)
 		all = append(all, p)
 	}
 	return all
@@ -136,7 +136,7 @@ func TestShrinkingKeepsReplicasThatAreInSync(t *testing.T) {
 	pl := New(fleet(2, 1), rand.New(rand.NewPCG(1, 0)))
 	p := &Partition{"t", ids{7, 0, 1}, ids{1}}
 	for _, replicas := range []ids{p.Replicas, {1}, {1}} {
-		pl.Count("t", replicas)
+		pl.CountPartition("t", replicas)
 	}
 	pl.Resize([]*Partition{p}, 2)
 	require.ElementsMatch(t, ids{0, 1}, p.Replicas)

@@ -15,8 +15,8 @@ type Member struct {
 	Leaving bool
 }
 
-// Placed is a partition as a rebalance sees it.
-type Placed struct {
+// PlacedPartition is a partition as a rebalance sees it.
+type PlacedPartition struct {
 	Topic string
 	Index int32
 	// Replicas begins with the preferred leader. A broker that is no member counts as down.
@@ -45,7 +45,7 @@ func (r Reason) String() string {
 
 // Move gives a partition other replicas, or another preferred leader.
 type Move struct {
-	Placed
+	PlacedPartition
 	Target []cluster.BrokerID
 	Reason Reason
 }
@@ -55,9 +55,9 @@ func (m Move) Added() []cluster.BrokerID {
 	return slices.DeleteFunc(slices.Clone(m.Target), func(id cluster.BrokerID) bool { return slices.Contains(m.Replicas, id) })
 }
 
-// Stuck is a replica that must leave its broker and has no place to go.
-type Stuck struct {
-	Placed
+// StuckReplica is a replica that must leave its broker and has no place to go.
+type StuckReplica struct {
+	PlacedPartition
 	Broker cluster.BrokerID
 	// Racks says that a broker could take the replica, but the partition would lose its spread over racks.
 	Racks bool
@@ -68,11 +68,11 @@ type Stuck struct {
 // Plan lists moves in the order of the partitions that were given.
 type Plan struct {
 	Moves []Move
-	Stuck []Stuck
+	Stuck []StuckReplica
 }
 
 // Drain plans only the moves that empty the leaving brokers.
-func Drain(members []Member, partitions []Placed, room Room) Plan {
+func Drain(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	l := newLayout(members, partitions, room)
 	return l.plan(l.evacuate())
 }
@@ -83,27 +83,27 @@ func Drain(members []Member, partitions []Placed, room Room) Plan {
 // replicas do. No step undoes an earlier one,
 // and all run until nothing improves, so the plan for the result is empty, unless the moves
 // have made room on a full broker.
-func Rebalance(members []Member, partitions []Placed, room Room) Plan {
+func Rebalance(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	l := newLayout(members, partitions, room)
 	stuck := l.evacuate()
-	l.untilStable(l.spreadOverRacks, l.evenTopics, l.evenTotals)
-	l.untilStable(l.evenLeaders, l.evenTopicLeaders)
+	l.repeatUntilStable(l.spreadOverRacks, l.balanceTopics, l.balanceTotals)
+	l.repeatUntilStable(l.balanceLeaders, l.balanceTopicLeaders)
 	return l.plan(stuck)
 }
 
-func (l *layout) evacuate() (stuck []Stuck) {
+func (l *layout) evacuate() (stuck []StuckReplica) {
 	for _, p := range l.parts {
 		for _, from := range p.on {
 			if p.Pinned || !l.members[from].Leaving {
 				continue
 			}
-			if to := l.best(p, from); to >= 0 {
+			if to := l.bestDestination(p, from); to >= 0 {
 				l.move(p, from, to, BrokerLeaves)
 				continue
 			}
-			s := Stuck{Placed: p.Placed, Broker: l.members[from].ID}
+			s := StuckReplica{PlacedPartition: p.PlacedPartition, Broker: l.members[from].ID}
 			for _, b := range l.open {
-				if l.suits(p, from, b) {
+				if l.keepsRackSpread(p, from, b) {
 					s.Full = append(s.Full, l.members[b].ID)
 				}
 			}
@@ -117,39 +117,39 @@ func (l *layout) evacuate() (stuck []Stuck) {
 func (l *layout) spreadOverRacks() {
 	for _, p := range l.parts {
 		for _, from := range slices.Backward(p.on) {
-			if p.Pinned || l.inRack(p, from) < 2 || !slices.Contains(l.open, from) {
+			if p.Pinned || l.replicasInRack(p, from) < 2 || !slices.Contains(l.open, from) {
 				continue
 			}
-			if to := l.best(p, from); to >= 0 && l.inRack(p, to) <= l.inRack(p, from)-2 {
+			if to := l.bestDestination(p, from); to >= 0 && l.replicasInRack(p, to) <= l.replicasInRack(p, from)-2 {
 				l.move(p, from, to, RackSpread)
 			}
 		}
 	}
 }
 
-func (l *layout) evenTopics() {
+func (l *layout) balanceTopics() {
 	for _, t := range l.topics {
 		if !isEven(t.replicas, l.open) {
-			l.newFlow(t.parts, TopicBalance, l.mayMove).even(t.replicas, l.total.replicas)
+			l.newBalancer(t.parts, TopicBalance, l.mayMove).evenOut(t.replicas, l.total.replicas)
 		}
 	}
 }
 
-// evenTotals moves a replica only to a broker that has fewer of its topic, so topics stay even.
-func (l *layout) evenTotals() {
-	l.newFlow(l.bySize(), BrokerBalance, func(p *part, from, to int) bool {
+// balanceTotals moves a replica only to a broker that has fewer of its topic, so topics stay even.
+func (l *layout) balanceTotals() {
+	l.newBalancer(l.partitionsBySize(), BrokerBalance, func(p *plannedPartition, from, to int) bool {
 		return p.topic.replicas[from] > p.topic.replicas[to] && l.mayMove(p, from, to)
-	}).even(l.total.replicas, l.total.replicas)
+	}).evenOut(l.total.replicas, l.total.replicas)
 }
 
-func (l *layout) evenLeaders() {
-	l.newFlow(l.parts, LeaderBalance, func(p *part, _, to int) bool { return slices.Contains(p.on, to) }).even(l.total.leaders, l.total.leaders)
+func (l *layout) balanceLeaders() {
+	l.newBalancer(l.parts, LeaderBalance, func(p *plannedPartition, _, to int) bool { return slices.Contains(p.on, to) }).evenOut(l.total.leaders, l.total.leaders)
 }
 
-// evenTopicLeaders evens out each topic's leaders, as far as other topics can make up
+// balanceTopicLeaders evens out each topic's leaders, as far as other topics can make up
 // for it in the brokers' totals.
-func (l *layout) evenTopicLeaders() {
-	f := l.newFlow(l.parts, LeaderBalance, func(p *part, from, to int) bool {
+func (l *layout) balanceTopicLeaders() {
+	f := l.newBalancer(l.parts, LeaderBalance, func(p *plannedPartition, from, to int) bool {
 		return p.topic.leaders[from] > p.topic.leaders[to] && slices.Contains(p.on, to)
 	})
 	total := l.total.leaders
@@ -159,18 +159,18 @@ func (l *layout) evenTopicLeaders() {
 			if p.Pinned || p.topic.leaders[from] < p.topic.leaders[to]+2 || !slices.Contains(l.leading, from) || !slices.Contains(l.leading, to) {
 				continue
 			}
-			undo := f.apply(hop{p, from, to})
-			if total[to] > total[from]+1 && !f.push(to, l.leading, func(b int) bool { return total[b] <= total[from] }) {
+			undo := f.apply(transfer{p, from, to})
+			if total[to] > total[from]+1 && !f.transferFrom(to, l.leading, func(b int) bool { return total[b] <= total[from] }) {
 				undo()
 			}
 		}
 	}
 }
 
-func (l *layout) plan(stuck []Stuck) Plan {
+func (l *layout) plan(stuck []StuckReplica) Plan {
 	plan := Plan{Stuck: stuck}
 	for _, p := range l.parts {
-		m := Move{Placed: p.Placed, Reason: p.reason}
+		m := Move{PlacedPartition: p.PlacedPartition, Reason: p.reason}
 		for _, b := range p.on {
 			m.Target = append(m.Target, l.members[b].ID)
 		}

@@ -15,7 +15,7 @@ import (
 // site is a cluster to rebalance. A broker's id is its index.
 type site struct {
 	members    []Member
-	partitions []Placed
+	partitions []PlacedPartition
 }
 
 // newSite puts the topics on the first `used` brokers, without regard to racks.
@@ -27,7 +27,7 @@ func newSite(rng *rand.Rand, brokers, used, racks, topics int, size func() int) 
 	for t := range topics {
 		factor := min(1+rng.IntN(4), 3, used)
 		for n := range size() {
-			p := Placed{Topic: fmt.Sprint(t), Index: int32(n), Bytes: rng.Int64N(1000)}
+			p := PlacedPartition{Topic: fmt.Sprint(t), Index: int32(n), Bytes: rng.Int64N(1000)}
 			for _, b := range rng.Perm(used)[:factor] {
 				p.Replicas = append(p.Replicas, cluster.BrokerID(b))
 			}
@@ -53,7 +53,7 @@ func (s *site) racksOf(replicas []cluster.BrokerID) int {
 // carryOut applies a plan, and checks each move.
 func (s *site) carryOut(t *testing.T, plan Plan) {
 	for _, m := range plan.Moves {
-		p := &s.partitions[slices.IndexFunc(s.partitions, func(p Placed) bool { return p.Topic == m.Topic && p.Index == m.Index })]
+		p := &s.partitions[slices.IndexFunc(s.partitions, func(p PlacedPartition) bool { return p.Topic == m.Topic && p.Index == m.Index })]
 		require.False(t, p.Pinned)
 		require.Len(t, slices.Compact(slices.Sorted(slices.Values(m.Target))), len(p.Replicas))
 		require.GreaterOrEqual(t, s.racksOf(m.Target), s.racksOf(p.Replicas))
@@ -65,7 +65,7 @@ func (s *site) carryOut(t *testing.T, plan Plan) {
 }
 
 // gap is the largest difference between the counts of two brokers of one group.
-func (s *site) gap(group func(Member) string, counted func(Placed) []cluster.BrokerID) (gap int) {
+func (s *site) gap(group func(Member) string, counted func(PlacedPartition) []cluster.BrokerID) (gap int) {
 	count := make([]int, len(s.members))
 	for _, p := range s.partitions {
 		for _, id := range counted(p) {
@@ -94,18 +94,18 @@ func TestRebalanceEvensOut(t *testing.T) {
 		if len(s.members)%racks == 0 { // racks of one size allow balance among all brokers
 			group = func(Member) string { return "" }
 		}
-		require.LessOrEqual(t, s.gap(group, func(p Placed) []cluster.BrokerID { return p.Replicas }), 1, "seed %d", seed)
+		require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas }), 1, "seed %d", seed)
 		for _, of := range s.partitions {
 			require.Equal(t, min(len(of.Replicas), racks, len(s.members)), s.racksOf(of.Replicas), "seed %d", seed)
 			if of.Index == 0 {
-				require.LessOrEqual(t, s.gap(group, func(p Placed) []cluster.BrokerID {
+				require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID {
 					return map[bool][]cluster.BrokerID{true: p.Replicas}[p.Topic == of.Topic]
 				}), 1, "seed %d", seed)
 			}
 		}
 		// A partition with one replica has no choice of leader.
-		if len(s.members)%racks == 0 && !slices.ContainsFunc(s.partitions, func(p Placed) bool { return len(p.Replicas) == 1 }) {
-			require.LessOrEqual(t, s.gap(group, func(p Placed) []cluster.BrokerID { return p.Replicas[:1] }), 1, "leaders, seed %d", seed)
+		if len(s.members)%racks == 0 && !slices.ContainsFunc(s.partitions, func(p PlacedPartition) bool { return len(p.Replicas) == 1 }) {
+			require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas[:1] }), 1, "leaders, seed %d", seed)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestPlansRespectBrokersAndPins(t *testing.T) {
 		for n := range s.partitions {
 			s.partitions[n].Pinned = rng.IntN(10) == 0
 		}
-		planner := []func([]Member, []Placed, Room) Plan{Drain, Rebalance}[seed%2]
+		planner := []func([]Member, []PlacedPartition, Capacity) Plan{Drain, Rebalance}[seed%2]
 		plan := planner(s.members, s.partitions, nil)
 		s.carryOut(t, plan)
 		left := 0
@@ -141,7 +141,7 @@ func TestANewBrokerGetsItsShareOfTheSmallest(t *testing.T) {
 	s := newSite(rand.New(rand.NewPCG(1, 1)), 4, 3, 1, 0, nil)
 	for n := range int32(12) {
 		first := cluster.BrokerID(n % 3)
-		s.partitions = append(s.partitions, Placed{Topic: "t", Index: n, Bytes: int64(100 - n), Replicas: []cluster.BrokerID{first, (first + 1) % 3, (first + 2) % 3}})
+		s.partitions = append(s.partitions, PlacedPartition{Topic: "t", Index: n, Bytes: int64(100 - n), Replicas: []cluster.BrokerID{first, (first + 1) % 3, (first + 2) % 3}})
 	}
 	var copied []int32
 	for _, m := range Rebalance(s.members, s.partitions, nil).Moves {
@@ -155,10 +155,10 @@ func TestANewBrokerGetsItsShareOfTheSmallest(t *testing.T) {
 
 func TestDrainSaysWhatIsMissing(t *testing.T) {
 	s := newSite(rand.New(rand.NewPCG(1, 1)), 4, 3, 3, 0, nil) // broker 3 shares rack 0
-	s.partitions = []Placed{{Topic: "t", Replicas: []cluster.BrokerID{0, 1, 2}}}
+	s.partitions = []PlacedPartition{{Topic: "t", Replicas: []cluster.BrokerID{0, 1, 2}}}
 	s.members[1].Leaving = true
-	require.Equal(t, []Stuck{{s.partitions[0], 1, true, nil}}, Drain(s.members, s.partitions, nil).Stuck)
-	require.Equal(t, []Stuck{{s.partitions[0], 1, false, nil}}, Drain(s.members[:3], s.partitions, nil).Stuck)
+	require.Equal(t, []StuckReplica{{s.partitions[0], 1, true, nil}}, Drain(s.members, s.partitions, nil).Stuck)
+	require.Equal(t, []StuckReplica{{s.partitions[0], 1, false, nil}}, Drain(s.members[:3], s.partitions, nil).Stuck)
 }
 
 // BenchmarkRebalance plans for 50 brokers, ten of them new, with 100,000 partitions.

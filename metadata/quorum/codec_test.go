@@ -105,7 +105,7 @@ func TestStream(t *testing.T) {
 		require.Error(t, err, "flipped at %d", n)
 	}
 	_, err := receive(disktest.NewCrash(1), bytes.NewReader(append(bytes.Clone(stream), 0)))
-	require.ErrorIs(t, err, errStreamMore)
+	require.ErrorIs(t, err, errStreamTrailingBytes)
 	for _, name := range []string{"", ".", "..", "a/b", "/etc", `a\b`} {
 		_, err := receive(disktest.NewCrash(1), bytes.NewReader(streamHeader(1, []snapshotFile{{Name: name}})))
 		require.ErrorIs(t, err, errStreamName, name)
@@ -184,7 +184,7 @@ func TestLogStore(t *testing.T) {
 	require.NoError(t, l.StoreLogs([]*raft.Log{{Index: 4, Term: 2, Data: []byte("d")}, {Index: 5, Term: 2}}))
 	require.Len(t, due, 1)
 	bounds(1, 5)
-	require.Equal(t, uint64(3), l.snapshotStarts())
+	require.Equal(t, uint64(3), l.beginSnapshot())
 	var e raft.Log
 	require.NoError(t, l.GetLog(4, &e))
 	require.Equal(t, raft.Log{Index: 4, Term: 2, Data: []byte("d")}, e)

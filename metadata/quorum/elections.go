@@ -7,36 +7,36 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// doublingsMax bounds the growth of the election timeout: 300 ms become 10 s.
-const doublingsMax = 5
+// timeoutDoublingsMax bounds the growth of the election timeout: 300 ms become 10 s.
+const timeoutDoublingsMax = 5
 
-// patience doubles the election timeout with each term in which this server is a candidate,
+// electionBackoff doubles the election timeout with each term in which this server is a candidate,
 // until a leader is known. A candidate and each of its voters sync three times in a round.
 // On slow disks, a fixed timeout would end every round before the votes arrive.
-type patience struct {
+type electionBackoff struct {
 	sync.Mutex // also orders the changes of Raft's configuration
 	term       uint64
 	doublings  int
 	leads      bool
 }
 
-// stands notes that this server asks for votes in a term.
-func (q *Quorum) stands(term uint64) {
+// onCandidacy notes that this server asks for votes in a term.
+func (q *Quorum) onCandidacy(term uint64) {
 	<-q.transport.started
-	q.patience.Lock()
-	defer q.patience.Unlock()
-	if term > q.patience.term && q.raft.State() == raft.Candidate {
-		q.patience.term = term
-		q.waitLongerLocked(min(q.patience.doublings+1, doublingsMax))
+	q.backoff.Lock()
+	defer q.backoff.Unlock()
+	if term > q.backoff.term && q.raft.State() == raft.Candidate {
+		q.backoff.term = term
+		q.setElectionBackoffLocked(min(q.backoff.doublings+1, timeoutDoublingsMax))
 	}
 }
 
-// settled restores the election timeout once a leader is known.
-func (q *Quorum) settled() {
-	q.patience.Lock()
-	defer q.patience.Unlock()
-	if q.patience.doublings > 0 {
-		q.waitLongerLocked(0)
+// resetElectionBackoff restores the election timeout once a leader is known.
+func (q *Quorum) resetElectionBackoff() {
+	q.backoff.Lock()
+	defer q.backoff.Unlock()
+	if q.backoff.doublings > 0 {
+		q.setElectionBackoffLocked(0)
 	}
 }
 
@@ -44,29 +44,29 @@ func (q *Quorum) settled() {
 // idle cluster costs. Raft takes their pause from the leader's own heartbeat timeout, so
 // the followers notice a lost leader no later.
 func (q *Quorum) setLeading(leads bool) {
-	q.patience.Lock()
-	defer q.patience.Unlock()
-	q.patience.leads = leads
-	_ = q.raft.ReloadConfig(q.timedLocked()) // cannot fail, since no timeout is below the leader lease
+	q.backoff.Lock()
+	defer q.backoff.Unlock()
+	q.backoff.leads = leads
+	_ = q.raft.ReloadConfig(q.reloadableConfigLocked()) // cannot fail, since no timeout is below the leader lease
 }
 
-func (q *Quorum) waitLongerLocked(doublings int) {
-	q.patience.doublings = doublings
+func (q *Quorum) setElectionBackoffLocked(doublings int) {
+	q.backoff.doublings = doublings
 	c := q.raft.ReloadableConfig()
-	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
+	c.ElectionTimeout = max(q.electionTimeoutLocked(), c.HeartbeatTimeout)
 	_ = q.raft.ReloadConfig(c) // cannot fail, since the timeout is no lower than at startup
 }
 
-func (q *Quorum) electionLocked() time.Duration {
-	return (q.cfg.Timers.Election + loneExtra) << q.patience.doublings
+func (q *Quorum) electionTimeoutLocked() time.Duration {
+	return (q.cfg.Timers.Election + soleVoterTimeoutExtra) << q.backoff.doublings
 }
 
-// timedLocked returns Raft's options with the current timeouts, without soleVoterTimeoutExtra.
-func (q *Quorum) timedLocked() raft.ReloadableConfig {
+// reloadableConfigLocked returns Raft's options with the current timeouts, without soleVoterTimeoutExtra.
+func (q *Quorum) reloadableConfigLocked() raft.ReloadableConfig {
 	c := q.raft.ReloadableConfig()
-	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.patience.leads {
+	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.backoff.leads {
 		c.HeartbeatTimeout += 2 * c.HeartbeatTimeout / 3
 	}
-	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
+	c.ElectionTimeout = max(q.electionTimeoutLocked(), c.HeartbeatTimeout)
 	return c
 }

@@ -29,8 +29,8 @@ func (e *CorruptError) Error() string {
 
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// outcome maps Raft's error for a proposal to this package's errors.
-func outcome(err error) error {
+// translateRaftError maps Raft's error for a proposal to this package's errors.
+func translateRaftError(err error) error {
 	switch {
 	case err == nil:
 		return nil

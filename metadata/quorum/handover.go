@@ -12,16 +12,18 @@ func (q *Quorum) Term() uint64 { return q.raft.CurrentTerm() }
 // LastIndex returns the index of the last entry in this server's log.
 func (q *Quorum) LastIndex() uint64 { return q.raft.LastIndex() }
 
-// Lone reports whether the quorum has a single member.
-func (q *Quorum) Lone() bool { return len(q.raft.GetConfiguration().Configuration().Servers) == 1 }
+// HasSingleMember reports whether the quorum has a single member.
+func (q *Quorum) HasSingleMember() bool {
+	return len(q.raft.GetConfiguration().Configuration().Servers) == 1
+}
 
-// LeaderHeard returns a time after which no other leader has reached this server.
+// LastLeaderContact returns a time after which no other leader has reached this server.
 // It is zero if none has since the start.
-func (q *Quorum) LeaderHeard() time.Time { return q.raft.LastContact() }
+func (q *Quorum) LastLeaderContact() time.Time { return q.raft.LastContact() }
 
 // HandOver makes another voter the leader. It takes two election timeouts at most.
 func (q *Quorum) HandOver(id string) error {
-	return outcome(q.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)).Error())
+	return translateRaftError(q.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)).Error())
 }
 
 // Nominate makes another voter stand for election at once, as a leader does when it

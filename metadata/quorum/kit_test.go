@@ -155,8 +155,8 @@ func mustStart(t *testing.T, fs disk.FS, change func(*quorum.Config)) (*quorum.Q
 // lead waits until the quorum leads and has applied what was committed before.
 func lead(q *quorum.Quorum) error {
 	for {
-		tenure, changed := q.Tenure()
-		if tenure.Leader {
+		leadership, changed := q.Leadership()
+		if leadership.Leader {
 			return q.Barrier()
 		}
 		select {

@@ -59,12 +59,12 @@ func newLogStore(db *store.DB, limits Limits, due chan<- struct{}) (*logStore, e
 			l.first = index
 		}
 		l.last = index
-		l.countLocked(int64(len(e.Value)))
+		l.countEntryLocked(int64(len(e.Value)))
 	}
 	return l, nil
 }
 
-func (l *logStore) countLocked(bytes int64) {
+func (l *logStore) countEntryLocked(bytes int64) {
 	l.sinceBytes += bytes
 	l.sinceCount++
 	l.tail = append(l.tail, bytes)
@@ -78,9 +78,9 @@ func (l *logStore) countLocked(bytes int64) {
 	}
 }
 
-// snapshotStarts gives the number of entries to keep behind a snapshot that is
+// beginSnapshot gives the number of entries to keep behind a snapshot that is
 // about to be taken.
-func (l *logStore) snapshotStarts() (trailing uint64) {
+func (l *logStore) beginSnapshot() (trailing uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sinceBytes, l.sinceCount = 0, 0
@@ -139,7 +139,7 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	l.last = max(l.last, logs[len(logs)-1].Index)
 	for _, n := range sizes {
-		l.countLocked(n)
+		l.countEntryLocked(n)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 	if err := l.commit(func(b *store.Batch) { b.DeleteRange(store.RaftLogRange(low, high)) }); err != nil {
 		return err
 	}
-	return l.measure()
+	return l.loadBounds()
 }
 
 // restartAt makes the log begin at a received snapshot, with an empty entry in the place
@@ -166,11 +166,11 @@ func (l *logStore) restartAt(index, term uint64) error {
 	if err != nil {
 		return err
 	}
-	return l.measure()
+	return l.loadBounds()
 }
 
-// measure reads the log's first and last index from the database.
-func (l *logStore) measure() error {
+// loadBounds reads the log's first and last index from the database.
+func (l *logStore) loadBounds() error {
 	first, last, err := l.bounds()
 	if err != nil {
 		return err

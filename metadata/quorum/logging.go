@@ -51,7 +51,7 @@ func (l *raftLogger) level(level hclog.Level) slog.Level {
 }
 
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
-	if routine(level, msg, args) {
+	if isRoutineLogLine(level, msg, args) {
 		level = hclog.Info
 	}
 	l.write(l.level(level), msg, args)
@@ -76,9 +76,9 @@ var peerErrors = []string{
 	"failed to receive whole snapshot", "failed to send snapshot to", "peer has newer term, stopping replication",
 }
 
-// routine reports whether a line is of use only for debugging. Of the warnings, the two
+// isRoutineLogLine reports whether a line is of use only for debugging. Of the warnings, the two
 // that explain a change of leader remain.
-func routine(level hclog.Level, msg string, args []any) bool {
+func isRoutineLogLine(level hclog.Level, msg string, args []any) bool {
 	if level == hclog.Warn {
 		return !strings.HasSuffix(msg, ", starting election") && !strings.HasSuffix(msg, "stepping down")
 	}

@@ -53,9 +53,9 @@ var (
 	}
 )
 
-// loneExtra is added to a lone voter's initial timeouts. Only a decrease wakes
+// soleVoterTimeoutExtra is added to a lone voter's initial timeouts. Only a decrease wakes
 // Raft's follower loop, which then starts an election at once.
-const loneExtra = time.Millisecond
+const soleVoterTimeoutExtra = time.Millisecond
 
 // Config configures a Quorum.
 type Config struct {
@@ -70,8 +70,8 @@ type Config struct {
 	Limits  Limits          // the zero value means DefaultLimits
 }
 
-// Tenure says whether this node leads.
-type Tenure struct {
+// Leadership says whether this node leads.
+type Leadership struct {
 	Leader bool
 	Term   uint64 // the Raft term, if Leader is set
 	// Count rises with every change of leadership, so that a watcher misses none.
@@ -88,22 +88,22 @@ type Quorum struct {
 	snaps  *snapshotStore
 	stored uint64 // the highest index found at Open
 
-	raft      *raft.Raft
-	transport *transport
-	quiet     atomic.Bool   // lowers the level of Raft's log lines
-	notify    chan bool     // Raft reports changes of leadership here
-	due       chan struct{} // a snapshot is due
-	stop      chan struct{}
-	done      sync.WaitGroup
-	close     sync.Once
-	closeErr  error
-	patience  patience
-	herald    atomic.Pointer[herald] // written under mu
+	raft       *raft.Raft
+	transport  *transport
+	quiet      atomic.Bool   // lowers the level of Raft's log lines
+	notify     chan bool     // Raft reports changes of leadership here
+	due        chan struct{} // a snapshot is due
+	stop       chan struct{}
+	done       sync.WaitGroup
+	close      sync.Once
+	closeErr   error
+	backoff    electionBackoff
+	leaderHint atomic.Pointer[leaderHint] // written under mu
 
-	mu      sync.Mutex
-	tenure  Tenure
-	changed chan struct{} // closed when this node gains or loses leadership
-	elected chan struct{} // closed when the leader changes
+	mu         sync.Mutex
+	leadership Leadership
+	changed    chan struct{} // closed when this node gains or loses leadership
+	elected    chan struct{} // closed when the leader changes
 }
 
 // Open opens the files and brings the machine up to the newest snapshot, should
@@ -113,7 +113,7 @@ func Open(cfg Config) (*Quorum, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Streams == nil {
-		cfg.Streams = Alone()
+		cfg.Streams = NoPeers()
 	}
 	if cfg.Timers == (Timers{}) {
 		cfg.Timers = DefaultTimers
@@ -216,8 +216,8 @@ func configuration(servers []Server) raft.Configuration {
 func (q *Quorum) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(q.cfg.ID)
-	c.HeartbeatTimeout = q.cfg.Timers.Heartbeat + loneExtra
-	c.ElectionTimeout = q.cfg.Timers.Election + loneExtra
+	c.HeartbeatTimeout = q.cfg.Timers.Heartbeat + soleVoterTimeoutExtra
+	c.ElectionTimeout = q.cfg.Timers.Election + soleVoterTimeoutExtra
 	c.LeaderLeaseTimeout = q.cfg.Timers.Lease
 	c.CommitTimeout = q.cfg.Timers.Commit
 	c.NoSnapshotRestoreOnStart = true
@@ -244,29 +244,29 @@ func (q *Quorum) Start() error {
 	close(transport.started)
 	r.RegisterObserver(raft.NewObserver(nil, false, q.observe))
 	q.done.Go(transport.receive)
-	q.done.Go(q.follow)
+	q.done.Go(q.runLeadershipAndSnapshots)
 	servers, err := q.Servers()
 	if err != nil {
 		return err
 	}
 	if len(servers) == 1 && servers[0].Voter && servers[0].ID == q.cfg.ID {
 		q.quiet.Store(true) // the coming election is expected
-		return q.reload(uint64(q.cfg.Limits.TrailingEntries))
+		return q.reloadConfig(uint64(q.cfg.Limits.TrailingEntries))
 	}
 	return nil
 }
 
-// reload sets Raft's reloadable options, with the heartbeat timeout without loneExtra.
-func (q *Quorum) reload(trailing uint64) error {
-	q.patience.Lock()
-	defer q.patience.Unlock()
-	c := q.timedLocked()
+// reloadConfig sets Raft's reloadable options, with the heartbeat timeout without soleVoterTimeoutExtra.
+func (q *Quorum) reloadConfig(trailing uint64) error {
+	q.backoff.Lock()
+	defer q.backoff.Unlock()
+	c := q.reloadableConfigLocked()
 	c.TrailingLogs = trailing
 	return q.raft.ReloadConfig(c)
 }
 
-// follow keeps Leadership up to date and takes snapshots.
-func (q *Quorum) follow() {
+// runLeadershipAndSnapshots keeps Leadership up to date and takes snapshots.
+func (q *Quorum) runLeadershipAndSnapshots() {
 	var snapshots sync.WaitGroup
 	defer snapshots.Wait()
 	busy := make(chan struct{}, 1)
@@ -274,7 +274,7 @@ func (q *Quorum) follow() {
 		select {
 		case leader := <-q.notify:
 			q.setLeading(leader)
-			q.setTenure(leader)
+			q.setLeadership(leader)
 		case <-q.due:
 			select {
 			case busy <- struct{}{}:
@@ -292,27 +292,27 @@ func (q *Quorum) follow() {
 	}
 }
 
-func (q *Quorum) setTenure(leader bool) {
+func (q *Quorum) setLeadership(leader bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.tenure = Tenure{Leader: leader, Count: q.tenure.Count + 1}
+	q.leadership = Leadership{Leader: leader, Count: q.leadership.Count + 1}
 	if leader {
-		q.tenure.Term = q.raft.CurrentTerm()
+		q.leadership.Term = q.raft.CurrentTerm()
 	}
 	close(q.changed)
 	q.changed = make(chan struct{})
 }
 
-// Tenure returns whether this node leads, and a channel that is closed when that changes.
-func (q *Quorum) Tenure() (Tenure, <-chan struct{}) {
+// Leadership returns whether this node leads, and a channel that is closed when that changes.
+func (q *Quorum) Leadership() (Leadership, <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.tenure, q.changed
+	return q.leadership, q.changed
 }
 
 // Leader returns the id of the server that leads, "" where none is known.
 func (q *Quorum) Leader() string {
-	if h := q.herald.Load(); h != nil && h.term > q.raft.CurrentTerm() && time.Since(h.at) < heraldMax {
+	if h := q.leaderHint.Load(); h != nil && h.term > q.raft.CurrentTerm() && time.Since(h.at) < leaderHintTTL {
 		return h.id
 	}
 	_, id := q.raft.LeaderWithID()
@@ -332,7 +332,7 @@ func (q *Quorum) LeaderChanged() <-chan struct{} {
 func (q *Quorum) observe(o *raft.Observation) bool {
 	if seen, ok := o.Data.(raft.LeaderObservation); ok {
 		if seen.LeaderID != "" {
-			q.settled()
+			q.resetElectionBackoff()
 		}
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -350,7 +350,7 @@ func (q *Quorum) leaderChangedLocked() {
 func (q *Quorum) Servers() ([]Server, error) {
 	f := q.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
-		return nil, outcome(err)
+		return nil, translateRaftError(err)
 	}
 	var out []Server
 	for _, s := range f.Configuration().Servers {
@@ -373,17 +373,17 @@ func (q *Quorum) Propose(data []byte) Proposal {
 // applied here.
 func (p Proposal) Wait() (answer any, index uint64, err error) {
 	if err := p.future.Error(); err != nil {
-		return nil, 0, outcome(err)
+		return nil, 0, translateRaftError(err)
 	}
 	return p.future.Response(), p.future.Index(), nil
 }
 
 // Barrier waits until every committed command before it is applied here.
-func (q *Quorum) Barrier() error { return outcome(q.raft.Barrier(0).Error()) }
+func (q *Quorum) Barrier() error { return translateRaftError(q.raft.Barrier(0).Error()) }
 
 // Snapshot takes a snapshot now and shortens the log.
 func (q *Quorum) Snapshot() error {
-	if err := q.reload(q.logs.snapshotStarts()); err != nil {
+	if err := q.reloadConfig(q.logs.beginSnapshot()); err != nil {
 		return err
 	}
 	err := q.raft.Snapshot().Error()
@@ -397,23 +397,23 @@ func (q *Quorum) Snapshot() error {
 // AddObserver adds a server that gets every change but does not vote.
 func (q *Quorum) AddObserver(id string) error {
 	q.quiet.Store(false)
-	return outcome(q.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error())
+	return translateRaftError(q.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error())
 }
 
 // AddVoter makes a server vote.
 func (q *Quorum) AddVoter(id string) error {
 	q.quiet.Store(false)
-	return outcome(q.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error())
+	return translateRaftError(q.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error())
 }
 
 // Demote makes a voter an observer. A leader that demotes itself steps down.
 func (q *Quorum) Demote(id string) error {
-	return outcome(q.raft.DemoteVoter(raft.ServerID(id), 0, 0).Error())
+	return translateRaftError(q.raft.DemoteVoter(raft.ServerID(id), 0, 0).Error())
 }
 
 // Remove takes a server out of the quorum.
 func (q *Quorum) Remove(id string) error {
-	return outcome(q.raft.RemoveServer(raft.ServerID(id), 0, 0).Error())
+	return translateRaftError(q.raft.RemoveServer(raft.ServerID(id), 0, 0).Error())
 }
 
 // Status describes the quorum for people.
@@ -444,7 +444,7 @@ func (q *Quorum) Close() error {
 			// streams ends its calls to silent servers.
 			stopped := q.raft.Shutdown()
 			err = errors.Join(q.transport.Close(), stopped.Error())
-			q.transport.drain()
+			q.transport.drainHeartbeats()
 		}
 		close(q.stop)
 		q.done.Wait()

@@ -31,7 +31,7 @@ func TestLoneVoter(t *testing.T) {
 	})
 	require.NoError(t, lead(q))
 
-	tenure, _ := q.Tenure()
+	leadership, _ := q.Leadership()
 	require.Equal(t, "1-a", q.Leader())
 	require.ErrorContains(t, q.Bootstrap(nil), "before")
 	answer, index, err := q.Propose([]byte("one")).Wait()
@@ -49,8 +49,8 @@ func TestLoneVoter(t *testing.T) {
 	q, c := mustStart(t, fs, nil)
 	require.NoError(t, lead(q))
 	require.Equal(t, []string{"one", "two"}, c.commands())
-	later, _ := q.Tenure()
-	require.Greater(t, later.Term, tenure.Term, "each tenure has a term of its own")
+	later, _ := q.Leadership()
+	require.Greater(t, later.Term, leadership.Term, "each tenure has a term of its own")
 	require.NoError(t, q.Close())
 }
 
@@ -297,8 +297,8 @@ func leaderOf(t *testing.T, members ...*member) *member {
 	for {
 		woken, over := make(chan struct{}, len(members)), make(chan struct{})
 		for _, m := range members {
-			tenure, changed := m.q.Tenure()
-			if tenure.Leader && m.q.Barrier() == nil {
+			leadership, changed := m.q.Leadership()
+			if leadership.Leader && m.q.Barrier() == nil {
 				close(over)
 				return m
 			}
@@ -367,7 +367,7 @@ func TestThreeVotersAndAnObserver(t *testing.T) {
 	caughtUp(t, observer, leader.c.commands())
 
 	// The leader is cut off: another one is elected, with a later term.
-	before, _ := leader.q.Tenure()
+	before, _ := leader.q.Leadership()
 	n.setCut(leader.id, true)
 	var rest []*member
 	for _, m := range members {
@@ -377,7 +377,7 @@ func TestThreeVotersAndAnObserver(t *testing.T) {
 	}
 	lost := leader.q.Propose([]byte("lost"))
 	next := leaderOf(t, rest...)
-	after, _ := next.q.Tenure()
+	after, _ := next.q.Leadership()
 	require.Greater(t, after.Term, before.Term)
 	_, _, err = lost.Wait()
 	require.ErrorIs(t, err, quorum.ErrOutcomeUnknown)

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	snapshotFormat = 1
-	metaName       = "meta.json"
-	checkpointName = "checkpoint"
-	unfinished     = ".tmp"
+	snapshotFormat   = 1
+	metaName         = "meta.json"
+	checkpointName   = "checkpoint"
+	unfinishedSuffix = ".tmp"
 )
 
 // snapshotMeta is the contents of meta.json.
@@ -47,7 +47,7 @@ type snapshotServer struct {
 	Voter   bool   `json:"voter"`
 }
 
-func (m snapshotMeta) raft(id string) *raft.SnapshotMeta {
+func (m snapshotMeta) toRaftMeta(id string) *raft.SnapshotMeta {
 	out := &raft.SnapshotMeta{
 		Version: 1, ID: id, Index: m.Index, Term: m.Term,
 		ConfigurationIndex: m.ConfigurationIndex, Size: m.Bytes,
@@ -88,7 +88,7 @@ func openSnapshots(fs disk.FS, dir string, log *slog.Logger) (*snapshotStore, er
 		return nil, err
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, unfinished) {
+		if strings.HasSuffix(name, unfinishedSuffix) {
 			if err := fs.RemoveAll(path.Join(dir, name)); err != nil {
 				return nil, err
 			}
@@ -119,7 +119,7 @@ func (s *snapshotStore) ids() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, unfinished) })
+	names = slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, unfinishedSuffix) })
 	slices.Reverse(names)
 	return names, nil
 }
@@ -139,7 +139,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, m.raft(id))
+		out = append(out, m.toRaftMeta(id))
 	}
 	return out, nil
 }
@@ -169,7 +169,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		return nil, nil, err
 	}
 	dir := s.checkpointDir(id)
-	return m.raft(id), &snapshotReader{
+	return m.toRaftMeta(id), &snapshotReader{
 		streamReader: newStreamReader(s.fs, dir, m.Applied, m.Files), store: s, id: id, checkpointed: m.Applied,
 	}, nil
 }
@@ -205,7 +205,7 @@ func (s *snapshotStore) reap() {
 
 // remove makes a snapshot invisible at once, then removes its files.
 func (s *snapshotStore) remove(id string) error {
-	trash := path.Join(s.dir, id+unfinished)
+	trash := path.Join(s.dir, id+unfinishedSuffix)
 	if err := s.fs.Rename(path.Join(s.dir, id), trash); err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (s *snapshotStore) Create(
 		})
 	}
 	id := fmt.Sprintf("%020d-%020d", index, term)
-	temp := path.Join(s.dir, id+unfinished)
+	temp := path.Join(s.dir, id+unfinishedSuffix)
 	if err := s.fs.RemoveAll(temp); err != nil {
 		return nil, err
 	}
@@ -332,7 +332,7 @@ func (k *snapshotSink) finish() error {
 		k.filled = true
 	}
 	if !k.filled {
-		return &CorruptError{Name: "metadata snapshot " + k.id, Cause: errStreamEnd}
+		return &CorruptError{Name: "metadata snapshot " + k.id, Cause: errStreamTruncated}
 	}
 	k.meta.Bytes = streamBytes(k.meta.Files)
 	data, err := json.MarshalIndent(k.meta, "", "  ")

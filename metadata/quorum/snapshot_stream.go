@@ -25,12 +25,12 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	errStreamMagic = errors.New("not a snapshot, or one of a newer format")
-	errStreamName  = errors.New("file name is not allowed")
-	errStreamCount = errors.New("too many files")
-	errStreamCRC   = errors.New("checksum does not match")
-	errStreamEnd   = errors.New("snapshot is cut short")
-	errStreamMore  = errors.New("bytes after the end")
+	errStreamMagic         = errors.New("not a snapshot, or one of a newer format")
+	errStreamName          = errors.New("file name is not allowed")
+	errStreamCount         = errors.New("too many files")
+	errStreamCRC           = errors.New("checksum does not match")
+	errStreamTruncated     = errors.New("snapshot is cut short")
+	errStreamTrailingBytes = errors.New("bytes after the end")
 )
 
 // snapshotFile is one file of a checkpoint.
@@ -98,7 +98,7 @@ func (r *streamReader) Read(p []byte) (int, error) {
 	r.crc = crc32.Update(r.crc, castagnoli, p[:n])
 	if errors.Is(err, io.EOF) {
 		if err = nil; n == 0 {
-			err = &CorruptError{Name: r.file.Name(), Position: r.at, Cause: errStreamEnd}
+			err = &CorruptError{Name: r.file.Name(), Position: r.at, Cause: errStreamTruncated}
 		}
 	}
 	return n, err
@@ -183,7 +183,7 @@ func (w *streamWriter) write(p []byte) (used int, err error) {
 	}
 	if w.current == len(w.files) {
 		if len(w.tail) == 4 {
-			return 0, w.corrupt(errStreamMore)
+			return 0, w.corrupt(errStreamTrailingBytes)
 		}
 		used = min(len(p), 4-len(w.tail))
 		w.tail = append(w.tail, p[:used]...)
@@ -269,13 +269,13 @@ func allowedName(name string) bool {
 // finish checks that the stream was whole and makes the folder durable.
 func (w *streamWriter) finish() error {
 	if !w.parsed {
-		return w.corrupt(errStreamEnd)
+		return w.corrupt(errStreamTruncated)
 	}
 	if err := w.skipEmpty(); err != nil {
 		return err
 	}
 	if len(w.tail) < 4 {
-		return w.corrupt(errStreamEnd)
+		return w.corrupt(errStreamTruncated)
 	}
 	if binary.LittleEndian.Uint32(w.tail) != w.crc {
 		return w.corrupt(errStreamCRC)

@@ -21,39 +21,39 @@ type StreamLayer interface {
 	Close() error
 }
 
-// Alone returns the stream layer of a voter that has no peers.
-func Alone() StreamLayer { return &alone{closed: make(chan struct{})} }
+// NoPeers returns the stream layer of a voter that has no peers.
+func NoPeers() StreamLayer { return &noPeersLayer{closed: make(chan struct{})} }
 
-type alone struct {
+type noPeersLayer struct {
 	once   sync.Once
 	closed chan struct{}
 }
 
-var errAlone = errors.New("this node has no way to other voters")
+var errNoPeers = errors.New("this node has no way to other voters")
 
-func (a *alone) Accept() (net.Conn, error) {
+func (a *noPeersLayer) Accept() (net.Conn, error) {
 	<-a.closed
 	return nil, net.ErrClosed
 }
 
-func (a *alone) Dial(string, time.Duration) (net.Conn, error) { return nil, errAlone }
+func (a *noPeersLayer) Dial(string, time.Duration) (net.Conn, error) { return nil, errNoPeers }
 
-func (a *alone) Close() error {
+func (a *noPeersLayer) Close() error {
 	a.once.Do(func() { close(a.closed) })
 	return nil
 }
 
-// streams adapts a StreamLayer to raft.StreamLayer.
-type streams struct {
+// raftStreamLayer adapts a StreamLayer to raft.StreamLayer.
+type raftStreamLayer struct {
 	StreamLayer
 	id string
 }
 
-var _ raft.StreamLayer = streams{}
+var _ raft.StreamLayer = raftStreamLayer{}
 
-func (s streams) Addr() net.Addr { return serverAddr(s.id) }
+func (s raftStreamLayer) Addr() net.Addr { return serverAddr(s.id) }
 
-func (s streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s raftStreamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return s.StreamLayer.Dial(string(address), timeout)
 }
 

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// requestMax bounds the wait for another server's answer.
-	requestMax = 5 * time.Second
+	// requestTimeout bounds the wait for another server's answer.
+	requestTimeout = 5 * time.Second
 	// resendEvery is how often a failed request checks whether its server is reachable again.
 	resendEvery = 50 * time.Millisecond
-	// reportAfter is how long a server is unreachable before the log says so.
-	reportAfter = 2 * time.Second
-	remindEvery = 5 * time.Minute
-	// quietMax bounds the delay of an AppendEntries request that tells its follower nothing new.
-	quietMax = 400 * time.Millisecond
+	// logUnreachableAfter is how long a server is unreachable before the log says so.
+	logUnreachableAfter = 2 * time.Second
+	logRepeatInterval   = 5 * time.Minute
+	// idleRequestDelay bounds the delay of an AppendEntries request that tells its follower nothing new.
+	idleRequestDelay = 400 * time.Millisecond
 )
 
 // Progress is what the leader has learned about another server in its term.
@@ -31,11 +31,11 @@ type Progress struct {
 	Failing  bool      // the last request got no answer
 }
 
-type tracked struct {
+type followerState struct {
 	Progress
-	told     uint64 // the commit index that the server is known to have
-	reportAt time.Time
-	reported bool
+	knownCommit uint64 // the commit index that the server is known to have
+	reportAt    time.Time
+	reported    bool
 }
 
 // transport is Raft's network transport, with additions. It records each server's progress. It
@@ -57,15 +57,15 @@ type transport struct {
 
 	mu      sync.Mutex
 	term    uint64
-	servers map[raft.ServerID]tracked
+	servers map[raft.ServerID]followerState
 }
 
 func newTransport(q *Quorum) *transport {
 	return &transport{
-		q: q, started: make(chan struct{}), closed: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]tracked{},
+		q: q, started: make(chan struct{}), closed: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]followerState{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
-			MaxPool: pooledMax, Timeout: requestMax, MsgpackUseNewTimeFormat: true,
+			Stream: raftStreamLayer{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
+			MaxPool: pooledConnsMax, Timeout: requestTimeout, MsgpackUseNewTimeFormat: true,
 			MaxRPCsInFlight: 1, // pipelining would bypass this transport's AppendEntries
 		}),
 	}
@@ -74,15 +74,15 @@ func newTransport(q *Quorum) *transport {
 // AppendEntries implements raft.Transport, as do the other exported methods.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	last := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in a heartbeat
-	t.awaitNews(id, req)
+	t.delayIdleRequest(id, req)
 	for {
 		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
 		var match uint64
 		if err == nil && resp.Success {
 			match = last
 		}
-		t.record(id, req, match, err)
-		if err == nil || last == 0 || !t.awaitReturn(id, req.Term) {
+		t.recordProgress(id, req, match, err)
+		if err == nil || last == 0 || !t.awaitReachable(id, req.Term) {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
 	if err != nil {
-		t.awaitReturn(id, req.Term) // Raft then sends its newest snapshot
+		t.awaitReachable(id, req.Term) // Raft then sends its newest snapshot
 	}
 	return err
 }
@@ -101,28 +101,28 @@ func (t *transport) Close() error {
 	return t.NetworkTransport.Close()
 }
 
-// awaitNews holds back a request that only repeats the commit index, until the log grows.
+// delayIdleRequest holds back a request that only repeats the commit index, until the log grows.
 // Raft sends one every Timers.Commit, which is half of an idle quorum's traffic. The request
 // leaves as the leader begins to store the next entry, so the two overlap. Heartbeats never wait.
-func (t *transport) awaitNews(id raft.ServerID, req *raft.AppendEntriesRequest) {
+func (t *transport) delayIdleRequest(id raft.ServerID, req *raft.AppendEntriesRequest) {
 	t.mu.Lock()
 	s, term := t.servers[id], t.term
 	t.mu.Unlock()
-	if len(req.Entries) > 0 || req.PrevLogEntry == 0 || req.Term != term || s.Failing || s.told < req.PrevLogEntry {
+	if len(req.Entries) > 0 || req.PrevLogEntry == 0 || req.Term != term || s.Failing || s.knownCommit < req.PrevLogEntry {
 		return
 	}
 	if end := t.q.logs.end.Load(); end.index == req.PrevLogEntry {
 		select {
 		case <-end.passed:
 		case <-t.closed:
-		case <-time.After(quietMax):
+		case <-time.After(idleRequestDelay):
 		}
 	}
 }
 
-// awaitReturn waits until a server answers again. It returns false once the term's
+// awaitReachable waits until a server answers again. It returns false once the term's
 // leader has nothing more to send there.
-func (t *transport) awaitReturn(id raft.ServerID, term uint64) bool {
+func (t *transport) awaitReachable(id raft.ServerID, term uint64) bool {
 	<-t.started
 	r := t.q.raft
 	for r.State() == raft.Leader && r.CurrentTerm() == term &&
@@ -135,7 +135,7 @@ func (t *transport) awaitReturn(id raft.ServerID, term uint64) bool {
 	return false
 }
 
-func (t *transport) record(id raft.ServerID, req *raft.AppendEntriesRequest, match uint64, err error) {
+func (t *transport) recordProgress(id raft.ServerID, req *raft.AppendEntriesRequest, match uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if req.Term < t.term {
@@ -153,13 +153,13 @@ func (t *transport) record(id raft.ServerID, req *raft.AppendEntriesRequest, mat
 		}
 		s.Contact, s.Match, s.Failing, s.reported = now, max(s.Match, match), false, false
 		if match > 0 && match >= req.LeaderCommitIndex {
-			s.CaughtUp, s.told = now, req.LeaderCommitIndex
+			s.CaughtUp, s.knownCommit = now, req.LeaderCommitIndex
 		}
 	case !s.Failing:
-		s.Failing, s.reportAt, s.told = true, now.Add(reportAfter), 0
+		s.Failing, s.reportAt, s.knownCommit = true, now.Add(logUnreachableAfter), 0
 	case now.After(s.reportAt):
 		t.q.log.Warn("a member of the metadata quorum does not answer", "server", id, "err", err)
-		s.reported, s.reportAt = true, now.Add(remindEvery)
+		s.reported, s.reportAt = true, now.Add(logRepeatInterval)
 	}
 	t.servers[id] = s
 }

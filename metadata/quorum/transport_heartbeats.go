@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// busyMax is how long a heartbeat waits for Raft's main loop.
-	busyMax = time.Second
-	// heraldMax is how long a leaderHint is valid. A leader repeats an unanswered heartbeat within that time.
-	heraldMax = requestMax + 2*time.Second
+	// mainLoopTimeout is how long a heartbeat waits for Raft's main loop.
+	mainLoopTimeout = time.Second
+	// leaderHintTTL is how long a leaderHint is valid. A leader repeats an unanswered heartbeat within that time.
+	leaderHintTTL = requestTimeout + 2*time.Second
 )
 
 var errBusy = errors.New("the server is waiting for its disk")
 
-// herald is the sender of a heartbeat whose term this server has yet to store. It
+// leaderHint is the sender of a heartbeat whose term this server has yet to store. It
 // tells a node with a hung disk where to send its requests.
-type herald struct {
+type leaderHint struct {
 	id   string
 	term uint64
 	at   time.Time
@@ -35,10 +35,10 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		}
 		req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 		if term := t.q.raft.CurrentTerm(); ok && (req.Term > term || req.Term == term && t.q.raft.State() != raft.Follower) {
-			t.q.announce(herald{id: string(req.ID), term: req.Term, at: time.Now()})
+			t.q.setLeaderHint(leaderHint{id: string(req.ID), term: req.Term, at: time.Now()})
 			select {
 			case t.incoming <- rpc:
-			case <-time.After(busyMax):
+			case <-time.After(mainLoopTimeout):
 				rpc.Respond(nil, errBusy)
 			case <-t.q.stop:
 			}
@@ -50,19 +50,19 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// drain waits for the heartbeats being handled. Raft ignores those that come after
+// drainHeartbeats waits for the heartbeats being handled. Raft ignores those that come after
 // its shutdown, but does not wait for earlier ones.
-func (t *transport) drain() {
+func (t *transport) drainHeartbeats() {
 	t.heartbeats.Lock()
 	defer t.heartbeats.Unlock()
 	t.CloseStreams()
 }
 
-func (q *Quorum) announce(h herald) {
+func (q *Quorum) setLeaderHint(h leaderHint) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if old := q.herald.Load(); old == nil || h.term >= old.term {
-		q.herald.Store(&h)
+	if old := q.leaderHint.Load(); old == nil || h.term >= old.term {
+		q.leaderHint.Store(&h)
 		if old == nil || h.term > old.term {
 			q.leaderChangedLocked()
 		}

@@ -6,16 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pooledMax bounds the idle connections to one server.
-const pooledMax = 3
+// pooledConnsMax bounds the idle connections to one server.
+const pooledConnsMax = 3
 
-// pastStale repeats a request that failed quickly. Followers talk to each
+// retryOnStaleConn repeats a request that failed quickly. Followers talk to each
 // other only in elections, so their pooled connections may be to an earlier process.
 // Raft itself would try again only after an election timeout.
-func pastStale(send func() error) error {
+func retryOnStaleConn(send func() error) error {
 	began := time.Now()
 	err := send()
-	for range pooledMax {
+	for range pooledConnsMax {
 		if err == nil || time.Since(began) > DefaultTimers.Election {
 			break
 		}
@@ -25,14 +25,14 @@ func pastStale(send func() error) error {
 }
 
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return pastStale(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+	return retryOnStaleConn(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
 }
 
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	t.q.stands(req.Term)
-	return pastStale(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+	t.q.onCandidacy(req.Term)
+	return retryOnStaleConn(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
 }
 
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return pastStale(func() error { return t.NetworkTransport.TimeoutNow(id, to, req, resp) })
+	return retryOnStaleConn(func() error { return t.NetworkTransport.TimeoutNow(id, to, req, resp) })
 }

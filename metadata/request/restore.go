@@ -39,7 +39,7 @@ type RecoveredTopic struct {
 // skips topics whose hold is not the one just above To.
 type EaseHolds struct {
 	Topics []cluster.TopicID
-	To     cluster.Hold
+	To     cluster.RecoveryHold
 }
 
 // MarkRecovery records what is unfinished of the recovery of a lost cluster.

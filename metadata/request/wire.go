@@ -23,11 +23,11 @@ type Reply struct {
 }
 
 // Encode returns the wire form of a request.
-func Encode(req Request) ([]byte, error) { return seal(requestTypes, req, nil) }
+func Encode(req Request) ([]byte, error) { return encodeEnvelope(requestTypes, req, nil) }
 
 // Decode reads the output of Encode.
 func Decode(data []byte) (Request, error) {
-	content, err := unseal(requestTypes, data)
+	content, err := decodeEnvelope(requestTypes, data)
 	if err != nil {
 		return nil, err
 	}
@@ -39,13 +39,13 @@ func Decode(data []byte) (Request, error) {
 }
 
 // EncodeReply returns the wire form of a reply.
-func EncodeReply(r Reply) ([]byte, error) { return seal(resultTypes, r.Result, r.Err) }
+func EncodeReply(r Reply) ([]byte, error) { return encodeEnvelope(resultTypes, r.Result, r.Err) }
 
 // DecodeReply reads the output of EncodeReply. Each error comes back as an *Error
 // with the same text and the same sentinels.
-func DecodeReply(data []byte) (Reply, error) { return unseal(resultTypes, data) }
+func DecodeReply(data []byte) (Reply, error) { return decodeEnvelope(resultTypes, data) }
 
-func seal(types map[string]reflect.Type, value any, refusal error) ([]byte, error) {
+func encodeEnvelope(types map[string]reflect.Type, value any, refusal error) ([]byte, error) {
 	e := envelope{Err: toWire(reflect.ValueOf(&refusal).Elem())}
 	if value != nil {
 		v := reflect.ValueOf(value)
@@ -57,7 +57,7 @@ func seal(types map[string]reflect.Type, value any, refusal error) ([]byte, erro
 	return json.Marshal(e)
 }
 
-func unseal(types map[string]reflect.Type, data []byte) (content Reply, err error) {
+func decodeEnvelope(types map[string]reflect.Type, data []byte) (content Reply, err error) {
 	var e envelope
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
@@ -85,7 +85,7 @@ type wireError struct {
 	Message string
 }
 
-func flatten(err error) wireError {
+func toWireError(err error) wireError {
 	w := wireError{Message: err.Error()}
 	for _, s := range sentinels {
 		if errors.Is(err, s.err) {
@@ -95,8 +95,8 @@ func flatten(err error) wireError {
 	return w
 }
 
-// restore rebuilds the error. It ignores the sentinels of newer versions.
-func (w wireError) restore() *Error {
+// toError rebuilds the error. It ignores the sentinels of newer versions.
+func (w wireError) toError() *Error {
 	var kinds []error
 	for _, s := range sentinels {
 		if slices.Contains(w.Kinds, s.name) {

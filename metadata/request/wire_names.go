@@ -5,7 +5,7 @@ import "reflect"
 // The names of these types, their fields and the sentinels travel between
 // releases. testdata/wire.golden pins them.
 
-var requestTypes = byName(
+var requestTypes = typesByName(
 	AbandonSegment{},
 	AddVoter{},
 	AdvanceLogStart{},
@@ -47,7 +47,7 @@ var requestTypes = byName(
 	UpdateFeatures{},
 )
 
-var resultTypes = byName(
+var resultTypes = typesByName(
 	AccessChanged{},
 	BrokerRegistered{},
 	CreateTopicsResult{},
@@ -99,7 +99,7 @@ var sentinels = []struct {
 	{"UnsupportedFeatureLevel", ErrUnsupportedFeatureLevel},
 }
 
-func byName(values ...any) map[string]reflect.Type {
+func typesByName(values ...any) map[string]reflect.Type {
 	types := map[string]reflect.Type{}
 	for _, v := range values {
 		t := reflect.TypeOf(v)

@@ -57,9 +57,9 @@ func fill(t testing.TB, v reflect.Value) reflect.Value {
 func sample(t testing.TB, typ reflect.Type) reflect.Value { return fill(t, reflect.New(typ).Elem()) }
 
 func roundTrip(t testing.TB, types map[string]reflect.Type, want Reply) string {
-	data, err := seal(types, want.Result, want.Err)
+	data, err := encodeEnvelope(types, want.Result, want.Err)
 	require.NoError(t, err)
-	got, err := unseal(types, data)
+	got, err := decodeEnvelope(types, data)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 	return string(data)

@@ -30,7 +30,7 @@ func toWire(v reflect.Value) any {
 	}
 	switch x := v.Interface().(type) {
 	case error:
-		return fieldsToWire(reflect.ValueOf(flatten(x)))
+		return fieldsToWire(reflect.ValueOf(toWireError(x)))
 	case time.Time:
 		return fieldsToWire(reflect.ValueOf(wireTime{x.Unix(), int32(x.Nanosecond())}))
 	}
@@ -90,17 +90,17 @@ func fromWire(tree any, v reflect.Value) error {
 			return nil
 		}
 	}
-	return mismatch(v)
+	return typeMismatchError(v)
 }
 
-func mismatch(v reflect.Value) error { return fmt.Errorf("not a value of type %s", v.Type()) }
+func typeMismatchError(v reflect.Value) error { return fmt.Errorf("not a value of type %s", v.Type()) }
 
 func fromObject(fields map[string]any, v reflect.Value) error {
 	switch text, binary := fields["base64"].(string); {
 	case v.Type() == reflect.TypeFor[error]():
 		var w wireError
 		err := fromObject(fields, reflect.ValueOf(&w).Elem())
-		v.Set(reflect.ValueOf(w.restore()))
+		v.Set(reflect.ValueOf(w.toError()))
 		return err
 	case v.Type() == timeType:
 		var w wireTime
@@ -112,7 +112,7 @@ func fromObject(fields map[string]any, v reflect.Value) error {
 		v.SetString(string(b))
 		return err
 	case v.Kind() != reflect.Struct:
-		return mismatch(v)
+		return typeMismatchError(v)
 	}
 	for i := range v.NumField() {
 		name := v.Type().Field(i).Name
@@ -142,7 +142,7 @@ func fromList(items []any, v reflect.Value) error {
 			v.SetMapIndex(key, value)
 		}
 	default:
-		return mismatch(v)
+		return typeMismatchError(v)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func fromNumber(digits string, v reflect.Value) error {
 		v.SetUint(n)
 		return err
 	}
-	return mismatch(v)
+	return typeMismatchError(v)
 }
 
 func fromString(s string, v reflect.Value) error {
@@ -171,5 +171,5 @@ func fromString(s string, v reflect.Value) error {
 		reflect.Copy(v, reflect.ValueOf(id[:]))
 		return err
 	}
-	return mismatch(v)
+	return typeMismatchError(v)
 }

@@ -28,10 +28,10 @@ func (s *State) Apply(index, term uint64, data []byte) any {
 		return s.stop(fmt.Errorf("metadata command at index %d: %w", index, err))
 	}
 	err = s.apply(image.Position{Index: index, Term: term}, c, data)
-	if refusal(err) {
+	if isRefusal(err) {
 		s.counts.refused.Add(1)
 		s.log.Warn("metadata command refused", "index", index, "term", term, "err", err)
-		if serr := s.skip(index, data); serr != nil {
+		if serr := s.skipRefused(index, data); serr != nil {
 			return s.stop(serr)
 		}
 		return err
@@ -43,8 +43,8 @@ func (s *State) Apply(index, term uint64, data []byte) any {
 	return nil
 }
 
-// refusal distinguishes a refused command from a failure.
-func refusal(err error) bool {
+// isRefusal distinguishes a refused command from a failure.
+func isRefusal(err error) bool {
 	var byImage *image.RefusedError
 	var byCatalog *request.Error
 	return errors.As(err, &byImage) || errors.As(err, &byCatalog)
@@ -75,10 +75,10 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	if err != nil {
 		return err
 	}
-	e := &edits{batch: s.current().NewBatch(), base: &s.tables, from: before, to: img, nowMs: c.TimeMs}
+	e := &catalogEdits{batch: s.currentDB().NewBatch(), base: &s.tables, from: before, to: img, nowMs: c.TimeMs}
 	defer func() { _ = e.batch.Close() }()
 	for _, r := range c.Records {
-		if err := e.record(r); err != nil {
+		if err := e.applyRecord(r); err != nil {
 			return err
 		}
 	}
@@ -89,8 +89,8 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	for _, p := range put {
 		e.batch.Set(store.ImageKey(p.Key), p.Value)
 	}
-	e.batch.Set(store.AppliedKey(), appendApplied(img.Level(), at.Index))
-	history := s.History().after(img, data, false)
+	e.batch.Set(store.AppliedKey(), encodeAppliedIndex(img.Level(), at.Index))
+	history := s.History().withCommand(img, data, false)
 	history.write(e.batch, s.History())
 	durability := store.NoSync
 	if img.Level() != before.Level() {
@@ -106,25 +106,25 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	return nil
 }
 
-// skip moves the applied index over a refused command.
-func (s *State) skip(index uint64, data []byte) error {
-	img := s.Image().Skip(index)
-	b := s.current().NewBatch()
+// skipRefused moves the applied index over a refused command.
+func (s *State) skipRefused(index uint64, data []byte) error {
+	img := s.Image().SkipEntry(index)
+	b := s.currentDB().NewBatch()
 	defer func() { _ = b.Close() }()
 	meta := img.MetaEntry()
 	b.Set(store.ImageKey(meta.Key), meta.Value)
-	b.Set(store.AppliedKey(), appendApplied(img.Level(), index))
-	history := s.History().after(img, data, true)
+	b.Set(store.AppliedKey(), encodeAppliedIndex(img.Level(), index))
+	history := s.History().withCommand(img, data, true)
 	history.write(b, s.History())
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	s.publish(img, history, &edits{})
+	s.publish(img, history, &catalogEdits{})
 	return nil
 }
 
 // publish makes a committed batch visible to readers, and returns the partitions that it changed.
-func (s *State) publish(img *image.Image, history History, e *edits) []cluster.TopicPartition {
+func (s *State) publish(img *image.Image, history History, e *catalogEdits) []cluster.TopicPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tp, sum := range e.summaries {
@@ -146,11 +146,11 @@ func (s *State) publish(img *image.Image, history History, e *edits) []cluster.T
 	return e.changed
 }
 
-// edits holds one command's changes to the catalog. Apply's goroutine alone
+// catalogEdits holds one command's changes to the catalog. Apply's goroutine alone
 // changes tables, so it reads them without the lock.
-type edits struct {
+type catalogEdits struct {
 	batch    *store.Batch
-	base     *tables
+	base     *catalogTables
 	from, to *image.Image
 	nowMs    int64
 
@@ -160,7 +160,7 @@ type edits struct {
 	changed   []cluster.TopicPartition
 }
 
-func (e *edits) summary(tp cluster.TopicPartition) (catalog.Summary, bool) {
+func (e *catalogEdits) summary(tp cluster.TopicPartition) (catalog.Summary, bool) {
 	if sum, ok := e.summaries[tp]; ok {
 		return sum, true
 	}
@@ -170,7 +170,7 @@ func (e *edits) summary(tp cluster.TopicPartition) (catalog.Summary, bool) {
 	return catalog.NewSummary(), false
 }
 
-func (e *edits) tombstone(topic cluster.TopicID) bool {
+func (e *catalogEdits) hasTombstone(topic cluster.TopicID) bool {
 	if d, ok := e.deleted[topic]; ok {
 		return d != nil
 	}
@@ -178,10 +178,10 @@ func (e *edits) tombstone(topic cluster.TopicID) bool {
 	return ok
 }
 
-func (e *edits) record(r command.Record) error {
+func (e *catalogEdits) applyRecord(r command.Record) error {
 	switch r := r.(type) {
 	case command.SegmentChanged:
-		return e.segment(r)
+		return e.applySegmentChange(r)
 	case command.TopicDeleted:
 		return e.topicDeleted(r.Topic)
 	case command.PartitionsAdded:
@@ -192,15 +192,15 @@ func (e *edits) record(r command.Record) error {
 	return nil // the image has applied this record
 }
 
-func (e *edits) segment(r command.SegmentChanged) error {
+func (e *catalogEdits) applySegmentChange(r command.SegmentChanged) error {
 	ctx := catalog.Context{NowMs: e.nowMs}
 	if _, p, ok := e.to.Partition(r.Partition); ok {
 		ctx.LeaderEpoch = p.LeaderEpoch
-	} else if ctx.Deleted = e.tombstone(r.Partition.Topic); !ctx.Deleted {
+	} else if ctx.Deleted = e.hasTombstone(r.Partition.Topic); !ctx.Deleted {
 		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
 	}
 	sum, _ := e.summary(r.Partition)
-	edit, err := catalog.Apply(ctx, sum, segments{r: e.batch, tp: r.Partition}, r.Event)
+	edit, err := catalog.Apply(ctx, sum, segmentReader{r: e.batch, tp: r.Partition}, r.Event)
 	if err != nil || !edit.Changed {
 		return err
 	}
@@ -217,44 +217,44 @@ func (e *edits) segment(r command.SegmentChanged) error {
 }
 
 // store writes the segments of an edit.
-func (e *edits) store(tp cluster.TopicPartition, edit catalog.Edit) error {
+func (e *catalogEdits) store(tp cluster.TopicPartition, edit catalog.Edit) error {
 	for _, id := range edit.Delete {
-		if err := e.unlink(tp, id); err != nil {
+		if err := e.removeSegment(tp, id); err != nil {
 			return err
 		}
 	}
 	for _, s := range edit.Put {
-		if err := e.unlink(tp, s.ID); err != nil {
+		if err := e.removeSegment(tp, s.ID); err != nil {
 			return err
 		}
 		value := catalog.AppendSegment(nil, s)
 		if s.State != catalog.Live {
-			e.batch.Set(store.OtherKey(tp, s.ID), value)
+			e.batch.Set(store.NonLiveSegmentKey(tp, s.ID), value)
 			continue
 		}
-		e.batch.Set(store.LiveKey(tp, s.Base), value)
-		e.batch.Set(store.LiveIDKey(tp, s.ID), appendBase(s.Base))
+		e.batch.Set(store.LiveSegmentKey(tp, s.Base), value)
+		e.batch.Set(store.LiveIDKey(tp, s.ID), encodeBaseOffset(s.Base))
 	}
 	return nil
 }
 
-// unlink deletes a segment's keys, whether it is live or not.
-func (e *edits) unlink(tp cluster.TopicPartition, id cluster.SegmentID) error {
-	base, live, err := liveBase(e.batch, tp, id)
+// removeSegment deletes a segment's keys, whether it is live or not.
+func (e *catalogEdits) removeSegment(tp cluster.TopicPartition, id cluster.SegmentID) error {
+	base, live, err := liveBaseOffset(e.batch, tp, id)
 	if err != nil {
 		return err
 	}
 	if live {
-		e.batch.Delete(store.LiveKey(tp, base))
+		e.batch.Delete(store.LiveSegmentKey(tp, base))
 		e.batch.Delete(store.LiveIDKey(tp, id))
 		return nil
 	}
-	e.batch.Delete(store.OtherKey(tp, id))
+	e.batch.Delete(store.NonLiveSegmentKey(tp, id))
 	return nil
 }
 
 // topicDeleted leaves a tombstone where the catalog knows anything of the topic.
-func (e *edits) topicDeleted(topic cluster.TopicID) error {
+func (e *catalogEdits) topicDeleted(topic cluster.TopicID) error {
 	t, ok := e.from.TopicByID(topic)
 	if !ok {
 		return nil // the topic never became visible
@@ -274,23 +274,23 @@ func (e *edits) topicDeleted(topic cluster.TopicID) error {
 		Topic: topic, Name: t.Name, Partitions: int32(len(t.Partitions)), DeletedMs: e.nowMs,
 	}
 	e.setDeleted(topic, &d)
-	e.batch.Set(store.DeletedKey(topic), catalog.AppendDeletedTopic(nil, d))
+	e.batch.Set(store.DeletedTopicKey(topic), catalog.AppendDeletedTopic(nil, d))
 	return nil
 }
 
 // topicRecovered removes the tombstone of a deleted topic that a recovery has created
 // again. Its segments count as before the deletion.
-func (e *edits) topicRecovered(topic cluster.TopicID) {
-	if t, ok := e.to.TopicByID(topic); ok && t.Hold == cluster.HoldOffline && e.tombstone(topic) {
+func (e *catalogEdits) topicRecovered(topic cluster.TopicID) {
+	if t, ok := e.to.TopicByID(topic); ok && t.Hold == cluster.HoldOffline && e.hasTombstone(topic) {
 		e.setDeleted(topic, nil)
-		e.batch.Delete(store.DeletedKey(topic))
+		e.batch.Delete(store.DeletedTopicKey(topic))
 		for n := range t.Partitions {
 			e.changed = append(e.changed, cluster.TopicPartition{Topic: topic, Partition: int32(n)})
 		}
 	}
 }
 
-func (e *edits) setDeleted(topic cluster.TopicID, d *catalog.DeletedTopic) {
+func (e *catalogEdits) setDeleted(topic cluster.TopicID, d *catalog.DeletedTopic) {
 	if e.deleted == nil {
 		e.deleted = map[cluster.TopicID]*catalog.DeletedTopic{}
 	}
@@ -298,8 +298,8 @@ func (e *edits) setDeleted(topic cluster.TopicID, d *catalog.DeletedTopic) {
 }
 
 // topicForgotten removes everything that the catalog knows of a deleted topic.
-func (e *edits) topicForgotten(topic cluster.TopicID) error {
-	if !e.tombstone(topic) {
+func (e *catalogEdits) topicForgotten(topic cluster.TopicID) error {
+	if !e.hasTombstone(topic) {
 		return nil
 	}
 	for _, r := range store.TopicCatalog(topic) {

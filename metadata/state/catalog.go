@@ -13,12 +13,12 @@ import (
 	"strandline/metadata/store"
 )
 
-func appendBase(base cluster.Offset) []byte {
+func encodeBaseOffset(base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(base))
 }
 
-// liveBase finds the base offset of a live segment by its id.
-func liveBase(r store.Reader, tp cluster.TopicPartition, id cluster.SegmentID) (cluster.Offset, bool, error) {
+// liveBaseOffset finds the base offset of a live segment by its id.
+func liveBaseOffset(r store.Reader, tp cluster.TopicPartition, id cluster.SegmentID) (cluster.Offset, bool, error) {
 	b, ok, err := r.Get(store.LiveIDKey(tp, id))
 	if err != nil || !ok {
 		return 0, false, err
@@ -29,15 +29,15 @@ func liveBase(r store.Reader, tp cluster.TopicPartition, id cluster.SegmentID) (
 	return cluster.Offset(binary.BigEndian.Uint64(b)), true, nil
 }
 
-// segments reads the segments of one partition: a catalog.Reader.
-type segments struct {
+// segmentReader reads the segments of one partition: a catalog.Reader.
+type segmentReader struct {
 	r  store.Reader
 	tp cluster.TopicPartition
 }
 
-var _ catalog.Reader = segments{}
+var _ catalog.Reader = segmentReader{}
 
-func (p segments) decode(b []byte) (catalog.Segment, error) {
+func (p segmentReader) decode(b []byte) (catalog.Segment, error) {
 	s, err := catalog.DecodeSegment(b)
 	if err != nil {
 		err = fmt.Errorf("segment of %s: %w", p.tp, err)
@@ -45,7 +45,7 @@ func (p segments) decode(b []byte) (catalog.Segment, error) {
 	return s, err
 }
 
-func (p segments) get(key []byte) (catalog.Segment, bool, error) {
+func (p segmentReader) get(key []byte) (catalog.Segment, bool, error) {
 	b, ok, err := p.r.Get(key)
 	if err != nil || !ok {
 		return catalog.Segment{}, false, err
@@ -54,7 +54,7 @@ func (p segments) get(key []byte) (catalog.Segment, bool, error) {
 	return s, err == nil, err
 }
 
-func (p segments) summary() (catalog.Summary, error) {
+func (p segmentReader) summary() (catalog.Summary, error) {
 	b, ok, err := p.r.Get(store.SummaryKey(p.tp))
 	if err != nil || !ok {
 		return catalog.NewSummary(), err
@@ -66,20 +66,20 @@ func (p segments) summary() (catalog.Summary, error) {
 	return sum, err
 }
 
-func (p segments) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
-	if base, ok, err := liveBase(p.r, p.tp, id); err != nil {
+func (p segmentReader) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
+	if base, ok, err := liveBaseOffset(p.r, p.tp, id); err != nil {
 		return catalog.Segment{}, false, err
 	} else if ok {
-		return p.get(store.LiveKey(p.tp, base))
+		return p.get(store.LiveSegmentKey(p.tp, base))
 	}
-	return p.get(store.OtherKey(p.tp, id))
+	return p.get(store.NonLiveSegmentKey(p.tp, id))
 }
 
-func (p segments) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
+func (p segmentReader) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
 	if o < 0 {
 		return catalog.Segment{}, false, nil
 	}
-	e, ok, err := p.r.Last(store.LiveUpTo(p.tp, o))
+	e, ok, err := p.r.Last(store.LiveSegmentsUpTo(p.tp, o))
 	if err != nil || !ok {
 		return catalog.Segment{}, false, err
 	}
@@ -87,11 +87,11 @@ func (p segments) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error
 	return s, err == nil, err
 }
 
-func (p segments) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return p.scan(store.LiveFrom(p.tp, o))
+func (p segmentReader) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return p.scan(store.LiveSegmentsFrom(p.tp, o))
 }
 
-func (p segments) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
+func (p segmentReader) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
 		for e, err := range p.r.Scan(rng) {
 			var s catalog.Segment
@@ -109,8 +109,8 @@ func (p segments) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
 	}
 }
 
-// stale says that a lookup met a database that a restore has just replaced.
-func (s *State) stale(err error, db *store.DB) bool {
+// dbWasReplaced says that a lookup met a database that a restore has just replaced.
+func (s *State) dbWasReplaced(err error, db *store.DB) bool {
 	if !errors.Is(err, store.ErrClosed) {
 		return false
 	}
@@ -129,7 +129,7 @@ func lookup(
 		return catalog.Segment{}, false, err
 	}
 	defer func() { _ = snap.Close() }()
-	p := segments{r: snap, tp: tp}
+	p := segmentReader{r: snap, tp: tp}
 	sum, err := p.summary()
 	if err != nil {
 		return catalog.Segment{}, false, err
@@ -157,8 +157,8 @@ func (s *State) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog
 		s.mu.RLock()
 		db, sum := s.db, s.summaryLocked(tp)
 		s.mu.RUnlock()
-		seg, ok, err := catalog.FindOffset(sum, segments{r: db, tp: tp}, o)
-		if !s.stale(err, db) {
+		seg, ok, err := catalog.FindOffset(sum, segmentReader{r: db, tp: tp}, o)
+		if !s.dbWasReplaced(err, db) {
 			return seg, ok, err
 		}
 	}
@@ -183,7 +183,7 @@ func (s *State) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.S
 		return r.Segment(id)
 	})
 	if d, deleted := s.deletedTopic(tp.Topic); ok && deleted {
-		seg = d.Effective(seg)
+		seg = d.EffectiveSegment(seg)
 	}
 	return seg, ok, err
 }
@@ -191,9 +191,9 @@ func (s *State) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.S
 func (s *State) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
 		for {
-			db, began := s.current(), false
-			for seg, err := range (segments{r: db, tp: tp}).LiveFrom(from) {
-				if !began && s.stale(err, db) {
+			db, began := s.currentDB(), false
+			for seg, err := range (segmentReader{r: db, tp: tp}).LiveFrom(from) {
+				if !began && s.dbWasReplaced(err, db) {
 					break // the database was replaced before anything was read
 				}
 				began = true
@@ -201,7 +201,7 @@ func (s *State) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[c
 					return
 				}
 			}
-			if began || s.current() == db {
+			if began || s.currentDB() == db {
 				return
 			}
 		}
@@ -216,7 +216,7 @@ func (s *State) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Se
 			return
 		}
 		defer func() { _ = snap.Close() }()
-		s.all(segments{r: snap, tp: tp}, from)(yield)
+		s.allSegments(segmentReader{r: snap, tp: tp}, from)(yield)
 	}
 }
 
@@ -226,9 +226,9 @@ func (s *State) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalo
 		return catalog.Summary{}, nil, err
 	}
 	defer func() { _ = snap.Close() }()
-	p := segments{r: snap, tp: tp}
+	p := segmentReader{r: snap, tp: tp}
 	var list []catalog.Segment
-	for seg, err := range s.all(p, from) {
+	for seg, err := range s.allSegments(p, from) {
 		if err != nil {
 			return catalog.Summary{}, nil, err
 		}
@@ -238,18 +238,18 @@ func (s *State) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalo
 	return sum, list, err
 }
 
-// all yields the segments of every state, by base offset. p must read a snapshot.
-func (s *State) all(p segments, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+// allSegments yields the segments of every state, by base offset. p must read a snapshot.
+func (s *State) allSegments(p segmentReader, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
 		d, deleted := s.deletedTopic(p.tp.Topic)
 		emit := func(seg catalog.Segment) bool {
 			if deleted {
-				seg = d.Effective(seg)
+				seg = d.EffectiveSegment(seg)
 			}
 			return yield(seg, nil)
 		}
 		var others []catalog.Segment
-		for seg, err := range p.scan(store.Others(p.tp)) {
+		for seg, err := range p.scan(store.NonLiveSegmentRange(p.tp)) {
 			if err != nil {
 				yield(catalog.Segment{}, err)
 				return
@@ -286,9 +286,9 @@ func (s *State) all(p segments, from cluster.Offset) iter.Seq2[catalog.Segment, 
 
 func (s *State) snapshot() (*store.Snapshot, error) {
 	for {
-		db := s.current()
+		db := s.currentDB()
 		snap, err := db.Snapshot()
-		if !s.stale(err, db) {
+		if !s.dbWasReplaced(err, db) {
 			return snap, err
 		}
 	}
@@ -330,7 +330,7 @@ func (s *State) deletedTopic(topic cluster.TopicID) (catalog.DeletedTopic, bool)
 func (s *State) Partition(tp cluster.TopicPartition) (catalog.Summary, catalog.Reader, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.summaryLocked(tp), segments{r: s.db, tp: tp}, nil
+	return s.summaryLocked(tp), segmentReader{r: s.db, tp: tp}, nil
 }
 
 func (s *State) Deleted(topic cluster.TopicID) (catalog.DeletedTopic, bool, error) {

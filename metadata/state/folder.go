@@ -15,16 +15,16 @@ const currentName = "current"
 
 func folderName(n uint64) string { return fmt.Sprintf("%08d", n) }
 
-// folders keeps the numbered folders of a state.
-type folders struct {
+// dbFolders keeps the numbered folders of a state.
+type dbFolders struct {
 	fs  disk.FS
 	dir string
 }
 
-func (f folders) path(n uint64) string { return path.Join(f.dir, folderName(n)) }
+func (f dbFolders) path(n uint64) string { return path.Join(f.dir, folderName(n)) }
 
-// live reads the number of the live folder, 0 where there is none yet.
-func (f folders) live() (uint64, error) {
+// readLiveNumber reads the number of the live folder, 0 where there is none yet.
+func (f dbFolders) readLiveNumber() (uint64, error) {
 	data, err := disk.ReadFile(f.fs, path.Join(f.dir, currentName))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
@@ -40,15 +40,15 @@ func (f folders) live() (uint64, error) {
 }
 
 // setLive makes a folder, complete and durable, the live one.
-func (f folders) setLive(n uint64) error {
+func (f dbFolders) setLive(n uint64) error {
 	if err := f.fs.SyncDir(f.dir); err != nil { // makes the new folder's directory entry durable
 		return err
 	}
 	return disk.WriteFileAtomic(f.fs, path.Join(f.dir, currentName), []byte(folderName(n)+"\n"))
 }
 
-// sweep removes every folder but one, and returns the highest number seen.
-func (f folders) sweep(keep uint64) (highest uint64, err error) {
+// removeAllExcept removes every folder but one, and returns the highest number seen.
+func (f dbFolders) removeAllExcept(keep uint64) (highest uint64, err error) {
 	names, err := f.fs.List(f.dir)
 	if err != nil {
 		return 0, err
@@ -68,9 +68,9 @@ func (f folders) sweep(keep uint64) (highest uint64, err error) {
 	return highest, nil
 }
 
-// fill creates folder n from a checkpoint. It hard-links the tables, which never change,
+// copyCheckpoint creates folder n from a checkpoint. It hard-links the tables, which never change,
 // and copies the other files, which are small.
-func (f folders) fill(n uint64, checkpoint string) error {
+func (f dbFolders) copyCheckpoint(n uint64, checkpoint string) error {
 	to := f.path(n)
 	if err := f.fs.RemoveAll(to); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (f folders) fill(n uint64, checkpoint string) error {
 	return f.fs.SyncDir(to)
 }
 
-func (f folders) copy(from, to string) (err error) {
+func (f dbFolders) copy(from, to string) (err error) {
 	data, err := disk.ReadFile(f.fs, from)
 	if err != nil {
 		return err

@@ -26,11 +26,11 @@ const marksMax = 128
 type History struct {
 	Applied uint64 `json:"applied"`
 	// Marks are sorted by index. The first only says where the history begins.
-	Marks []Mark `json:"marks"`
+	Marks []HistoryMark `json:"marks"`
 }
 
-// Mark is a command that began a controller epoch or was refused.
-type Mark struct {
+// HistoryMark is a command that began a controller epoch or was refused.
+type HistoryMark struct {
 	Index uint64 `json:"index"`
 	// Previous is the index of the command before. The entries in between are Raft's own.
 	Previous uint64                  `json:"previous"`
@@ -45,22 +45,22 @@ func (h History) Differs(o History) bool {
 		return false
 	}
 	from, to := max(h.Marks[0].Index, o.Marks[0].Index), min(h.Applied, o.Applied)
-	return !slices.Equal(h.between(from, to), o.between(from, to)) || h.excludes(o) || o.excludes(h)
+	return !slices.Equal(h.marksBetween(from, to), o.marksBetween(from, to)) || h.contradicts(o) || o.contradicts(h)
 }
 
-// Overruns reports whether h has applied commands past logEnd, the end of the controller's
+// AppliedPastLog reports whether h has applied commands past logEnd, the end of the controller's
 // log, although both are in that controller's epoch. That shows divergence even where an
 // older release has left no marks.
-func (h History) Overruns(controller History, logEnd uint64) bool {
-	return len(h.Marks) > 0 && h.last().Epoch == controller.last().Epoch && h.Applied > logEnd
+func (h History) AppliedPastLog(controller History, logEnd uint64) bool {
+	return len(h.Marks) > 0 && h.lastMark().Epoch == controller.lastMark().Epoch && h.Applied > logEnd
 }
 
-// Reaches reports whether the state has applied the index of o's newest mark, or is unknown.
-func (h History) Reaches(o History) bool {
-	return len(h.Marks) == 0 || len(o.Marks) == 0 || h.Applied >= o.last().Index
+// ReachesLastMarkOf reports whether the state has applied the index of o's newest mark, or is unknown.
+func (h History) ReachesLastMarkOf(o History) bool {
+	return len(h.Marks) == 0 || len(o.Marks) == 0 || h.Applied >= o.lastMark().Index
 }
 
-func (h History) last() Mark { return h.Marks[len(h.Marks)-1] }
+func (h History) lastMark() HistoryMark { return h.Marks[len(h.Marks)-1] }
 
 // epochAt returns the epoch at an index, or where the history begins if that is later.
 func (h History) epochAt(index uint64) cluster.ControllerEpoch {
@@ -73,24 +73,24 @@ func (h History) epochAt(index uint64) cluster.ControllerEpoch {
 	return epoch
 }
 
-// between returns the marks after from, up to and including to.
-func (h History) between(from, to uint64) []Mark {
-	return slices.DeleteFunc(slices.Clone(h.Marks), func(m Mark) bool { return m.Index <= from || m.Index > to })
+// marksBetween returns the marks after from, up to and including to.
+func (h History) marksBetween(from, to uint64) []HistoryMark {
+	return slices.DeleteFunc(slices.Clone(h.Marks), func(m HistoryMark) bool { return m.Index <= from || m.Index > to })
 }
 
-// excludes reports whether h has no command at the index of o's last one, or has reached
+// contradicts reports whether h has no command at the index of o's last one, or has reached
 // an epoch at a lower index than o has.
-func (h History) excludes(o History) bool {
-	return slices.ContainsFunc(h.Marks, func(m Mark) bool {
+func (h History) contradicts(o History) bool {
+	return slices.ContainsFunc(h.Marks, func(m HistoryMark) bool {
 		return m.Previous < o.Applied && o.Applied < m.Index || m.Index <= o.Applied && m.Epoch > o.epochAt(m.Index)
 	})
 }
 
-// after returns the history after a command that has led to img.
-func (h History) after(img *image.Image, data []byte, refused bool) History {
-	if refused || img.ControllerEpoch() != h.last().Epoch {
+// withCommand returns the history after a command that has led to img.
+func (h History) withCommand(img *image.Image, data []byte, refused bool) History {
+	if refused || img.ControllerEpoch() != h.lastMark().Epoch {
 		// Not CRC32C: a command ends with its own, so all would have the same sum.
-		m := Mark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
+		m := HistoryMark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
 		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-marksMax):]), m)
 	}
 	h.Applied = img.Index()
@@ -99,11 +99,11 @@ func (h History) after(img *image.Image, data []byte, refused bool) History {
 
 // write adds the changes since before to a batch.
 func (h History) write(b *store.Batch, before History) {
-	b.Set(store.MarkedKey(), binary.BigEndian.AppendUint64(nil, h.Applied))
+	b.Set(store.HistoryIndexKey(), binary.BigEndian.AppendUint64(nil, h.Applied))
 	// A history that readHistory has just begun is not stored yet.
-	if h.last() != before.last() || before.Applied == before.Marks[0].Index {
+	if h.lastMark() != before.lastMark() || before.Applied == before.Marks[0].Index {
 		marks, _ := json.Marshal(h.Marks) // numbers always encode
-		b.Set(store.MarksKey(), marks)
+		b.Set(store.HistoryMarksKey(), marks)
 	}
 }
 
@@ -111,12 +111,12 @@ func (h History) write(b *store.Batch, before History) {
 // without marking them, and the history then begins again at the image.
 func readHistory(r store.Reader, img *image.Image) (History, error) {
 	h := History{Applied: img.Index()}
-	marked, _, err := r.Get(store.MarkedKey())
+	marked, _, err := r.Get(store.HistoryIndexKey())
 	if err != nil || !slices.Equal(marked, binary.BigEndian.AppendUint64(nil, h.Applied)) {
-		h.Marks = []Mark{{Index: h.Applied, Previous: h.Applied, Epoch: img.ControllerEpoch()}}
+		h.Marks = []HistoryMark{{Index: h.Applied, Previous: h.Applied, Epoch: img.ControllerEpoch()}}
 		return h, err
 	}
-	marks, _, err := r.Get(store.MarksKey())
+	marks, _, err := r.Get(store.HistoryMarksKey())
 	if err != nil {
 		return h, err
 	}

@@ -64,7 +64,7 @@ type Counts struct {
 type State struct {
 	cfg     Config
 	log     *slog.Logger
-	folders folders
+	folders dbFolders
 	retired sync.WaitGroup
 
 	image   atomic.Pointer[image.Image]
@@ -78,11 +78,11 @@ type State struct {
 	db      *store.DB
 	live    uint64 // number of db's folder
 	highest uint64 // the highest folder number ever used
-	tables  tables
+	tables  catalogTables
 }
 
-// tables is the part of the catalog that is kept in memory.
-type tables struct {
+// catalogTables is the part of the catalog that is kept in memory.
+type catalogTables struct {
 	summaries map[cluster.TopicPartition]catalog.Summary
 	deleted   map[cluster.TopicID]catalog.DeletedTopic
 }
@@ -92,15 +92,15 @@ func Open(cfg Config) (*State, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &State{cfg: cfg, log: cfg.Logger, folders: folders{fs: cfg.FS, dir: cfg.Dir}}
+	s := &State{cfg: cfg, log: cfg.Logger, folders: dbFolders{fs: cfg.FS, dir: cfg.Dir}}
 	if err := disk.EnsureDir(cfg.FS, cfg.Dir); err != nil {
 		return nil, fmt.Errorf("metadata state folder: %w", err)
 	}
-	live, err := s.folders.live()
+	live, err := s.folders.readLiveNumber()
 	if err != nil {
 		return nil, fmt.Errorf("metadata state: %w", err)
 	}
-	highest, err := s.folders.sweep(live)
+	highest, err := s.folders.removeAllExcept(live)
 	if err != nil {
 		return nil, fmt.Errorf("metadata state: %w", err)
 	}
@@ -118,20 +118,20 @@ func Open(cfg Config) (*State, error) {
 			return nil, errors.Join(err, loaded.db.Close())
 		}
 	}
-	s.show(loaded)
+	s.publishDB(loaded)
 	return s, nil
 }
 
-// loaded is an open database with its in-memory state.
-type loaded struct {
+// loadedDB is an open database with its in-memory state.
+type loadedDB struct {
 	db      *store.DB
 	image   *image.Image
 	applied uint64
 	history History
-	tables  tables
+	tables  catalogTables
 }
 
-func (s *State) load(n uint64) (l loaded, err error) {
+func (s *State) load(n uint64) (l loadedDB, err error) {
 	db, err := store.Open(store.Config{FS: s.cfg.FS, Dir: s.folders.path(n), Logger: s.log, Fatal: s.cfg.Fatal, CacheBytes: cacheBytes})
 	if err != nil {
 		return l, err
@@ -159,8 +159,8 @@ func (s *State) load(n uint64) (l loaded, err error) {
 	return l, err
 }
 
-// show publishes a loaded database to readers.
-func (s *State) show(l loaded) {
+// publishDB publishes a loaded database to readers.
+func (s *State) publishDB(l loadedDB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db, s.tables = l.db, l.tables
@@ -169,9 +169,9 @@ func (s *State) show(l loaded) {
 	s.applied.Store(l.applied)
 }
 
-// appendApplied encodes the applied entry. Its first byte is the finalised level, so a
+// encodeAppliedIndex encodes the applied entry. Its first byte is the finalised level, so a
 // build that lacks the level refuses the database or a snapshot of it as a whole.
-func appendApplied(level cluster.FeatureLevel, index uint64) []byte {
+func encodeAppliedIndex(level cluster.FeatureLevel, index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{byte(level)}, index)
 }
 
@@ -191,7 +191,7 @@ func readApplied(r store.Reader) (uint64, error) {
 
 func imageEntries(r store.Reader) iter.Seq2[image.Entry, error] {
 	return func(yield func(image.Entry, error) bool) {
-		for e, err := range r.Scan(store.Image()) {
+		for e, err := range r.Scan(store.ImageRange()) {
 			if err != nil {
 				yield(image.Entry{}, err)
 				return
@@ -203,12 +203,12 @@ func imageEntries(r store.Reader) iter.Seq2[image.Entry, error] {
 	}
 }
 
-func readTables(r store.Reader) (tables, error) {
-	t := tables{
+func readTables(r store.Reader) (catalogTables, error) {
+	t := catalogTables{
 		summaries: map[cluster.TopicPartition]catalog.Summary{},
 		deleted:   map[cluster.TopicID]catalog.DeletedTopic{},
 	}
-	for e, err := range r.Scan(store.Summaries()) {
+	for e, err := range r.Scan(store.SummaryRange()) {
 		if err != nil {
 			return t, err
 		}
@@ -220,7 +220,7 @@ func readTables(r store.Reader) (tables, error) {
 			return t, fmt.Errorf("summary of %s: %w", tp, err)
 		}
 	}
-	for e, err := range r.Scan(store.Deleted()) {
+	for e, err := range r.Scan(store.DeletedTopicRange()) {
 		if err != nil {
 			return t, err
 		}
@@ -249,7 +249,7 @@ func (s *State) Counts() Counts {
 	}
 }
 
-func (s *State) current() *store.DB {
+func (s *State) currentDB() *store.DB {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.db
@@ -261,7 +261,7 @@ func (s *State) Checkpoint(dir string) (uint64, error) {
 	if err := s.stopErr(); err != nil {
 		return 0, err
 	}
-	applied, db := s.Applied(), s.current()
+	applied, db := s.Applied(), s.currentDB()
 	if err := db.Flush(); err != nil {
 		return 0, fmt.Errorf("flushing the metadata state: %w", err)
 	}
@@ -277,7 +277,7 @@ func (s *State) Restore(dir string) error {
 		return err
 	}
 	n := s.highest + 1
-	if err := s.folders.fill(n, dir); err != nil {
+	if err := s.folders.copyCheckpoint(n, dir); err != nil {
 		return fmt.Errorf("restoring the metadata state: %w", err)
 	}
 	l, err := s.load(n)
@@ -292,10 +292,10 @@ func (s *State) Restore(dir string) error {
 	}
 	before, oldDB, oldFolder, oldTables := s.Image(), s.db, s.folders.path(s.live), s.tables
 	s.live, s.highest = n, n
-	s.show(l)
+	s.publishDB(l)
 	s.counts.restores.Add(1)
 	s.log.Info("metadata state restored", "folder", folderName(n), "applied", l.applied)
-	s.retire(oldDB, oldFolder)
+	s.retireDB(oldDB, oldFolder)
 	if s.cfg.Applied != nil {
 		c := Change{Image: l.image, Delta: image.Diff(before, l.image)}
 		for tp := range oldTables.summaries {
@@ -311,8 +311,8 @@ func (s *State) Restore(dir string) error {
 	return nil
 }
 
-// retire closes a replaced database once its readers have left, and removes it.
-func (s *State) retire(db *store.DB, folder string) {
+// retireDB closes a replaced database once its readers have left, and removes it.
+func (s *State) retireDB(db *store.DB, folder string) {
 	s.retired.Go(func() {
 		err := db.Close()
 		if err == nil {

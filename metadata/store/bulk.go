@@ -28,10 +28,10 @@ const (
 	overlapWait = 3 * time.Second
 )
 
-// Bulk commits many changes atomically, given in key order. It writes them straight to
+// BulkWriter commits many changes atomically, given in key order. It writes them straight to
 // SSTables, bypassing the memtable and the write-ahead log. Use it from some megabytes on,
 // and a batch below that. It is for one goroutine, and must be Closed.
-type Bulk struct {
+type BulkWriter struct {
 	db     *DB
 	names  []string
 	out    *bulkFile
@@ -39,37 +39,37 @@ type Bulk struct {
 	err    error
 }
 
-func (d *DB) NewBulk() *Bulk {
+func (d *DB) NewBulkWriter() *BulkWriter {
 	if !d.gate.enter() {
-		return &Bulk{err: ErrClosed}
+		return &BulkWriter{err: ErrClosed}
 	}
-	b := &Bulk{db: d}
+	b := &BulkWriter{db: d}
 	if err := disk.EnsureDir(d.fs.disk, path.Join(d.dir, bulkFolder)); err != nil {
 		b.err = b.wrap(err)
 	}
 	return b
 }
 
-// Table begins the next SSTable. Its keys may be below those of earlier tables, but the
+// NextTable begins the next SSTable. Its keys may be below those of earlier tables, but the
 // tables' key ranges must not overlap.
-func (b *Bulk) Table() {
+func (b *BulkWriter) NextTable() {
 	if b.err == nil {
-		b.err = b.finish()
+		b.err = b.finishTable()
 	}
 }
 
 // Set stores a value in the table, under a key above the one before; it keeps neither
 // slice.
-func (b *Bulk) Set(key, value []byte) {
+func (b *BulkWriter) Set(key, value []byte) {
 	if b.err == nil && b.writer == nil {
-		b.err = b.wrap(b.begin())
+		b.err = b.wrap(b.beginTable())
 	}
 	if b.err == nil {
 		b.err = b.wrap(b.writer.Set(key, value))
 	}
 }
 
-func (b *Bulk) begin() error {
+func (b *BulkWriter) beginTable() error {
 	name := path.Join(b.db.dir, bulkFolder, strconv.FormatUint(b.db.bulkTables.Add(1), 10))
 	b.names = append(b.names, name)
 	f, err := b.db.fs.disk.Create(name)
@@ -81,14 +81,14 @@ func (b *Bulk) begin() error {
 	return nil
 }
 
-func (b *Bulk) wrap(err error) error {
+func (b *BulkWriter) wrap(err error) error {
 	if err == nil {
 		return nil
 	}
-	return wrap(b.db.dir, nil, fmt.Errorf("writing tables of metadata store %s: %w", b.db.dir, err))
+	return wrapError(b.db.dir, nil, fmt.Errorf("writing tables of metadata store %s: %w", b.db.dir, err))
 }
 
-func (b *Bulk) finish() error {
+func (b *BulkWriter) finishTable() error {
 	if b.writer == nil {
 		return nil
 	}
@@ -100,9 +100,9 @@ func (b *Bulk) finish() error {
 
 // Commit applies the changes durably, after all earlier commits. Errors are as for
 // Batch.Commit. It waits up to overlapWait while the DB's compactions lag.
-func (b *Bulk) Commit() error {
+func (b *BulkWriter) Commit() error {
 	if b.err == nil {
-		b.err = b.finish()
+		b.err = b.finishTable()
 	}
 	if b.err != nil || len(b.names) == 0 {
 		return b.err
@@ -116,24 +116,24 @@ func (b *Bulk) Commit() error {
 		return b.wrap(err)
 	}
 	b.names = nil
-	for begun := time.Now(); b.db.overlap() > overlapMax && time.Since(begun) < overlapWait; {
+	for begun := time.Now(); b.db.l0Sublevels() > overlapMax && time.Since(begun) < overlapWait; {
 		time.Sleep(overlapWait / 100)
 	}
 	return nil
 }
 
-// overlap returns how many unmerged (level 0) tables a read of one key may have to check.
-func (d *DB) overlap() int { return int(d.db.Metrics().Levels[0].Sublevels) }
+// l0Sublevels returns how many unmerged (level 0) tables a read of one key may have to check.
+func (d *DB) l0Sublevels() int { return int(d.db.Metrics().Levels[0].Sublevels) }
 
 // Close discards uncommitted writes. It is idempotent.
-func (b *Bulk) Close() error {
+func (b *BulkWriter) Close() error {
 	if b.db == nil {
 		return nil
 	}
 	if b.writer != nil {
 		// Close stops the writer's goroutine. Its error is irrelevant, because the
 		// table is discarded.
-		b.out.spoiled.Store(true)
+		b.out.aborted.Store(true)
 		b.out.closing.Store(true)
 		_ = b.writer.Close()
 	}
@@ -153,19 +153,19 @@ type bulkFile struct {
 	buf        []byte
 	at         int64
 	// These flags are atomic because the SSTable writer writes from its own goroutine until it closes.
-	closing, spoiled atomic.Bool
+	closing, aborted atomic.Bool
 }
 
 var _ objstorage.Writable = (*bulkFile)(nil)
 
-var errSpoiled = errors.New("given up")
+var errAborted = errors.New("given up")
 
 func (f *bulkFile) Write(p []byte) error {
 	if f.background && !f.closing.Load() {
 		background.Enter()
 	}
-	if f.spoiled.Load() {
-		return errSpoiled
+	if f.aborted.Load() {
+		return errAborted
 	}
 	for len(p) > 0 {
 		n := copy(f.buf[len(f.buf):cap(f.buf)], p)
@@ -187,9 +187,9 @@ func (f *bulkFile) flush() error {
 }
 
 func (f *bulkFile) Finish() error {
-	if f.spoiled.Load() {
+	if f.aborted.Load() {
 		f.Abort()
-		return errSpoiled
+		return errAborted
 	}
 	err := f.flush()
 	if err == nil {

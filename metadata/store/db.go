@@ -102,13 +102,13 @@ type Reader interface {
 // DB is one database. All methods may be called from several goroutines.
 type DB struct {
 	dir    string
-	fs     *adapter
+	fs     *fsAdapter
 	db     *pebble.DB
 	phase  *atomic.Int32
 	tables sstable.WriterOptions // options for a BulkWriter's tables
 	// bulkTables counts the tables of all BulkWriters, to give each a unique file name.
 	bulkTables atomic.Uint64
-	gate       gate
+	gate       closeGuard
 }
 
 // Open opens the database in a folder.
@@ -135,7 +135,7 @@ func Open(cfg Config) (*DB, error) {
 	defer cache.Unref() // the DB holds its own reference
 	engineLog := &logger{log: log, fatal: cfg.Fatal}
 	phase := new(atomic.Int32)
-	files := &adapter{disk: cfg.FS, dir: cfg.Dir, phase: phase, fatal: engineLog.stop, background: cfg.Background}
+	files := &fsAdapter{disk: cfg.FS, dir: cfg.Dir, phase: phase, fatal: engineLog.failAndBlock, background: cfg.Background}
 	opts := &pebble.Options{
 		FS:                          files,
 		Cache:                       cache,
@@ -166,7 +166,7 @@ func Open(cfg Config) (*DB, error) {
 		// Merge less often, at some cost to reads. Bulk writes span the key space,
 		// so every merge rewrites all tables.
 		opts.L0CompactionThreshold, opts.L0StopWritesThreshold = 10, 24
-		opts.Experimental.CompactionScheduler = &scheduler{}
+		opts.Experimental.CompactionScheduler = &compactionScheduler{}
 		for i := range opts.Levels {
 			opts.Levels[i].BlockSize = 16 << 10
 		}
@@ -181,9 +181,9 @@ func Open(cfg Config) (*DB, error) {
 	}
 	db, err := openPebble(cfg.Dir, opts)
 	if err != nil {
-		return nil, wrap(cfg.Dir, nil, fmt.Errorf("opening metadata store %s: %w", cfg.Dir, err))
+		return nil, wrapError(cfg.Dir, nil, fmt.Errorf("opening metadata store %s: %w", cfg.Dir, err))
 	}
-	phase.Store(running)
+	phase.Store(phaseRunning)
 	d := &DB{dir: cfg.Dir, fs: files, db: db, phase: phase, tables: opts.MakeWriterOptions(0, formatVersion.MaxTableFormat())}
 	d.gate.cond.L = &d.gate.mu
 	return d, nil
@@ -192,12 +192,12 @@ func Open(cfg Config) (*DB, error) {
 // openPebble is pebble.Open with panics turned into errors. A panic leaks the
 // files opened so far.
 func openPebble(dir string, opts *pebble.Options) (db *pebble.DB, err error) {
-	defer caught(&err)
+	defer recoverAsError(&err)
 	return pebble.Open(dir, opts)
 }
 
-// caught, when deferred, turns Pebble's panics on some disk errors into errors.
-func caught(err *error) {
+// recoverAsError, when deferred, turns Pebble's panics on some disk errors into errors.
+func recoverAsError(err *error) {
 	if r := recover(); r != nil {
 		cause, ok := r.(error)
 		if !ok {
@@ -242,7 +242,7 @@ func (d *DB) Flush() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrap(d.dir, nil, d.db.Flush())
+	return wrapError(d.dir, nil, d.db.Flush())
 }
 
 // SyncCommitted makes every batch committed before the call survive a power
@@ -252,7 +252,7 @@ func (d *DB) SyncCommitted() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrap(d.dir, nil, d.db.LogData(nil, pebble.Sync))
+	return wrapError(d.dir, nil, d.db.LogData(nil, pebble.Sync))
 }
 
 // Checkpoint makes a folder, which must not exist, with a copy of the database
@@ -263,8 +263,8 @@ func (d *DB) Checkpoint(dir string) (err error) {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	defer caught(&err)
-	return wrap(d.dir, nil, d.db.Checkpoint(dir, pebble.WithFlushedWAL()))
+	defer recoverAsError(&err)
+	return wrapError(d.dir, nil, d.db.Checkpoint(dir, pebble.WithFlushedWAL()))
 }
 
 // Stats describes a DB's use of memory and disk, in bytes.
@@ -296,19 +296,19 @@ func (d *DB) Close() error {
 	if !d.gate.close() {
 		return nil
 	}
-	d.phase.Store(closing)
-	return wrap(d.dir, nil, d.db.Close())
+	d.phase.Store(phaseClosing)
+	return wrapError(d.dir, nil, d.db.Close())
 }
 
-// gate counts running calls and lets none in after close.
-type gate struct {
+// closeGuard counts running calls and lets none in after close.
+type closeGuard struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	inside int
 	closed bool
 }
 
-func (g *gate) enter() bool {
+func (g *closeGuard) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -318,7 +318,7 @@ func (g *gate) enter() bool {
 	return true
 }
 
-func (g *gate) leave() {
+func (g *closeGuard) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.inside--; g.inside == 0 {
@@ -328,7 +328,7 @@ func (g *gate) leave() {
 
 // close waits for all calls in progress. It returns false if the gate was already
 // closed.
-func (g *gate) close() bool {
+func (g *closeGuard) close() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -358,18 +358,18 @@ func (l *logger) Fatalf(format string, args ...any) {
 			failure.Cause = err
 		}
 	}
-	l.report(failure)
+	l.reportFatal(failure)
 	runtime.Goexit()
 }
 
-// stop reports a fatal error and blocks forever. It replaces Fatalf where Pebble's locks
+// failAndBlock reports a fatal error and blocks forever. It replaces Fatalf where Pebble's locks
 // are inconsistent, so that not even deferred calls may run.
-func (l *logger) stop(err error) {
-	l.report(err)
+func (l *logger) failAndBlock(err error) {
+	l.reportFatal(err)
 	select {}
 }
 
-func (l *logger) report(err error) {
+func (l *logger) reportFatal(err error) {
 	l.log.Error("metadata store cannot go on", "err", err)
 	if l.fatal == nil {
 		os.Exit(1)
@@ -377,7 +377,7 @@ func (l *logger) report(err error) {
 	l.fatal(err)
 }
 
-func wrap(dir string, key []byte, err error) error {
+func wrapError(dir string, key []byte, err error) error {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return err
 	}

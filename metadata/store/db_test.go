@@ -141,10 +141,10 @@ func TestCheckpoint(t *testing.T) {
 // bulk writes pairs with a BulkWriter; an empty key begins a table.
 func bulk(t *testing.T, db *store.DB, pairs ...string) {
 	t.Helper()
-	b := db.NewBulk()
+	b := db.NewBulkWriter()
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i] == "" {
-			b.Table()
+			b.NextTable()
 			continue
 		}
 		b.Set([]byte(pairs[i]), []byte(pairs[i+1]))
@@ -174,14 +174,14 @@ func TestBulk(t *testing.T) {
 				want := []string{"a", "2", "b", "2", "c", "3", "d", "2", "e", "4"}
 				require.Equal(t, want, pairs(t, db.Scan(keys("a", "z"))))
 
-				b, other := db.NewBulk(), db.NewBulk()
+				b, other := db.NewBulkWriter(), db.NewBulkWriter()
 				b.Set([]byte("x"), nil)
 				other.Set([]byte("c"), []byte("5"))
 				require.NoError(t, other.Commit())
 				require.NoError(t, errors.Join(b.Close(), other.Close()))
 				require.ErrorIs(t, b.Commit(), store.ErrClosed)
 				want[5] = "5"
-				b = db.NewBulk()
+				b = db.NewBulkWriter()
 				b.Set([]byte("y"), nil)
 				b.Set([]byte("x"), nil)
 				require.ErrorContains(t, b.Commit(), "order")
@@ -192,8 +192,8 @@ func TestBulk(t *testing.T) {
 
 				require.NoError(t, disk.WriteFileAtomic(fs, path.Join(dir, "bulk", "1"), []byte("of a killed process")))
 				require.NoError(t, db.Close())
-				require.ErrorIs(t, db.NewBulk().Commit(), store.ErrClosed)
-				require.NoError(t, db.NewBulk().Close())
+				require.ErrorIs(t, db.NewBulkWriter().Commit(), store.ErrClosed)
+				require.NoError(t, db.NewBulkWriter().Close())
 				db, err = store.Open(store.Config{FS: fs, Dir: dir, Background: background})
 				require.NoError(t, err)
 				require.Equal(t, want, pairs(t, db.Scan(keys("a", "z"))))
@@ -296,9 +296,9 @@ func TestEveryCallFails(t *testing.T) {
 				}
 				note(b.Close())
 				if n == 0 {
-					b := db.NewBulk()
+					b := db.NewBulkWriter()
 					b.Set([]byte("l"), make([]byte, 1<<20)) // more than is written at once
-					b.Table()
+					b.NextTable()
 					b.Set([]byte("b"), nil)
 					if note(b.Commit()) {
 						acked = append(acked, "b", "l")

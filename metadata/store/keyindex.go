@@ -11,12 +11,12 @@ import (
 
 // First bytes of keys of the key index database.
 const (
-	prefixKeyIndexMeta    = 'm'
-	prefixKeyIndexNext    = 'n'
-	prefixKeyIndexEntry   = 'k'
-	prefixKeyIndexSegment = 's'
-	prefixKeyIndexDead    = 'd'
-	prefixKeyIndexParked  = 'f'
+	prefixKeyIndexMeta          = 'm'
+	prefixKeyIndexNext          = 'n'
+	prefixKeyIndexEntry         = 'k'
+	prefixKeyIndexSegment       = 's'
+	prefixKeyIndexDead          = 'd'
+	prefixKeyIndexPendingDelete = 'f'
 )
 
 // KeyIndexMetaKey is the key of the metadata of a partition's key index.
@@ -74,29 +74,31 @@ func KeyIndexDeadKey(id uint32, base, first cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(key, uint64(first))
 }
 
-// KeyIndexDead is the key range of the dead offsets of segments with a base offset in [from, to).
-func KeyIndexDead(id uint32, from, to cluster.Offset) Range {
+// KeyIndexDeadRange is the key range of the dead offsets of segments with a base offset in [from, to).
+func KeyIndexDeadRange(id uint32, from, to cluster.Offset) Range {
 	return Range{Lower: KeyIndexDeadKey(id, from, 0), Upper: KeyIndexDeadKey(id, to, 0)}
 }
 
-// KeyIndexDeadFirst returns the first offset in a key of KeyIndexDead.
-func KeyIndexDeadFirst(key []byte) cluster.Offset {
+// KeyIndexFirstDeadOffset returns the first offset in a key of KeyIndexDeadRange.
+func KeyIndexFirstDeadOffset(key []byte) cluster.Offset {
 	return cluster.Offset(binary.BigEndian.Uint64(key[len(key)-8:]))
 }
 
-// KeyIndexParkedKey is the key of the nth list of record keys that an index forgets
+// KeyIndexPendingDeleteKey is the key of the nth list of record keys that an index forgets
 // if the running rewrite commits.
-func KeyIndexParkedKey(id, n uint32) []byte {
-	return binary.BigEndian.AppendUint32(keyIndexKey(prefixKeyIndexParked, id, 4), n)
+func KeyIndexPendingDeleteKey(id, n uint32) []byte {
+	return binary.BigEndian.AppendUint32(keyIndexKey(prefixKeyIndexPendingDelete, id, 4), n)
 }
 
-// KeyIndexParked is the key range of an index's lists of record keys to forget after a rewrite.
-func KeyIndexParked(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexParked, id, 0)) }
+// KeyIndexPendingDeleteRange is the key range of an index's lists of record keys to forget after a rewrite.
+func KeyIndexPendingDeleteRange(id uint32) Range {
+	return prefixRange(keyIndexKey(prefixKeyIndexPendingDelete, id, 0))
+}
 
-// KeyIndex returns the ranges of all keys of an index, except its metadata.
-func KeyIndex(id uint32) []Range {
+// KeyIndexRanges returns the ranges of all keys of an index, except its metadata.
+func KeyIndexRanges(id uint32) []Range {
 	var out []Range
-	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexDead, prefixKeyIndexParked} {
+	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexDead, prefixKeyIndexPendingDelete} {
 		out = append(out, prefixRange(keyIndexKey(prefix, id, 0)))
 	}
 	return out
@@ -117,7 +119,7 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 	it, err := d.db.NewIter(&pebble.IterOptions{LowerBound: r.Lower, UpperBound: r.Upper})
 	if err != nil {
 		d.gate.leave()
-		return nil, wrap(d.dir, r.Lower, err)
+		return nil, wrapError(d.dir, r.Lower, err)
 	}
 	return &Seeker{db: d, it: it}, nil
 }
@@ -126,13 +128,13 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 // call. The value is valid until the next call.
 func (s *Seeker) Get(key []byte) ([]byte, bool, error) {
 	if !s.it.SeekGE(key) {
-		return nil, false, wrap(s.db.dir, key, s.it.Error())
+		return nil, false, wrapError(s.db.dir, key, s.it.Error())
 	}
 	if !bytes.Equal(s.it.Key(), key) {
 		return nil, false, nil
 	}
 	value, err := s.it.ValueAndErr()
-	return value, err == nil, wrap(s.db.dir, key, err)
+	return value, err == nil, wrapError(s.db.dir, key, err)
 }
 
 // Close ends the seeker; a second Close does nothing.

@@ -8,17 +8,17 @@ import (
 
 // First bytes of keys.
 const (
-	prefixRaftLog    = 'l'
-	prefixRaftStable = 's'
-	prefixApplied    = 'a'
-	prefixMarks      = 'm'
-	prefixMarked     = 'n'
-	prefixImage      = 'i'
-	prefixSummary    = 'p'
-	prefixLive       = 'g'
-	prefixOther      = 'o'
-	prefixLiveID     = 'h'
-	prefixDeleted    = 'd'
+	prefixRaftLog      = 'l'
+	prefixRaftStable   = 's'
+	prefixApplied      = 'a'
+	prefixHistoryMarks = 'm'
+	prefixHistoryIndex = 'n'
+	prefixImage        = 'i'
+	prefixSummary      = 'p'
+	prefixLive         = 'g'
+	prefixNonLive      = 'o'
+	prefixLiveID       = 'h'
+	prefixDeleted      = 'd'
 
 	prefixViewPosition = 'v'
 	prefixViewEntry    = 'e'
@@ -30,11 +30,11 @@ const (
 type Range struct{ Lower, Upper []byte }
 
 func prefixRange(prefix []byte) Range {
-	return Range{Lower: prefix, Upper: after(prefix)}
+	return Range{Lower: prefix, Upper: prefixUpperBound(prefix)}
 }
 
-// after returns the first key that is larger than every key with the prefix.
-func after(prefix []byte) []byte {
+// prefixUpperBound returns the first key that is larger than every key with the prefix.
+func prefixUpperBound(prefix []byte) []byte {
 	for n := len(prefix); n > 0; n-- {
 		if prefix[n-1] != 0xff {
 			upper := append([]byte(nil), prefix[:n]...)
@@ -74,17 +74,17 @@ func RaftStableKey(name []byte) []byte {
 // AppliedKey is the key of the state's applied index.
 func AppliedKey() []byte { return []byte{prefixApplied} }
 
-// MarksKey is the key of the marks of the state's history.
-func MarksKey() []byte { return []byte{prefixMarks} }
+// HistoryMarksKey is the key of the marks of the state's history.
+func HistoryMarksKey() []byte { return []byte{prefixHistoryMarks} }
 
-// MarkedKey is the key of the Raft index up to which the history's marks are complete.
-func MarkedKey() []byte { return []byte{prefixMarked} }
+// HistoryIndexKey is the key of the Raft index up to which the history's marks are complete.
+func HistoryIndexKey() []byte { return []byte{prefixHistoryIndex} }
 
 // ImageKey is the key of a piece of the image.
 func ImageKey(entry []byte) []byte { return append([]byte{prefixImage}, entry...) }
 
-// Image is the key range of all pieces of the image.
-func Image() Range { return prefixRange([]byte{prefixImage}) }
+// ImageRange is the key range of all pieces of the image.
+func ImageRange() Range { return prefixRange([]byte{prefixImage}) }
 
 // ImageEntry returns the entry key in a key of ImageRange.
 func ImageEntry(key []byte) []byte { return key[1:] }
@@ -99,8 +99,8 @@ func partitionKey(prefix byte, tp cluster.TopicPartition, extra int) []byte {
 // SummaryKey is the key of a partition's catalog summary.
 func SummaryKey(tp cluster.TopicPartition) []byte { return partitionKey(prefixSummary, tp, 0) }
 
-// Summaries is the key range of all summaries.
-func Summaries() Range { return prefixRange([]byte{prefixSummary}) }
+// SummaryRange is the key range of all summaries.
+func SummaryRange() Range { return prefixRange([]byte{prefixSummary}) }
 
 // SummaryPartition returns the partition in a key of SummaryRange, or false for any other key.
 func SummaryPartition(key []byte) (cluster.TopicPartition, bool) {
@@ -113,19 +113,19 @@ func SummaryPartition(key []byte) (cluster.TopicPartition, bool) {
 	return tp, true
 }
 
-// LiveKey is the key of a live remote segment.
-func LiveKey(tp cluster.TopicPartition, base cluster.Offset) []byte {
+// LiveSegmentKey is the key of a live remote segment.
+func LiveSegmentKey(tp cluster.TopicPartition, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(partitionKey(prefixLive, tp, 8), uint64(base))
 }
 
-// LiveFrom is the key range of a partition's live segments whose base offset is at or after from.
-func LiveFrom(tp cluster.TopicPartition, from cluster.Offset) Range {
-	return Range{Lower: LiveKey(tp, max(from, 0)), Upper: after(partitionKey(prefixLive, tp, 0))}
+// LiveSegmentsFrom is the key range of a partition's live segments whose base offset is at or after from.
+func LiveSegmentsFrom(tp cluster.TopicPartition, from cluster.Offset) Range {
+	return Range{Lower: LiveSegmentKey(tp, max(from, 0)), Upper: prefixUpperBound(partitionKey(prefixLive, tp, 0))}
 }
 
-// LiveUpTo is the key range of a partition's live segments whose base offset is at or before last.
-func LiveUpTo(tp cluster.TopicPartition, last cluster.Offset) Range {
-	return Range{Lower: partitionKey(prefixLive, tp, 0), Upper: append(LiveKey(tp, max(last, 0)), 0)}
+// LiveSegmentsUpTo is the key range of a partition's live segments whose base offset is at or before last.
+func LiveSegmentsUpTo(tp cluster.TopicPartition, last cluster.Offset) Range {
+	return Range{Lower: partitionKey(prefixLive, tp, 0), Upper: append(LiveSegmentKey(tp, max(last, 0)), 0)}
 }
 
 // LiveIDKey is the key under which a live segment's base offset is found by the
@@ -134,23 +134,23 @@ func LiveIDKey(tp cluster.TopicPartition, id cluster.SegmentID) []byte {
 	return append(partitionKey(prefixLiveID, tp, len(id)), id[:]...)
 }
 
-// OtherKey is the key of a remote segment that is not live.
-func OtherKey(tp cluster.TopicPartition, id cluster.SegmentID) []byte {
-	return append(partitionKey(prefixOther, tp, len(id)), id[:]...)
+// NonLiveSegmentKey is the key of a remote segment that is not live.
+func NonLiveSegmentKey(tp cluster.TopicPartition, id cluster.SegmentID) []byte {
+	return append(partitionKey(prefixNonLive, tp, len(id)), id[:]...)
 }
 
-// Others is the key range of a partition's segments that are not live.
-func Others(tp cluster.TopicPartition) Range {
-	return prefixRange(partitionKey(prefixOther, tp, 0))
+// NonLiveSegmentRange is the key range of a partition's segments that are not live.
+func NonLiveSegmentRange(tp cluster.TopicPartition) Range {
+	return prefixRange(partitionKey(prefixNonLive, tp, 0))
 }
 
-// DeletedKey is the key of a deleted topic.
-func DeletedKey(topic cluster.TopicID) []byte {
+// DeletedTopicKey is the key of a deleted topic.
+func DeletedTopicKey(topic cluster.TopicID) []byte {
 	return append([]byte{prefixDeleted}, topic[:]...)
 }
 
-// Deleted is the key range of all deleted topics.
-func Deleted() Range { return prefixRange([]byte{prefixDeleted}) }
+// DeletedTopicRange is the key range of all deleted topics.
+func DeletedTopicRange() Range { return prefixRange([]byte{prefixDeleted}) }
 
 // DeletedTopic returns the topic in a key of DeletedTopicRange, or false for any other key.
 func DeletedTopic(key []byte) (cluster.TopicID, bool) {
@@ -166,7 +166,7 @@ func DeletedTopic(key []byte) (cluster.TopicID, bool) {
 // a topic, its tombstone included.
 func TopicCatalog(topic cluster.TopicID) []Range {
 	var out []Range
-	for _, prefix := range []byte{prefixSummary, prefixLive, prefixLiveID, prefixOther, prefixDeleted} {
+	for _, prefix := range []byte{prefixSummary, prefixLive, prefixLiveID, prefixNonLive, prefixDeleted} {
 		out = append(out, prefixRange(append([]byte{prefix}, topic[:]...)))
 	}
 	return out
@@ -233,12 +233,12 @@ func ViewPendingKey(tp cluster.TopicPartition, producer cluster.ProducerID, o cl
 	return binary.BigEndian.AppendUint64(key, uint64(o))
 }
 
-// ViewPending is the key range of the records of all open transactions of a partition.
-func ViewPending(tp cluster.TopicPartition) Range {
+// ViewPendingRange is the key range of the records of all open transactions of a partition.
+func ViewPendingRange(tp cluster.TopicPartition) Range {
 	return prefixRange(partitionKey(prefixViewPending, tp, 0))
 }
 
-// ViewPendingRecord returns the producer and the offset in a key of ViewPending, or false
+// ViewPendingRecord returns the producer and the offset in a key of ViewPendingRange, or false
 // for any other key.
 func ViewPendingRecord(key []byte) (cluster.ProducerID, cluster.Offset, bool) {
 	if len(key) != viewKeyBytes+16 || key[0] != prefixViewPending {
@@ -248,8 +248,8 @@ func ViewPendingRecord(key []byte) (cluster.ProducerID, cluster.Offset, bool) {
 	return cluster.ProducerID(producer), cluster.Offset(binary.BigEndian.Uint64(key[viewKeyBytes+8:])), true
 }
 
-// View is the ranges of keys that hold everything of a partition's view.
-func View(tp cluster.TopicPartition) []Range {
+// ViewRanges is the ranges of keys that hold everything of a partition's view.
+func ViewRanges(tp cluster.TopicPartition) []Range {
 	var out []Range
 	for _, prefix := range []byte{prefixViewPosition, prefixViewEntry, prefixViewPending, prefixViewSet} {
 		out = append(out, prefixRange(partitionKey(prefix, tp, 0)))

@@ -31,21 +31,21 @@ func TestKeys(t *testing.T) {
 		base := cluster.Offset(rapid.Int64Range(0, 1<<50).Draw(t, "base"))
 		id := cluster.NewSegmentID()
 
-		require.Equal(t, same && base >= from, in(store.LiveFrom(a, from), store.LiveKey(b, base)))
-		require.Equal(t, same && base <= from, in(store.LiveUpTo(a, from), store.LiveKey(b, base)))
-		require.Equal(t, same, in(store.Others(a), store.OtherKey(b, id)))
-		require.True(t, in(store.Summaries(), store.SummaryKey(a)))
+		require.Equal(t, same && base >= from, in(store.LiveSegmentsFrom(a, from), store.LiveSegmentKey(b, base)))
+		require.Equal(t, same && base <= from, in(store.LiveSegmentsUpTo(a, from), store.LiveSegmentKey(b, base)))
+		require.Equal(t, same, in(store.NonLiveSegmentRange(a), store.NonLiveSegmentKey(b, id)))
+		require.True(t, in(store.SummaryRange(), store.SummaryKey(a)))
 		got, ok := store.SummaryPartition(store.SummaryKey(a))
 		require.True(t, ok)
 		require.Equal(t, a, got)
 		for i, key := range [][]byte{
-			store.SummaryKey(b), store.LiveKey(b, base), store.LiveIDKey(b, id), store.OtherKey(b, id), store.DeletedKey(b.Topic),
+			store.SummaryKey(b), store.LiveSegmentKey(b, base), store.LiveIDKey(b, id), store.NonLiveSegmentKey(b, id), store.DeletedTopicKey(b.Topic),
 		} {
 			for j, r := range store.TopicCatalog(a.Topic) {
 				require.Equal(t, i == j && a.Topic == b.Topic, in(r, key))
 			}
 		}
-		topic, ok := store.DeletedTopic(store.DeletedKey(a.Topic))
+		topic, ok := store.DeletedTopic(store.DeletedTopicKey(a.Topic))
 		require.True(t, ok)
 		require.Equal(t, a.Topic, topic)
 
@@ -58,8 +58,8 @@ func TestKeys(t *testing.T) {
 		require.Equal(t, x, index)
 	})
 	require.False(t, in(store.RaftLog(), store.RaftStableKey([]byte("t"))))
-	require.False(t, in(store.Image(), store.AppliedKey()))
-	require.True(t, in(store.Image(), store.ImageKey([]byte{0xff, 0xff})))
+	require.False(t, in(store.ImageRange(), store.AppliedKey()))
+	require.True(t, in(store.ImageRange(), store.ImageKey([]byte{0xff, 0xff})))
 	require.Equal(t, []byte("xy"), store.ImageEntry(store.ImageKey([]byte("xy"))))
 }
 
@@ -86,7 +86,7 @@ func TestViewKeys(t *testing.T) {
 		require.Equal(t, a == b && bytes.HasPrefix(viewKey, prefix), in(store.ViewEntries(a, prefix), entry))
 		require.Equal(t, viewKey, append([]byte{}, store.ViewKey(entry)...))
 		pending := store.ViewPendingKey(b, producer, offset)
-		require.Equal(t, a == b, in(store.ViewPending(a), pending))
+		require.Equal(t, a == b, in(store.ViewPendingRange(a), pending))
 		gotProducer, gotOffset, ok := store.ViewPendingRecord(pending)
 		require.True(t, ok)
 		require.Equal(t, producer, gotProducer)
@@ -106,7 +106,7 @@ func TestViewKeys(t *testing.T) {
 		require.Equal(t, a == b && bytes.HasPrefix(viewKey, prefix), in(store.ViewSets(a, prefix), set))
 		require.Equal(t, viewKey, append([]byte{}, store.ViewSet(set)...))
 		for i, key := range [][]byte{position, entry, pending, set} {
-			for j, r := range store.View(a) {
+			for j, r := range store.ViewRanges(a) {
 				require.Equal(t, i == j && a == b, in(r, key))
 			}
 		}

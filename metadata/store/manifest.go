@@ -22,10 +22,10 @@ import (
 func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	found, err := pebble.Peek(dir, files)
 	if err != nil {
-		return wrap(dir, nil, err)
+		return wrapError(dir, nil, err)
 	}
 	if !found.Exists {
-		return checkNew(files, dir)
+		return checkEmptyWithoutManifest(files, dir)
 	}
 	m, err := readManifest(files, found.ManifestFilename)
 	switch {
@@ -41,18 +41,18 @@ func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	return err
 }
 
-// checkNew returns a CorruptError if a folder without a manifest marker holds data.
+// checkEmptyWithoutManifest returns a CorruptError if a folder without a manifest marker holds data.
 //
 // Pebble would start an empty database there, delete the tables and replay the write-ahead
 // log. A new database gets a durable marker before its first log, so no crash causes this.
-func checkNew(files vfs.FS, dir string) error {
+func checkEmptyWithoutManifest(files vfs.FS, dir string) error {
 	names, err := files.List(dir)
 	for _, name := range names {
 		if kind := path.Ext(name); kind == ".log" || kind == ".sst" {
 			return &CorruptError{Dir: dir, Cause: fmt.Errorf("it holds %s, but its file marker.manifest.* is missing", name)}
 		}
 	}
-	return wrap(dir, nil, err)
+	return wrapError(dir, nil, err)
 }
 
 // manifest holds what Pebble's MANIFEST file says about the write-ahead log.
@@ -137,7 +137,7 @@ func firstLoggedWrite(files vfs.FS, dir string, from wal.NumWAL) (first uint64, 
 		if _ = r.Close(); record.IsInvalidRecord(err) {
 			return 0, nil
 		} else if !errors.Is(err, io.EOF) {
-			return first, wrap(dir, nil, err)
+			return first, wrapError(dir, nil, err)
 		}
 	}
 	return 0, err

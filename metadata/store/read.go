@@ -14,7 +14,7 @@ func get(dir string, r pebble.Reader, key []byte) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, wrap(dir, key, err)
+		return nil, false, wrapError(dir, key, err)
 	}
 	out := bytes.Clone(value)
 	if out == nil {
@@ -26,7 +26,7 @@ func get(dir string, r pebble.Reader, key []byte) ([]byte, bool, error) {
 func last(dir string, r pebble.Reader, rng Range) (Entry, bool, error) {
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: rng.Lower, UpperBound: rng.Upper})
 	if err != nil {
-		return Entry{}, false, wrap(dir, rng.Lower, err)
+		return Entry{}, false, wrapError(dir, rng.Lower, err)
 	}
 	var e Entry
 	found := it.Last()
@@ -36,7 +36,7 @@ func last(dir string, r pebble.Reader, rng Range) (Entry, bool, error) {
 		e.Value, err = bytes.Clone(value), verr
 	}
 	err = errors.Join(err, it.Error(), it.Close())
-	return e, found && err == nil, wrap(dir, rng.Lower, err)
+	return e, found && err == nil, wrapError(dir, rng.Lower, err)
 }
 
 // scan iterates with the DB held open.
@@ -49,14 +49,14 @@ func scan(d *DB, r pebble.Reader, rng Range) iter.Seq2[Entry, error] {
 		defer d.gate.leave()
 		it, err := r.NewIter(&pebble.IterOptions{LowerBound: rng.Lower, UpperBound: rng.Upper})
 		if err != nil {
-			yield(Entry{}, wrap(d.dir, rng.Lower, err))
+			yield(Entry{}, wrapError(d.dir, rng.Lower, err))
 			return
 		}
 		defer func() { _ = it.Close() }() // it.Error reports the same error
 		for ok := it.First(); ok; ok = it.Next() {
 			value, err := it.ValueAndErr()
 			if err != nil {
-				yield(Entry{}, wrap(d.dir, it.Key(), err))
+				yield(Entry{}, wrapError(d.dir, it.Key(), err))
 				return
 			}
 			if !yield(Entry{Key: it.Key(), Value: value}, nil) {
@@ -64,7 +64,7 @@ func scan(d *DB, r pebble.Reader, rng Range) iter.Seq2[Entry, error] {
 			}
 		}
 		if err := it.Error(); err != nil {
-			yield(Entry{}, wrap(d.dir, rng.Lower, err))
+			yield(Entry{}, wrapError(d.dir, rng.Lower, err))
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"strandline/internal/background"
 )
 
-// scheduler runs the engine's table merges on low-priority threads, within the
+// compactionScheduler runs the engine's table merges on low-priority threads, within the
 // engine's concurrency limit. It mirrors Pebble's default scheduler, which has no
 // hook to lower a merge's priority.
-type scheduler struct {
+type compactionScheduler struct {
 	db       pebble.DBForCompaction
 	mu       sync.Mutex
 	running  int // compactions in progress
@@ -20,16 +20,16 @@ type scheduler struct {
 	closed   bool
 }
 
-var _ pebble.CompactionScheduler = (*scheduler)(nil)
+var _ pebble.CompactionScheduler = (*compactionScheduler)(nil)
 
 // Register implements pebble.CompactionScheduler.
-func (s *scheduler) Register(_ int, db pebble.DBForCompaction) {
+func (s *compactionScheduler) Register(_ int, db pebble.DBForCompaction) {
 	s.db = db
 	s.idle.L = &s.mu
 }
 
 // Unregister implements pebble.CompactionScheduler.
-func (s *scheduler) Unregister() {
+func (s *compactionScheduler) Unregister() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -39,22 +39,22 @@ func (s *scheduler) Unregister() {
 }
 
 // TrySchedule implements pebble.CompactionScheduler.
-func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+func (s *compactionScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.running >= s.db.GetAllowedWithoutPermission() {
 		return false, nil
 	}
 	s.running++
-	return true, grant{s}
+	return true, compactionGrant{s}
 }
 
 // UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The
 // engine tries again itself after each flush and each merge.
-func (s *scheduler) UpdateGetAllowedWithoutPermission() {}
+func (s *compactionScheduler) UpdateGetAllowedWithoutPermission() {}
 
 // grantMore starts waiting compactions after one has ended.
-func (s *scheduler) grantMore() {
+func (s *compactionScheduler) grantMore() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running--
@@ -65,7 +65,7 @@ func (s *scheduler) grantMore() {
 	for !s.closed && s.running < s.db.GetAllowedWithoutPermission() {
 		s.mu.Unlock() // the engine takes its own locks
 		waiting, _ := s.db.GetWaitingCompaction()
-		began := waiting && s.db.Schedule(grant{s})
+		began := waiting && s.db.Schedule(compactionGrant{s})
 		s.mu.Lock()
 		if !began {
 			break
@@ -78,17 +78,17 @@ func (s *scheduler) grantMore() {
 	s.idle.Broadcast()
 }
 
-// grant is the handle that Pebble holds while one compaction runs.
-type grant struct{ s *scheduler }
+// compactionGrant is the handle that Pebble holds while one compaction runs.
+type compactionGrant struct{ s *compactionScheduler }
 
-func (grant) Started() {}
+func (compactionGrant) Started() {}
 
 // MeasureCPU lowers the caller's priority. Each goroutine of a compaction calls it at its start, and often later.
-func (grant) MeasureCPU(pebble.CompactionGoroutineKind) {
+func (compactionGrant) MeasureCPU(pebble.CompactionGoroutineKind) {
 	background.Enter()
 	background.Yield()
 }
 
-func (grant) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+func (compactionGrant) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
-func (g grant) Done() { g.s.grantMore() }
+func (g compactionGrant) Done() { g.s.grantMore() }

@@ -17,9 +17,9 @@ import (
 	"strandline/internal/disk"
 )
 
-// adapter gives Pebble its file system, which it compares by address. Pebble's files are written by one
+// fsAdapter gives Pebble its file system, which it compares by address. Pebble's files are written by one
 // goroutine each, from the start to the end; the adapter keeps the position.
-type adapter struct {
+type fsAdapter struct {
 	disk  disk.FS
 	dir   string // the DB's folder
 	phase *atomic.Int32
@@ -33,18 +33,18 @@ type adapter struct {
 
 // Phases of a DB.
 const (
-	opening int32 = iota
-	running
-	closing
+	phaseOpening int32 = iota
+	phaseRunning
+	phaseClosing
 )
 
-var _ vfs.FS = (*adapter)(nil)
+var _ vfs.FS = (*fsAdapter)(nil)
 
 func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
 
-// logWrite returns err, the result of a write or sync of the write-ahead log. It is fatal while the DB runs.
-func (a *adapter) logWrite(name string, err error) error {
-	if err != nil && a.phase.Load() == running {
+// checkWALError returns err, the result of a write or sync of the write-ahead log. It is fatal while the DB runs.
+func (a *fsAdapter) checkWALError(name string, err error) error {
+	if err != nil && a.phase.Load() == phaseRunning {
 		a.fatal(fmt.Errorf("writing the log %s: %w", name, err))
 	}
 	return err
@@ -58,7 +58,7 @@ func isMarker(name string) bool { return strings.HasPrefix(path.Base(name), "mar
 // before the marker, and a new marker before the old one is removed. Pebble syncs
 // only once at the end, which suffices only if folder changes reach the disk in
 // order.
-func (a *adapter) syncMarkerFolder(name string) error {
+func (a *fsAdapter) syncMarkerFolder(name string) error {
 	if !isMarker(name) {
 		return nil
 	}
@@ -66,63 +66,63 @@ func (a *adapter) syncMarkerFolder(name string) error {
 }
 
 // Create always makes a new inode: checkpoints hold hard links to the old one.
-func (a *adapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
+func (a *fsAdapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := a.syncMarkerFolder(name); err != nil {
 		return nil, err
 	}
 	for {
 		f, err := a.disk.Create(name)
 		if err == nil {
-			return a.file(f), nil
+			return a.wrapFile(f), nil
 		}
 		if errors.Is(err, os.ErrExist) {
 			err = a.disk.Remove(name)
 		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			if isLog(name) {
-				err = a.logWrite(name, err)
+				err = a.checkWALError(name, err)
 			}
 			return nil, err
 		}
 	}
 }
 
-func (a *adapter) file(f disk.File) vfs.File {
+func (a *fsAdapter) wrapFile(f disk.File) vfs.File {
 	if isLog(f.Name()) {
 		return &logFile{file: file{File: f}, fs: a}
 	}
 	return &file{File: f}
 }
 
-func (a *adapter) Link(oldname, newname string) error { return a.disk.Link(oldname, newname) }
+func (a *fsAdapter) Link(oldname, newname string) error { return a.disk.Link(oldname, newname) }
 
-func (a *adapter) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+func (a *fsAdapter) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := a.disk.OpenReadOnly(name)
-	return a.opened(f, err, opts)
+	return a.finishOpen(f, err, opts)
 }
 
-func (a *adapter) OpenReadWrite(
+func (a *fsAdapter) OpenReadWrite(
 	name string, _ vfs.DiskWriteCategory, opts ...vfs.OpenOption,
 ) (vfs.File, error) {
 	f, err := a.disk.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
 		f, err = a.disk.Create(name)
 	}
-	return a.opened(f, err, opts)
+	return a.finishOpen(f, err, opts)
 }
 
-func (a *adapter) opened(f disk.File, err error, opts []vfs.OpenOption) (vfs.File, error) {
+func (a *fsAdapter) finishOpen(f disk.File, err error, opts []vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := a.file(f)
+	out := a.wrapFile(f)
 	for _, o := range opts {
 		o.Apply(out)
 	}
 	return out, nil
 }
 
-func (a *adapter) OpenDir(name string) (vfs.File, error) {
+func (a *fsAdapter) OpenDir(name string) (vfs.File, error) {
 	info, err := a.disk.Stat(name)
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (a *adapter) OpenDir(name string) (vfs.File, error) {
 	return &dir{fs: a, name: name}, nil
 }
 
-func (a *adapter) Remove(name string) error {
+func (a *fsAdapter) Remove(name string) error {
 	if err := a.syncMarkerFolder(name); err != nil {
 		return err
 	}
@@ -146,33 +146,33 @@ func (a *adapter) Remove(name string) error {
 	return err
 }
 
-func (a *adapter) RemoveAll(name string) error          { return a.disk.RemoveAll(name) }
-func (a *adapter) Rename(oldname, newname string) error { return a.disk.Rename(oldname, newname) }
+func (a *fsAdapter) RemoveAll(name string) error          { return a.disk.RemoveAll(name) }
+func (a *fsAdapter) Rename(oldname, newname string) error { return a.disk.Rename(oldname, newname) }
 
 // ReuseForWrite overwrites a log file of an earlier time. Such a file is in no
 // checkpoint: those copy log files, or link tables.
-func (a *adapter) ReuseForWrite(
+func (a *fsAdapter) ReuseForWrite(
 	oldname, newname string, _ vfs.DiskWriteCategory,
 ) (vfs.File, error) {
 	if err := a.disk.Rename(oldname, newname); err != nil {
-		return nil, a.logWrite(newname, err)
+		return nil, a.checkWALError(newname, err)
 	}
 	f, err := a.disk.Open(newname)
 	if err != nil {
-		return nil, a.logWrite(newname, err)
+		return nil, a.checkWALError(newname, err)
 	}
-	return a.file(f), nil
+	return a.wrapFile(f), nil
 }
 
-func (a *adapter) MkdirAll(dir string, _ os.FileMode) error { return a.disk.MkdirAll(dir) }
-func (a *adapter) Lock(name string) (io.Closer, error)      { return a.disk.Lock(name) }
-func (a *adapter) List(dir string) ([]string, error)        { return a.disk.List(dir) }
-func (a *adapter) PathBase(name string) string              { return path.Base(name) }
-func (a *adapter) PathJoin(elem ...string) string           { return path.Join(elem...) }
-func (a *adapter) PathDir(name string) string               { return path.Dir(name) }
-func (a *adapter) Unwrap() vfs.FS                           { return nil }
+func (a *fsAdapter) MkdirAll(dir string, _ os.FileMode) error { return a.disk.MkdirAll(dir) }
+func (a *fsAdapter) Lock(name string) (io.Closer, error)      { return a.disk.Lock(name) }
+func (a *fsAdapter) List(dir string) ([]string, error)        { return a.disk.List(dir) }
+func (a *fsAdapter) PathBase(name string) string              { return path.Base(name) }
+func (a *fsAdapter) PathJoin(elem ...string) string           { return path.Join(elem...) }
+func (a *fsAdapter) PathDir(name string) string               { return path.Dir(name) }
+func (a *fsAdapter) Unwrap() vfs.FS                           { return nil }
 
-func (a *adapter) Stat(name string) (vfs.FileInfo, error) {
+func (a *fsAdapter) Stat(name string) (vfs.FileInfo, error) {
 	info, err := a.disk.Stat(name)
 	if err != nil {
 		return nil, err
@@ -180,7 +180,7 @@ func (a *adapter) Stat(name string) (vfs.FileInfo, error) {
 	return fileInfo{name: path.Base(name), info: info}, nil
 }
 
-func (a *adapter) GetDiskUsage(name string) (vfs.DiskUsage, error) {
+func (a *fsAdapter) GetDiskUsage(name string) (vfs.DiskUsage, error) {
 	u, err := a.disk.Usage(name)
 	if err != nil {
 		return vfs.DiskUsage{}, err
@@ -241,38 +241,38 @@ func (f *file) Fd() uintptr {
 // logFile is a file of Pebble's write-ahead log.
 type logFile struct {
 	file
-	fs *adapter
+	fs *fsAdapter
 }
 
 func (f *logFile) Write(p []byte) (int, error) {
 	n, err := f.file.Write(p)
-	return n, f.fs.logWrite(f.Name(), err)
+	return n, f.fs.checkWALError(f.Name(), err)
 }
 
-func (f *logFile) Sync() error     { return f.fs.logWrite(f.Name(), f.file.Sync()) }
-func (f *logFile) SyncData() error { return f.fs.logWrite(f.Name(), f.file.SyncData()) }
-func (f *logFile) Close() error    { return f.fs.logWrite(f.Name(), f.file.Close()) }
+func (f *logFile) Sync() error     { return f.fs.checkWALError(f.Name(), f.file.Sync()) }
+func (f *logFile) SyncData() error { return f.fs.checkWALError(f.Name(), f.file.SyncData()) }
+func (f *logFile) Close() error    { return f.fs.checkWALError(f.Name(), f.file.Close()) }
 
 func (f *logFile) SyncTo(n int64) (bool, error) {
 	full, err := f.file.SyncTo(n)
-	return full, f.fs.logWrite(f.Name(), err)
+	return full, f.fs.checkWALError(f.Name(), err)
 }
 
 func (f *logFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.file.Stat()
-	return info, f.fs.logWrite(f.Name(), err)
+	return info, f.fs.checkWALError(f.Name(), err)
 }
 
 // dir is an open folder, which supports only syncing.
 type dir struct {
-	fs   *adapter
+	fs   *fsAdapter
 	name string
 }
 
 // Sync of the DB's own folder makes the names of its files durable.
 func (d *dir) Sync() error {
 	err := d.fs.disk.SyncDir(d.name)
-	if err != nil && d.name == d.fs.dir && d.fs.phase.Load() != closing {
+	if err != nil && d.name == d.fs.dir && d.fs.phase.Load() != phaseClosing {
 		d.fs.fatal(fmt.Errorf("syncing the folder %s: %w", d.name, err))
 	}
 	return err

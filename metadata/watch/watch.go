@@ -85,7 +85,7 @@ type Catalog interface {
 
 	// Segments yields every segment, whatever its state, whose Base is at or
 	// after from, by Base. The segments of a deleted topic come as expired
-	// (catalog.DeletedTopic.Effective). It holds the ones that are not live
+	// (catalog.DeletedTopic.EffectiveSegment). It holds the ones that are not live
 	// in memory.
 	Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
 

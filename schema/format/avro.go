@@ -27,9 +27,9 @@ func (s *Schema) Avro() *avro.Schema {
 	return nil
 }
 
-// avroNames allows dashes in Avro names. Java's library long accepted them in namespaces,
+// laxAvroNames allows dashes in Avro names. Java's library long accepted them in namespaces,
 // so registries hold such schemas. refuseDashes covers the other names.
-var avroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
+var laxAvroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
 
 func refuseDashes(defined map[string]*avro.SchemaNode) error {
 	for _, named := range defined {
@@ -52,19 +52,19 @@ func parseAvro(text string, imports []Import, b *Budget) (language, string, erro
 	if len(imports) > 0 {
 		parse = new(avro.SchemaCache).Parse
 	}
-	a, input := &avroSchema{}, avroInput{Budget: b, defined: map[string][]string{}}
+	a, input := &avroSchema{}, avroPreprocessor{Budget: b, defined: map[string][]string{}}
 	for n, i := range append(imports, Import{Source: Source{Text: text}}) {
 		tree, err := readAvroJSON(i.Source.Text)
 		if err == nil {
-			tree = avroLayout{}.schema(tree, "")
+			tree = avroCanonicalizer{}.schema(tree, "")
 			a.text = string(appendJSON(nil, tree, false))
-			a.parsed, err = parse(string(appendJSON(nil, input.schema(tree, ""), false)), avroNames)
+			a.parsed, err = parse(string(appendJSON(nil, input.rewriteSchema(tree, ""), false)), laxAvroNames)
 		}
 		if err == nil {
 			// The parser copies a referenced type into each schema that uses it.
-			b.need(len(a.parsed.String())/8, len(a.parsed.String()))
+			b.mustSpend(len(a.parsed.String())/8, len(a.parsed.String()))
 			a.root = a.parsed.Root()
-			err = refuseDashes(linkAvro(a.root, b))
+			err = refuseDashes(resolveAvroReferences(a.root, b))
 		}
 		if err != nil && n < len(imports) {
 			err = fmt.Errorf("reference %q: %w", i.Name, err)
@@ -73,33 +73,33 @@ func parseAvro(text string, imports []Import, b *Budget) (language, string, erro
 			return nil, "", err
 		}
 	}
-	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), avroNames) })
+	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), laxAvroNames) })
 	return a, a.text, nil
 }
 
 func (a *avroSchema) normalized(*Budget) string {
 	tree, _ := readSchemaJSON(a.text)
-	return string(appendJSON(nil, avroLayout{sorted: true}.schema(tree, ""), false))
+	return string(appendJSON(nil, avroCanonicalizer{sorted: true}.schema(tree, ""), false))
 }
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-// linkAvro overwrites each reference with its definition, and gives named types their
+// resolveAvroReferences overwrites each reference with its definition, and gives named types their
 // full name. It returns the named types.
-func linkAvro(root *avro.SchemaNode, b *Budget) map[string]*avro.SchemaNode {
+func resolveAvroReferences(root *avro.SchemaNode, b *Budget) map[string]*avro.SchemaNode {
 	defined := map[string]*avro.SchemaNode{}
 	references := map[*avro.SchemaNode]string{}
 	var visit func(n *avro.SchemaNode, namespace string)
 	visit = func(n *avro.SchemaNode, namespace string) {
-		b.need(6, 4*len(namespace)+len(n.Aliases)*len(n.Namespace))
+		b.mustSpend(6, 4*len(namespace)+len(n.Aliases)*len(n.Namespace))
 		if !n.OkLogicalType() {
 			n.LogicalType = ""
 		}
 		// A type may be called "record" or "map". A reference to it has no contents.
-		switch when(n.Name != "" || n.Items != nil || n.Values != nil || n.Type == "union", n.Type) {
+		switch textIf(n.Name != "" || n.Items != nil || n.Values != nil || n.Type == "union", n.Type) {
 		case "record", "error", "enum", "fixed":
 			namespace, n.Name = splitName(n.Name, n.Namespace)
-			n.Name = join(namespace, n.Name)
+			n.Name = joinPath(namespace, n.Name)
 			defined[n.Name] = n
 			if n.Type == "record" || n.Type == "error" {
 				n.Type = "record"
@@ -117,7 +117,7 @@ func linkAvro(root *avro.SchemaNode, b *Budget) map[string]*avro.SchemaNode {
 			}
 		default:
 			if !slices.Contains(avroPrimitives, n.Type) {
-				references[n] = join(splitName(n.Type, namespace))
+				references[n] = joinPath(splitName(n.Type, namespace))
 			}
 		}
 	}
@@ -139,13 +139,13 @@ func splitName(name, enclosing string) (namespace, short string) {
 	return enclosing, name
 }
 
-// avroLayout writes a schema as Avro's Java library does, so that spellings of one
+// avroCanonicalizer writes a schema as Avro's Java library does, so that spellings of one
 // schema get one text. It passes on what is malformed, for the parser to refuse.
-type avroLayout struct {
+type avroCanonicalizer struct {
 	sorted bool // sort the custom properties
 }
 
-func (l avroLayout) schema(tree any, enclosing string) any {
+func (l avroCanonicalizer) schema(tree any, enclosing string) any {
 	switch v := tree.(type) {
 	case string:
 		if namespace, short := splitName(v, enclosing); namespace == enclosing && namespace != "" && !slices.Contains(avroPrimitives, short) {
@@ -160,17 +160,17 @@ func (l avroLayout) schema(tree any, enclosing string) any {
 	case *object:
 		switch kind, _ := v.values["type"].(string); kind {
 		case "record", "error", "enum", "fixed":
-			return l.named(v, enclosing)
+			return l.namedType(v, enclosing)
 		case "array", "map":
 			key := map[string]string{"array": "items", "map": "values"}[kind]
-			o := l.ordered(v, "type", key)
+			o := l.withKeysFirst(v, "type", key)
 			o.values[key] = l.schema(o.values[key], enclosing)
 			return o
 		default:
 			if len(v.keys) == 1 && slices.Contains(avroPrimitives, kind) {
 				return kind
 			}
-			o := l.ordered(v, "type")
+			o := l.withKeysFirst(v, "type")
 			if inner, ok := o.values["type"]; ok && kind == "" {
 				o.values["type"] = l.schema(inner, enclosing)
 			}
@@ -180,33 +180,33 @@ func (l avroLayout) schema(tree any, enclosing string) any {
 	return tree
 }
 
-func (l avroLayout) named(v *object, enclosing string) *object {
+func (l avroCanonicalizer) namedType(v *object, enclosing string) *object {
 	name, ok := v.values["name"].(string)
 	namespace, written := v.values["namespace"].(string)
 	if !ok {
-		panic(abort{fmt.Errorf("a type of the kind %s needs a name", v.values["type"])})
+		panic(abortPanic{fmt.Errorf("a type of the kind %s needs a name", v.values["type"])})
 	}
 	if !written {
 		namespace = enclosing
 	}
 	namespace, name = splitName(name, namespace)
-	v = l.ordered(v)
+	v = l.withKeysFirst(v)
 	v.set("name", name)
 	v.set("namespace", namespace)
 	if namespace == enclosing {
 		delete(v.values, "namespace")
 	}
-	o := l.ordered(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
+	o := l.withKeysFirst(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
 	l.fields(o, namespace)
 	return o
 }
 
-func (l avroLayout) fields(o *object, namespace string) {
+func (l avroCanonicalizer) fields(o *object, namespace string) {
 	if fields, ok := o.values["fields"].([]any); ok {
 		fields = slices.Clone(fields)
 		for i := range fields {
 			if field, ok := fields[i].(*object); ok {
-				field = l.ordered(field, "name", "type", "doc", "default", "order", "aliases")
+				field = l.withKeysFirst(field, "name", "type", "doc", "default", "order", "aliases")
 				fields[i], field.values["type"] = field, l.schema(field.values["type"], namespace)
 			}
 		}
@@ -214,8 +214,8 @@ func (l avroLayout) fields(o *object, namespace string) {
 	}
 }
 
-// ordered copies an object, with the given keys first.
-func (l avroLayout) ordered(v *object, first ...string) *object {
+// withKeysFirst copies an object, with the given keys first.
+func (l avroCanonicalizer) withKeysFirst(v *object, first ...string) *object {
 	rest := v.keys
 	if l.sorted {
 		rest = slices.Sorted(slices.Values(rest))

@@ -16,7 +16,7 @@ type avroDiff struct {
 	results map[[2]string]*Problem
 }
 
-func (a *avroSchema) problems(writer language, b *Budget) []Problem {
+func (a *avroSchema) incompatibilities(writer language, b *Budget) []Problem {
 	if p := (avroDiff{b, map[[2]string]*Problem{}}).compare(a.root, writer.(*avroSchema).root); p != nil {
 		return []Problem{*p}
 	}
@@ -30,21 +30,21 @@ var avroPromotions = map[string][]string{
 
 // matches compares two types without their contents. Only an alias needs the writer's namespace.
 func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
-	d.scan((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
+	d.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
 	if r.Type != w.Type {
 		return slices.Contains(avroPromotions[r.Type], w.Type)
 	}
 	namespace, own := splitName(r.Name, "")
 	theirs, other := splitName(w.Name, "")
 	return own == other || slices.ContainsFunc(r.Aliases, func(alias string) bool {
-		d.scan(16 + len(alias))
-		return join(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "") // in Java, ".T" does not find T
+		d.spendOnSearch(16 + len(alias))
+		return joinPath(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "") // in Java, ".T" does not find T
 	})
 }
 
 // compare returns the first problem, or nil.
 func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
-	d.need(1, 512) // charges for the stack, which recursive types can make deep
+	d.mustSpend(1, 512) // charges for the stack, which recursive types can make deep
 	switch {
 	case w.Type == "union":
 		for i := 0; p == nil && i < len(w.Branches); i++ {
@@ -52,7 +52,7 @@ func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
 		}
 		return p
 	case r.Type == "union":
-		p = &Problem{Reason: "the reader's union lacks the writer's " + brief(tagOf(w))}
+		p = &Problem{Reason: "the reader's union lacks the writer's " + abbreviate(unionTagOf(w))}
 		for i := 0; p != nil && i < len(r.Branches); i++ {
 			if d.matches(&r.Branches[i], w) {
 				p = d.compare(&r.Branches[i], w)
@@ -60,7 +60,7 @@ func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
 		}
 		return p
 	case !d.matches(r, w):
-		return &Problem{Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)", described(r), described(w))}
+		return &Problem{Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)", describeAvroType(r), describeAvroType(w))}
 	case r.Type == "array":
 		return d.compare(r.Items, w.Items)
 	case r.Type == "map":
@@ -71,37 +71,37 @@ func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
 	pair := [2]string{r.Name, w.Name}
 	if _, begun := d.results[pair]; !begun {
 		d.results[pair] = nil
-		d.results[pair] = cmp.Or(d.symbols(r, w), d.fields(r, w))
+		d.results[pair] = cmp.Or(d.compareSymbols(r, w), d.compareFields(r, w))
 	}
 	return d.results[pair]
 }
 
-func (d avroDiff) symbols(r, w *avro.SchemaNode) *Problem {
+func (d avroDiff) compareSymbols(r, w *avro.SchemaNode) *Problem {
 	known := map[string]bool{}
 	for _, symbol := range r.Symbols {
-		known[d.key(symbol)] = true
+		known[d.spendOnMapKey(symbol)] = true
 	}
 	for _, symbol := range w.Symbols {
-		if !known[d.key(symbol)] && !r.HasEnumDefault {
-			return &Problem{Reason: "the reader's enum has no default, and lacks the writer's symbol " + brief(symbol)}
+		if !known[d.spendOnMapKey(symbol)] && !r.HasEnumDefault {
+			return &Problem{Reason: "the reader's enum has no default, and lacks the writer's symbol " + abbreviate(symbol)}
 		}
 	}
 	return nil
 }
 
-func (d avroDiff) fields(r, w *avro.SchemaNode) (p *Problem) {
+func (d avroDiff) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 	written := map[string]*avro.SchemaNode{}
 	for i := range w.Fields {
-		written[d.key(w.Fields[i].Name)] = &w.Fields[i].Type
+		written[d.spendOnMapKey(w.Fields[i].Name)] = &w.Fields[i].Type
 	}
 	for i := range r.Fields {
 		f := &r.Fields[i]
-		source := written[d.key(f.Name)]
+		source := written[d.spendOnMapKey(f.Name)]
 		aliases, _ := f.Props[hiddenAliases].([]any)
 		for _, alias := range aliases {
-			other := written[d.key(alias.(string))]
+			other := written[d.spendOnMapKey(alias.(string))]
 			if source = cmp.Or(source, other); other != nil && other != source {
-				panic(abort{within(f.Name, refuse("its name and aliases match several fields of the writer"))})
+				panic(abortPanic{prefixFieldPath(f.Name, fieldErrorf("its name and aliases match several fields of the writer"))})
 			}
 		}
 		if source != nil {
@@ -110,10 +110,12 @@ func (d avroDiff) fields(r, w *avro.SchemaNode) (p *Problem) {
 			p = &Problem{Reason: "reader field has no default and is missing from writer"}
 		}
 		if p != nil {
-			return &Problem{brief(join(f.Name, p.Field)), p.Reason}
+			return &Problem{abbreviate(joinPath(f.Name, p.Field)), p.Reason}
 		}
 	}
 	return nil
 }
 
-func described(n *avro.SchemaNode) string { return n.Type + when(n.Name != "", " "+brief(n.Name)) }
+func describeAvroType(n *avro.SchemaNode) string {
+	return n.Type + textIf(n.Name != "", " "+abbreviate(n.Name))
+}

@@ -16,15 +16,15 @@ import (
 
 var errCutShort = errors.New("the payload is cut short, or was written with another schema")
 
-// avroMeter walks a payload and counts its values before the library allocates
+// avroSizeChecker walks a payload and counts its values before the library allocates
 // them. Nulls and empty records take no bytes, so a payload's length bounds nothing.
-type avroMeter struct {
+type avroSizeChecker struct {
 	Budget
 	forJSON bool // also count what only the conversion to JSON needs
 	rest    []byte
 }
 
-func (m *avroMeter) long() (int64, error) {
+func (m *avroSizeChecker) readLong() (int64, error) {
 	v, n := binary.Varint(m.rest)
 	if n <= 0 {
 		return 0, errCutShort
@@ -33,7 +33,7 @@ func (m *avroMeter) long() (int64, error) {
 	return v, nil
 }
 
-func (m *avroMeter) skip(n int64, err error) error {
+func (m *avroSizeChecker) skip(n int64, err error) error {
 	if err != nil || n < 0 || n > int64(len(m.rest)) {
 		return errCutShort
 	}
@@ -41,11 +41,11 @@ func (m *avroMeter) skip(n int64, err error) error {
 	return nil
 }
 
-// text skips a string, bytes, a fixed or a map's key, and charges its size to the budget.
-func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
+// checkBytes skips a string, bytes, a fixed or a map's key, and charges its size to the budget.
+func (m *avroSizeChecker) checkBytes(n *avro.SchemaNode) (err error) {
 	size := int64(n.Size)
 	if n.Type != "fixed" {
-		size, err = m.long()
+		size, err = m.readLong()
 	}
 	start := m.rest
 	if err = m.skip(size, err); err != nil {
@@ -61,45 +61,45 @@ func (m *avroMeter) text(n *avro.SchemaNode) (err error) {
 // takes more than linear time.
 func scaleCost(n *avro.SchemaNode, value []byte) int {
 	scale := int64(n.Scale)
-	if inner := (avroMeter{rest: value}); n.LogicalType == "big-decimal" && inner.skip(inner.long()) == nil {
-		scale, _ = inner.long()
+	if inner := (avroSizeChecker{rest: value}); n.LogicalType == "big-decimal" && inner.skip(inner.readLong()) == nil {
+		scale, _ = inner.readLong()
 	}
 	scale = min(max(scale, -scale, 0), 1<<17)
 	return int(scale + scale*scale/64)
 }
 
-func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
+func (m *avroSizeChecker) checkValue(n *avro.SchemaNode, depth, nameBytes int) error {
 	if n.Type == "union" {
-		i, err := m.long()
+		i, err := m.readLong()
 		if err != nil || i < 0 || i >= int64(len(n.Branches)) {
 			return errCutShort
 		}
-		if !optional(n) {
+		if !isOptionalUnion(n) {
 			depth++
 			nameBytes += len(n.Branches[i].Name)
 		}
 		n = &n.Branches[i]
 	}
-	if err := m.item(depth, nameBytes+min(max(n.Scale, 0), maxDigits)); err != nil {
+	if err := m.spendOnItem(depth, nameBytes+min(max(n.Scale, 0), maxDigits)); err != nil {
 		return err
 	}
 	switch n.Type {
 	case "record":
 		for i := range n.Fields {
-			if err := m.value(&n.Fields[i].Type, depth+1, len(n.Fields[i].Name)); err != nil {
+			if err := m.checkValue(&n.Fields[i].Type, depth+1, len(n.Fields[i].Name)); err != nil {
 				return err
 			}
 		}
 	case "array", "map":
-		return m.blocks(n, depth+1)
+		return m.checkBlocks(n, depth+1)
 	case "int", "long", "enum":
-		i, err := m.long()
+		i, err := m.readLong()
 		if n.Type == "enum" && i >= 0 && i < int64(len(n.Symbols)) {
-			m.need(0, len(n.Symbols[i]))
+			m.mustSpend(0, len(n.Symbols[i]))
 		}
 		return err
 	case "string", "bytes", "fixed":
-		return m.text(n)
+		return m.checkBytes(n)
 	case "boolean":
 		return m.skip(1, nil)
 	case "float":
@@ -110,21 +110,21 @@ func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
 	return nil
 }
 
-func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
+func (m *avroSizeChecker) checkBlocks(n *avro.SchemaNode, depth int) error {
 	for {
-		count, err := m.long()
+		count, err := m.readLong()
 		if count < 0 { // the block's size follows
 			count = -count
-			_, err = m.long()
+			_, err = m.readLong()
 		}
 		if err != nil || count == 0 {
 			return err
 		}
 		for range count {
 			if n.Type == "array" {
-				err = m.value(n.Items, depth, 0)
-			} else if err = m.text(n); err == nil {
-				err = m.value(n.Values, depth, 0)
+				err = m.checkValue(n.Items, depth, 0)
+			} else if err = m.checkBytes(n); err == nil {
+				err = m.checkValue(n.Values, depth, 0)
 			}
 			if err != nil {
 				return err
@@ -133,10 +133,10 @@ func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
 	}
 }
 
-// measure refuses a payload that exceeds the bounds, or that is not exactly one value.
-func (a *avroSchema) measure(m *avroMeter, payload []byte) error {
+// checkPayload refuses a payload that exceeds the bounds, or that is not exactly one value.
+func (a *avroSchema) checkPayload(m *avroSizeChecker, payload []byte) error {
 	m.Budget, m.rest = ValueBudget(), payload
-	if err := m.value(a.root, 1, 0); err != nil {
+	if err := m.checkValue(a.root, 1, 0); err != nil {
 		return err
 	}
 	if len(m.rest) > 0 {
@@ -145,18 +145,18 @@ func (a *avroSchema) measure(m *avroMeter, payload []byte) error {
 	return nil
 }
 
-// body returns a payload as the library reads it, once it is known to be within the bounds.
-func (a *avroSchema) body(m *avroMeter, payload []byte) ([]byte, error) {
+// checkedBody returns a payload as the library reads it, once it is known to be within the bounds.
+func (a *avroSchema) checkedBody(m *avroSizeChecker, payload []byte) ([]byte, error) {
 	if a.root.Type == "bytes" {
 		// Confluent's serializers write such a value without its length.
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	return payload, a.measure(m, payload)
+	return payload, a.checkPayload(m, payload)
 }
 
 func (a *avroSchema) decode(payload []byte) ([]byte, error) {
-	m := &avroMeter{forJSON: true}
-	payload, err := a.body(m, payload)
+	m := &avroSizeChecker{forJSON: true}
+	payload, err := a.checkedBody(m, payload)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func (a *avroSchema) decode(payload []byte) ([]byte, error) {
 	if _, err := plain.Decode(payload, &native, avro.TaggedUnions()); err != nil {
 		return nil, err
 	}
-	out := m.buffer()
+	out := m.newOutputBuffer()
 	value, err := avroToJSON(&m.Budget, a.root, native)
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func (a *avroSchema) decode(payload []byte) ([]byte, error) {
 // avroToJSON converts what the library decoded to the JSON that people read. The
 // library's own JSON shows decimals as bytes, and its bare unions are ambiguous.
 func avroToJSON(b *Budget, n *avro.SchemaNode, native any) (any, error) {
-	if text, ok := showLogical(n, native); ok {
+	if text, ok := logicalToJSON(n, native); ok {
 		return text, nil
 	}
 	switch v := native.(type) {
@@ -193,7 +193,7 @@ func avroToJSON(b *Budget, n *avro.SchemaNode, native any) (any, error) {
 		return floatToJSON(v, 64), nil
 	case string:
 		if !utf8.ValidString(v) {
-			return nil, refuse("the string is not UTF-8")
+			return nil, fieldErrorf("the string is not UTF-8")
 		}
 	case []byte:
 		text := make([]byte, 0, len(v))
@@ -205,7 +205,7 @@ func avroToJSON(b *Budget, n *avro.SchemaNode, native any) (any, error) {
 		for i := range v {
 			var err error
 			if v[i], err = avroToJSON(b, n.Items, v[i]); err != nil {
-				return nil, within(fmt.Sprintf("[%d]", i), err)
+				return nil, prefixFieldPath(fmt.Sprintf("[%d]", i), err)
 			}
 		}
 	case map[string]any:
@@ -232,11 +232,11 @@ func membersToJSON(b *Budget, n *avro.SchemaNode, members map[string]any) (any, 
 			member = &n.Fields[i].Type
 		}
 		if !utf8.ValidString(key) {
-			return nil, refuse("a key is not UTF-8")
+			return nil, fieldErrorf("a key is not UTF-8")
 		}
 		var err error
 		if members[key], err = avroToJSON(b, member, members[key]); err != nil {
-			return nil, within(key, err)
+			return nil, prefixFieldPath(key, err)
 		}
 	}
 	return o, nil
@@ -245,13 +245,13 @@ func membersToJSON(b *Budget, n *avro.SchemaNode, members map[string]any) (any, 
 // unionToJSON names the branch only where the bare value could encode as another one.
 func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, error) {
 	branch := branchOf(b, n, tagged)
-	tag := tagOf(branch)
+	tag := unionTagOf(branch)
 	value, err := avroToJSON(b, branch, tagged[tag])
-	if err != nil || value == nil || optional(n) || branch.Type == "array" {
+	if err != nil || value == nil || isOptionalUnion(n) || branch.Type == "array" {
 		return value, err
 	}
 	if _, isObject := value.(*object); !isObject {
-		if first, _ := (&avroReader{Budget: b}).scalarBranch(n, value); first == branch {
+		if first, _ := (&avroFromJSON{Budget: b}).scalarBranch(n, value); first == branch {
 			return value, nil
 		}
 	}
@@ -261,23 +261,23 @@ func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, err
 // branchOf returns the branch that the only member of tagged names, or nil.
 func branchOf(b *Budget, union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
 	for i := range union.Branches {
-		b.scan(2 + len(union.Branches[i].Name)/32)
-		if _, ok := tagged[tagOf(&union.Branches[i])]; ok && len(tagged) == 1 {
+		b.spendOnSearch(2 + len(union.Branches[i].Name)/32)
+		if _, ok := tagged[unionTagOf(&union.Branches[i])]; ok && len(tagged) == 1 {
 			return &union.Branches[i]
 		}
 	}
 	return nil
 }
 
-func tagOf(n *avro.SchemaNode) string {
+func unionTagOf(n *avro.SchemaNode) string {
 	if n.Type == "record" || n.Type == "enum" || n.Type == "fixed" {
 		return n.Name
 	}
 	return n.Type
 }
 
-// optional reports whether a union has at most one branch besides null.
-func optional(union *avro.SchemaNode) bool {
+// isOptionalUnion reports whether a union has at most one branch besides null.
+func isOptionalUnion(union *avro.SchemaNode) bool {
 	return len(union.Branches) < 2 || len(union.Branches) == 2 && nullable(union)
 }
 

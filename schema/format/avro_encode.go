@@ -20,16 +20,16 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	native, err := (&avroReader{Budget: new(ValueBudget())}).value(a.root, value, 1)
+	native, err := (&avroFromJSON{Budget: new(ValueBudget())}).convert(a.root, value, 1)
 	if err != nil {
 		return nil, err
 	}
 	payload, err := a.parsed.Encode(native)
 	if e, ok := errors.AsType[*avro.SemanticError](err); ok && e.Err != nil {
-		return nil, within(e.Field, refuse("%v", e.Err))
+		return nil, prefixFieldPath(e.Field, fieldErrorf("%v", e.Err))
 	}
 	if err == nil {
-		err = a.measure(&avroMeter{}, payload)
+		err = a.checkPayload(&avroSizeChecker{}, payload)
 	}
 	if err != nil {
 		return nil, err
@@ -41,69 +41,69 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 	return payload, nil
 }
 
-// avroReader converts JSON to the values that the library encodes, with every union
+// avroFromJSON converts JSON to the values that the library encodes, with every union
 // tagged. Its budget also bounds the search through nested unions.
-type avroReader struct {
+type avroFromJSON struct {
 	*Budget
 	inDefault bool // a default names no branch of a union, and has a decimal as bytes
 }
 
-func (r *avroReader) value(n *avro.SchemaNode, value any, depth int) (any, error) {
+func (r *avroFromJSON) convert(n *avro.SchemaNode, value any, depth int) (any, error) {
 	if n.Type == "union" {
-		return r.union(n, value, depth)
+		return r.convertUnion(n, value, depth)
 	}
-	if err := r.item(depth, 0); err != nil {
+	if err := r.spendOnItem(depth, 0); err != nil {
 		return nil, err
 	}
 	switch v := value.(type) {
 	case *object:
 		if n.Type == "record" {
-			return r.record(n, v, depth+1)
+			return r.convertRecord(n, v, depth+1)
 		}
 		if n.Type == "map" {
-			return r.entries(n, v, depth+1)
+			return r.convertMap(n, v, depth+1)
 		}
 	case []any:
 		if n.Type == "array" {
-			return r.items(n, v, depth+1)
+			return r.convertArray(n, v, depth+1)
 		}
 	default:
-		if native, ok := r.scalar(n, value); ok {
+		if native, ok := r.convertScalar(n, value); ok {
 			return native, nil
 		}
 	}
-	return nil, refuse("expected %s, got %s", expected(n), shown(value))
+	return nil, fieldErrorf("expected %s, got %s", describeExpectedJSON(n), describeJSON(value))
 }
 
-func (r *avroReader) items(n *avro.SchemaNode, list []any, depth int) (_ any, err error) {
+func (r *avroFromJSON) convertArray(n *avro.SchemaNode, list []any, depth int) (_ any, err error) {
 	items := make([]any, len(list))
 	for i := range list {
-		if items[i], err = r.value(n.Items, list[i], depth); err != nil {
-			return nil, within(fmt.Sprintf("[%d]", i), err)
+		if items[i], err = r.convert(n.Items, list[i], depth); err != nil {
+			return nil, prefixFieldPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	return items, nil
 }
 
-func (r *avroReader) entries(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
+func (r *avroFromJSON) convertMap(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
 	entries := map[string]any{}
 	for _, key := range o.keys {
-		if entries[key], err = r.value(n.Values, o.values[key], depth); err != nil {
-			return nil, within(key, err)
+		if entries[key], err = r.convert(n.Values, o.values[key], depth); err != nil {
+			return nil, prefixFieldPath(key, err)
 		}
 	}
 	return entries, nil
 }
 
-func (r *avroReader) record(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
+func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
 	fields := map[string]any{}
 	var missing error
 	for i := range n.Fields {
 		f := &n.Fields[i]
-		r.scan(16 + len(f.Name)/32)
+		r.spendOnSearch(16 + len(f.Name)/32)
 		value, given := o.values[f.Name]
 		if text, ok := defaultOf(f); ok && !given {
-			if fields[f.Name], err = r.byDefault(&f.Type, text, depth); err == nil {
+			if fields[f.Name], err = r.convertDefault(&f.Type, text, depth); err == nil {
 				continue
 			} else if !errors.As(err, new(*FieldError)) {
 				return nil, err
@@ -111,84 +111,84 @@ func (r *avroReader) record(n *avro.SchemaNode, o *object, depth int) (_ any, er
 		}
 		switch {
 		case given:
-			if fields[f.Name], err = r.value(&f.Type, value, depth); err != nil {
-				return nil, within(f.Name, err)
+			if fields[f.Name], err = r.convert(&f.Type, value, depth); err != nil {
+				return nil, prefixFieldPath(f.Name, err)
 			}
 		case nullable(&f.Type):
 			fields[f.Name] = nil
 		case missing == nil:
-			missing = within(f.Name, refuse("it is missing, and has no default that fits its type"))
+			missing = prefixFieldPath(f.Name, fieldErrorf("it is missing, and has no default that fits its type"))
 		}
 	}
 	// A misspelled field is also a missing one, and the spelling is the better hint.
 	for _, key := range o.keys {
 		if _, ok := fields[key]; !ok {
-			return nil, within(key, refuse("%s has no such field", brief(n.Name)))
+			return nil, prefixFieldPath(key, fieldErrorf("%s has no such field", abbreviate(n.Name)))
 		}
 	}
 	return fields, missing
 }
 
-func (r *avroReader) byDefault(n *avro.SchemaNode, text string, depth int) (any, error) {
-	r.need(len(text)/16, len(text))
+func (r *avroFromJSON) convertDefault(n *avro.SchemaNode, text string, depth int) (any, error) {
+	r.mustSpend(len(text)/16, len(text))
 	value, _ := readSchemaJSON(text)
 	if number, ok := value.(string); ok && (n.Type == "float" || n.Type == "double") {
 		value = json.Number(number) // as Java's library does
 	}
-	return (&avroReader{r.Budget, true}).value(n, value, depth)
+	return (&avroFromJSON{r.Budget, true}).convert(n, value, depth)
 }
 
-// union takes a bare value, or {"branch": value} as in Avro's own JSON. An object
+// convertUnion takes a bare value, or {"branch": value} as in Avro's own JSON. An object
 // that fits both ways is read as unionToJSON writes it.
-func (r *avroReader) union(n *avro.SchemaNode, value any, depth int) (any, error) {
+func (r *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
 	var branch *avro.SchemaNode
 	o, isObject := value.(*object)
 	if isObject && !r.inDefault {
 		branch = branchOf(r.Budget, n, o.values)
 	}
 	if branch == nil || branch.Type == "null" {
-		return r.bare(n, value, depth)
+		return r.convertUntaggedUnion(n, value, depth)
 	}
-	if optional(n) {
-		if native, err := r.bare(n, value, depth); err == nil {
+	if isOptionalUnion(n) {
+		if native, err := r.convertUntaggedUnion(n, value, depth); err == nil {
 			return native, nil
 		}
 	}
-	native, err := r.value(branch, o.values[o.keys[0]], depth)
-	if err != nil && !optional(n) {
-		if native, err := r.bare(n, value, depth); err == nil {
+	native, err := r.convert(branch, o.values[o.keys[0]], depth)
+	if err != nil && !isOptionalUnion(n) {
+		if native, err := r.convertUntaggedUnion(n, value, depth); err == nil {
 			return native, nil
 		}
 	}
-	return map[string]any{tagOf(branch): native}, err
+	return map[string]any{unionTagOf(branch): native}, err
 }
 
-// bare converts a value that names no branch, as the union's first branch that fits.
-func (r *avroReader) bare(n *avro.SchemaNode, value any, depth int) (any, error) {
+// convertUntaggedUnion converts a value that names no branch, as the union's first branch that fits.
+func (r *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
 	if branch, native := r.scalarBranch(n, value); branch != nil && value == nil {
 		return nil, nil
 	} else if branch != nil {
-		return map[string]any{tagOf(branch): native}, r.item(depth, 0)
+		return map[string]any{unionTagOf(branch): native}, r.spendOnItem(depth, 0)
 	}
 	var inner error // the error of a field inside one of the branches
 	for i := range n.Branches {
-		native, err := r.value(&n.Branches[i], value, depth)
+		native, err := r.convert(&n.Branches[i], value, depth)
 		if e, refused := errors.AsType[*FieldError](err); !refused {
-			return map[string]any{tagOf(&n.Branches[i]): native}, err
+			return map[string]any{unionTagOf(&n.Branches[i]): native}, err
 		} else if inner == nil && e.Field != "" {
 			inner = err
 		}
 	}
-	return nil, cmp.Or(inner, refuse("expected %s, got %s", expected(n), shown(value)))
+	return nil, cmp.Or(inner, fieldErrorf("expected %s, got %s", describeExpectedJSON(n), describeJSON(value)))
 }
 
 // scalarBranch returns the first branch that fits a scalar, or nil. A whole number prefers a branch that does not round it.
-func (r *avroReader) scalarBranch(n *avro.SchemaNode, value any) (rounding *avro.SchemaNode, rounded any) {
+func (r *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (rounding *avro.SchemaNode, rounded any) {
 	number, isNumber := value.(json.Number)
 	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !r.inDefault
 	for i := range n.Branches {
 		branch := &n.Branches[i]
-		switch native, ok := r.scalar(branch, value); {
+		switch native, ok := r.convertScalar(branch, value); {
 		case !ok:
 		case !whole || branch.Type != "float" && branch.Type != "double":
 			return branch, native
@@ -199,14 +199,14 @@ func (r *avroReader) scalarBranch(n *avro.SchemaNode, value any) (rounding *avro
 	return rounding, rounded
 }
 
-func (r *avroReader) scalar(n *avro.SchemaNode, value any) (any, bool) {
+func (r *avroFromJSON) convertScalar(n *avro.SchemaNode, value any) (any, bool) {
 	text, _ := value.(string)
 	number, _ := value.(json.Number)
-	r.scan(8 + len(n.Symbols)*(1+len(text)/64) + len(text)/4)
+	r.spendOnSearch(8 + len(n.Symbols)*(1+len(text)/64) + len(text)/4)
 	if shownAsDecimal(n) {
-		r.scan(256 + 8*(n.Scale+len(number)+min(len(text), maxDigits)))
+		r.spendOnSearch(256 + 8*(n.Scale+len(number)+min(len(text), maxDigits)))
 	}
-	if native, ok := readLogical(n, value); ok && !r.inDefault {
+	if native, ok := logicalFromJSON(n, value); ok && !r.inDefault {
 		return native, true
 	}
 	switch v := value.(type) {
@@ -227,15 +227,15 @@ func (r *avroReader) scalar(n *avro.SchemaNode, value any) (any, bool) {
 				return avroNumber(n, v)
 			}
 		case "bytes", "fixed":
-			raw, ok := latin1(v)
+			raw, ok := latin1Bytes(v)
 			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && (r.inDefault || !shownAsDecimal(n))
 		}
 	}
 	return nil, false
 }
 
-// latin1 reads bytes as Avro's JSON writes them: one code point for each byte.
-func latin1(text string) ([]byte, bool) {
+// latin1Bytes reads bytes as Avro's JSON writes them: one code point for each byte.
+func latin1Bytes(text string) ([]byte, bool) {
 	raw := make([]byte, 0, len(text))
 	for _, point := range text {
 		if point > 0xff {
@@ -275,9 +275,9 @@ func avroInteger(n *avro.SchemaNode, v int64) (any, bool) {
 	return v, true
 }
 
-// expected describes the JSON that a type takes.
-func expected(n *avro.SchemaNode) string {
-	if clock, ok := clocks[n.LogicalType]; ok {
+// describeExpectedJSON describes the JSON that a type takes.
+func describeExpectedJSON(n *avro.SchemaNode) string {
+	if clock, ok := timeTypes[n.LogicalType]; ok {
 		return fmt.Sprintf("%s as a number or like %q", n.LogicalType, clock.example())
 	}
 	if shownAsDecimal(n) {
@@ -287,18 +287,18 @@ func expected(n *avro.SchemaNode) string {
 	case "union":
 		var branches []string
 		for i := range min(len(n.Branches), 10) {
-			branches = append(branches, expected(&n.Branches[i]))
+			branches = append(branches, describeExpectedJSON(&n.Branches[i]))
 		}
 		return strings.Join(branches, " or ")
 	case "enum":
 		if len(n.Symbols) <= 10 && !slices.ContainsFunc(n.Symbols, func(s string) bool { return len(s) > 100 }) {
 			return "one of " + strings.Join(n.Symbols, ", ")
 		}
-		return "a symbol of " + brief(n.Name)
+		return "a symbol of " + abbreviate(n.Name)
 	case "bytes":
 		return `bytes as a string of \u0000 to \u00ff`
 	case "fixed":
 		return fmt.Sprintf(`%d bytes as a string of \u0000 to \u00ff`, n.Size)
 	}
-	return brief(tagOf(n))
+	return abbreviate(unionTagOf(n))
 }

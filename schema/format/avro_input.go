@@ -30,53 +30,53 @@ func readAvroJSON(text string) (any, error) {
 	return tree, err
 }
 
-// avroParts has the key that each complex type needs.
-var avroParts = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
+// avroRequiredKeys has the key that each complex type needs.
+var avroRequiredKeys = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
 
-// avroInput rewrites the result of avroLayout in place, so that the library accepts what Java's
+// avroPreprocessor rewrites the result of avroCanonicalizer in place, so that the library accepts what Java's
 // does. It charges the library's work to the budget: each use of a name repeats its namespace.
-type avroInput struct {
+type avroPreprocessor struct {
 	*Budget
 	outline []string            // the names and types of the definition that is being read
 	defined map[string][]string // the outline of each definition, by its full name
 }
 
-func (in *avroInput) note(parts ...string) {
+func (in *avroPreprocessor) addToOutline(parts ...string) {
 	for _, part := range parts {
-		in.need(4, 4*len(part))
+		in.mustSpend(4, 4*len(part))
 	}
 	in.outline = append(in.outline, parts...)
 }
 
-func (in *avroInput) schema(tree any, namespace string) any {
+func (in *avroPreprocessor) rewriteSchema(tree any, namespace string) any {
 	switch v := tree.(type) {
 	case string:
-		in.note(join(splitName(v, when(!slices.Contains(avroPrimitives, v), namespace))))
+		in.addToOutline(joinPath(splitName(v, textIf(!slices.Contains(avroPrimitives, v), namespace))))
 	case []any:
-		in.note(fmt.Sprint(len(v)))
+		in.addToOutline(fmt.Sprint(len(v)))
 		for i := range v {
-			v[i] = in.schema(v[i], namespace)
+			v[i] = in.rewriteSchema(v[i], namespace)
 		}
 	case *object:
 		kind, _ := v.values["type"].(string)
-		part := avroParts[kind]
+		part := avroRequiredKeys[kind]
 		in.dropIgnored(v, part)
 		if part == "fields" || part == "symbols" || part == "size" {
-			return in.named(v, namespace)
+			return in.rewriteNamedType(v, namespace)
 		}
 		v.drop("name", "namespace", "aliases")
-		v.values["type"] = in.schema(v.values["type"], namespace)
+		v.values["type"] = in.rewriteSchema(v.values["type"], namespace)
 		if part != "" {
-			v.values[part] = in.schema(v.values[part], namespace)
+			v.values[part] = in.rewriteSchema(v.values[part], namespace)
 		}
-		in.note(shown(v.values["logicalType"]), shown(v.values["scale"]))
+		in.addToOutline(describeJSON(v.values["logicalType"]), describeJSON(v.values["scale"]))
 	}
 	return tree
 }
 
 // dropIgnored removes what Java's library ignores: the keys of other types, and a decimal that is not valid.
-func (in *avroInput) dropIgnored(o *object, own string) {
-	for _, part := range avroParts {
+func (in *avroPreprocessor) dropIgnored(o *object, own string) {
+	for _, part := range avroRequiredKeys {
 		if part != own {
 			o.drop(part)
 		}
@@ -84,34 +84,34 @@ func (in *avroInput) dropIgnored(o *object, own string) {
 	if o.values["logicalType"] != "decimal" {
 		return
 	}
-	in.need(20, 0)
-	alone := `{"logicalType":"decimal","name":"d","type":` + cmp.Or(when(own == "size", `"fixed"`), `"bytes"`)
+	in.mustSpend(20, 0)
+	alone := `{"logicalType":"decimal","name":"d","type":` + cmp.Or(textIf(own == "size", `"fixed"`), `"bytes"`)
 	for _, key := range []string{"size", "precision", "scale"} {
-		alone += when(o.values[key] != nil, fmt.Sprintf(",%q:%s", key, shown(o.values[key])))
+		alone += textIf(o.values[key] != nil, fmt.Sprintf(",%q:%s", key, describeJSON(o.values[key])))
 	}
 	if _, err := avro.Parse(alone + "}"); err != nil {
 		o.drop("logicalType", "precision", "scale")
 	}
 }
 
-// named replaces a definition that repeats an earlier one with its name.
-func (in *avroInput) named(o *object, namespace string) any {
+// rewriteNamedType replaces a definition that repeats an earlier one with its name.
+func (in *avroPreprocessor) rewriteNamedType(o *object, namespace string) any {
 	if own, ok := o.values["namespace"].(string); ok {
 		namespace = own
 	}
 	if _, ok := o.values["default"].(string); !ok {
 		o.drop("default")
 	}
-	name := join(namespace, o.values["name"].(string))
+	name := joinPath(namespace, o.values["name"].(string))
 	aliases, _ := o.values["aliases"].([]any)
-	in.need(20, 4*len(aliases)*len(namespace))
-	in.note(name)
+	in.mustSpend(20, 4*len(aliases)*len(namespace))
+	in.addToOutline(name)
 	outer := in.outline
 	in.outline = []string{string(appendJSON(nil, []any{o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"]}, false))}
 	fields, _ := o.values["fields"].([]any)
 	for _, field := range fields {
 		if f, ok := field.(*object); ok {
-			in.field(f, namespace)
+			in.rewriteField(f, namespace)
 		}
 	}
 	repeats := slices.Equal(in.defined[name], in.outline)
@@ -121,13 +121,13 @@ func (in *avroInput) named(o *object, namespace string) any {
 	return o
 }
 
-func (in *avroInput) field(f *object, namespace string) {
-	if kind, _ := f.values["type"].(string); avroParts[kind] != "" && f.values[avroParts[kind]] != nil {
-		panic(abort{fmt.Errorf("field %s: %q must stand in an object that is the field's type", shown(f.values["name"]), avroParts[kind])})
+func (in *avroPreprocessor) rewriteField(f *object, namespace string) {
+	if kind, _ := f.values["type"].(string); avroRequiredKeys[kind] != "" && f.values[avroRequiredKeys[kind]] != nil {
+		panic(abortPanic{fmt.Errorf("field %s: %q must stand in an object that is the field's type", describeJSON(f.values["name"]), avroRequiredKeys[kind])})
 	}
 	in.dropIgnored(f, "")
 	f.drop(hiddenDefault, hiddenAliases)
-	f.values["type"] = in.schema(f.values["type"], namespace)
+	f.values["type"] = in.rewriteSchema(f.values["type"], namespace)
 	if order, ok := f.values["order"].(string); ok {
 		f.set("order", strings.ToLower(order))
 	}
@@ -139,5 +139,5 @@ func (in *avroInput) field(f *object, namespace string) {
 		f.set(hiddenAliases, aliases)
 		f.drop("aliases")
 	}
-	in.note(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefault]))
+	in.addToOutline(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefault]))
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// clock is a logical type that counts units since 1970 or since midnight.
-type clock struct {
+// timeType is a logical type that counts units since 1970 or since midnight.
+type timeType struct {
 	unit   time.Duration
 	layout string
 }
@@ -21,7 +21,7 @@ const (
 	localTime = "2006-01-02T" + timeOfDay
 )
 
-var clocks = map[string]clock{
+var timeTypes = map[string]timeType{
 	"date":                   {24 * time.Hour, time.DateOnly},
 	"time-millis":            {time.Millisecond, timeOfDay},
 	"time-micros":            {time.Microsecond, timeOfDay},
@@ -33,12 +33,12 @@ var clocks = map[string]clock{
 	"local-timestamp-nanos":  {time.Nanosecond, localTime},
 }
 
-func (c clock) example() string {
+func (c timeType) example() string {
 	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout)
 }
 
-// show returns a count as text. It fails if the text would not parse back, as past the year 9999.
-func (c clock) show(count int64) (string, bool) {
+// format returns a count as text. It fails if the text would not parse back, as past the year 9999.
+func (c timeType) format(count int64) (string, bool) {
 	var t time.Time
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
 		t = time.Unix(count/perSecond, count%perSecond*int64(c.unit))
@@ -46,12 +46,12 @@ func (c clock) show(count int64) (string, bool) {
 		t = time.Unix(count*int64(c.unit/time.Second), 0)
 	}
 	text := t.UTC().Format(c.layout)
-	again, ok := c.read(text)
+	again, ok := c.parse(text)
 	return text, ok && again == count
 }
 
-// read returns the count of units in a text. It fails for a time that is finer than the unit.
-func (c clock) read(text string) (int64, bool) {
+// parse returns the count of units in a text. It fails for a time that is finer than the unit.
+func (c timeType) parse(text string) (int64, bool) {
 	t, err := time.Parse(c.layout, text)
 	if c.layout == timeOfDay {
 		t = t.AddDate(1970, 0, 0)
@@ -67,15 +67,15 @@ func shownAsDecimal(n *avro.SchemaNode) bool {
 	return n.LogicalType == "decimal" && n.Precision <= maxDigits/2 && n.Size <= maxDigits/2
 }
 
-// showLogical returns the JSON of a time, a decimal or a UUID.
-func showLogical(n *avro.SchemaNode, native any) (any, bool) {
-	c, isClock := clocks[n.LogicalType]
+// logicalToJSON returns the JSON of a time, a decimal or a UUID.
+func logicalToJSON(n *avro.SchemaNode, native any) (any, bool) {
+	c, isClock := timeTypes[n.LogicalType]
 	switch v := native.(type) {
 	case int32:
-		return showLogical(n, int64(v))
+		return logicalToJSON(n, int64(v))
 	case int64:
 		if isClock {
-			return c.show(v)
+			return c.format(v)
 		}
 	case []byte:
 		if shownAsDecimal(n) && len(v) <= maxDigits/2 {
@@ -88,14 +88,14 @@ func showLogical(n *avro.SchemaNode, native any) (any, bool) {
 	return nil, false
 }
 
-// readLogical is the reverse of showLogical. A decimal may also be a string.
-func readLogical(n *avro.SchemaNode, value any) (any, bool) {
+// logicalFromJSON is the reverse of logicalToJSON. A decimal may also be a string.
+func logicalFromJSON(n *avro.SchemaNode, value any) (any, bool) {
 	text, isString := value.(string)
 	if number, ok := value.(json.Number); ok {
 		text = string(number)
 	}
-	if c, ok := clocks[n.LogicalType]; ok && isString {
-		if count, ok := c.read(text); ok {
+	if c, ok := timeTypes[n.LogicalType]; ok && isString {
+		if count, ok := c.parse(text); ok {
 			return avroInteger(n, count)
 		}
 	}
@@ -103,7 +103,7 @@ func readLogical(n *avro.SchemaNode, value any) (any, bool) {
 		id, err := uuid.Parse(text)
 		return id[:], err == nil
 	}
-	if shownAsDecimal(n) && modest(text) && strings.Trim(text, "+-.eE0123456789") == "" && json.Valid([]byte(text)) {
+	if shownAsDecimal(n) && withinDigitLimit(text) && strings.Trim(text, "+-.eE0123456789") == "" && json.Valid([]byte(text)) {
 		return decimalBytes(n, text)
 	}
 	return nil, false

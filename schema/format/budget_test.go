@@ -109,7 +109,7 @@ func (e expansion) measure(t *testing.T, nameBytes, repeats, items int) {
 	from := e.source(nameBytes, repeats)
 	var s *Schema
 	requireBounded(t, "parsing", len(from.Text), 4*len(from.Text)+MaxSchemaBytes, func() (_ int, err error) {
-		if s, err = ParseWithin(nil, from, false); err != nil {
+		if s, err = ParseWithBudget(nil, from, false); err != nil {
 			return 0, err
 		}
 		return len(s.Text()), nil
@@ -157,7 +157,7 @@ func TestDescriptorsHaveTheSameBudget(t *testing.T) {
 	require.NoError(t, err)
 	requireBounded(t, "parsing", len(raw), 1000, func() (int, error) {
 		_, err := Parse(source(Protobuf, base64.StdEncoding.EncodeToString(raw)))
-		require.ErrorIs(t, err, errExpands)
+		require.ErrorIs(t, err, errSchemaTooLarge)
 		return 0, err
 	})
 }
@@ -174,7 +174,7 @@ func TestLargeOrdinarySchemasFitTheBudget(t *testing.T) {
 		if os.Getenv("STRANDLINE_LONG") != "1" {
 			repeats /= 20
 		}
-		s, err := ParseWithin(nil, e.source(40, repeats), false)
+		s, err := ParseWithBudget(nil, e.source(40, repeats), false)
 		if assert.NoError(t, err, e.text) {
 			assert.Empty(t, Incompatibilities(s, s), e.text)
 		}

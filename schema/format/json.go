@@ -53,7 +53,7 @@ func readJSON(text []byte, keep bool, options ...jsontext.Options) (any, error) 
 		return nil, fmt.Errorf("not JSON: more text follows the value at byte %d", d.InputOffset())
 	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return nil, within(pathOf(slices.Collect(syntax.JSONPointer.Tokens())), refuse("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
+		return nil, prefixFieldPath(pathOf(slices.Collect(syntax.JSONPointer.Tokens())), fieldErrorf("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
 	}
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("not JSON: the text is empty")
@@ -64,7 +64,7 @@ func readJSON(text []byte, keep bool, options ...jsontext.Options) (any, error) 
 func readValue(d *jsontext.Decoder, b *Budget, keep bool) (any, error) {
 	token, err := d.ReadToken()
 	if err == nil {
-		err = b.item(d.StackDepth(), 0)
+		err = b.spendOnItem(d.StackDepth(), 0)
 	}
 	if err != nil {
 		return nil, err
@@ -77,8 +77,8 @@ func readValue(d *jsontext.Decoder, b *Budget, keep bool) (any, error) {
 	case '"':
 		return token.String(), nil
 	case '0':
-		if !modest(token.String()) {
-			return nil, within(pathOf(slices.Collect(d.StackPointer().Tokens())), refuse("the number has too many digits"))
+		if !withinDigitLimit(token.String()) {
+			return nil, prefixFieldPath(pathOf(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("the number has too many digits"))
 		}
 		return json.Number(token.String()), nil
 	case '[':
@@ -114,7 +114,7 @@ func readValue(d *jsontext.Decoder, b *Budget, keep bool) (any, error) {
 // maxDigits bounds the length and the exponent of a number, so that exact arithmetic on it is cheap.
 const maxDigits = 2000
 
-func modest(number string) bool {
+func withinDigitLimit(number string) bool {
 	if i := strings.IndexAny(number, "eE"); i >= 0 {
 		if exponent, err := strconv.Atoi(number[i+1:]); err != nil || exponent > maxDigits || exponent < -maxDigits {
 			return false
@@ -129,7 +129,7 @@ func pathOf(tokens []string) (path string) {
 		if _, err := strconv.ParseUint(token, 10, 32); err == nil {
 			token = "[" + token + "]"
 		}
-		path = brief(join(path, token))
+		path = abbreviate(joinPath(path, token))
 	}
 	return path
 }
@@ -170,11 +170,11 @@ func appendJSON(out []byte, value any, sorted bool) []byte {
 	return append(out, "null"...)
 }
 
-// shown describes a JSON value briefly, for an error.
-func shown(value any) string {
+// describeJSON describes a JSON value briefly, for an error.
+func describeJSON(value any) string {
 	switch v := value.(type) {
 	case string:
-		value = brief(v)
+		value = abbreviate(v)
 	case *object:
 		return "an object"
 	case []any:

@@ -21,15 +21,15 @@ const (
 	// maxSubschemas bounds the objects and booleans of a JSON Schema with its
 	// references. The compiler's time is quadratic in them.
 	maxSubschemas = 10_000
-	// maxTargets bounds the different values of $ref. For each, the compiler may copy its index of subschemas.
-	maxTargets = 1000
-	// maxSteps bounds the work of validating a small value.
-	maxSteps = 200_000
+	// maxRefTargets bounds the different values of $ref. For each, the compiler may copy its index of subschemas.
+	maxRefTargets = 1000
+	// maxValidationSteps bounds the work of validating a small value.
+	maxValidationSteps = 200_000
 	// baseURL is what a relative $ref resolves against. Nothing connects to it.
 	baseURL = "https://schema.invalid/"
 )
 
-var errCheck = errors.New("the schema takes too many steps to check this value")
+var errValidationTooCostly = errors.New("the schema takes too many steps to check this value")
 
 type jsonSchema struct {
 	text string
@@ -62,7 +62,7 @@ func parseJSONSchema(text string, imports []Import, b *Budget) (language, string
 		c.UseLoader(loader)
 		c.UseRegexpEngine(patterns{map[string]*pattern{}, &j.check}.parse)
 		j.check = matcher{Budget: b}
-		if err = c.AddResource(baseURL, loader.document(tree, baseURL)); err == nil {
+		if err = c.AddResource(baseURL, loader.prepareDocument(tree, baseURL)); err == nil {
 			j.root, err = c.Compile(baseURL)
 		}
 		return err
@@ -72,14 +72,14 @@ func parseJSONSchema(text string, imports []Import, b *Budget) (language, string
 	}
 	if err != nil {
 		if e, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
-			return nil, "", fmt.Errorf("not a JSON Schema: %w", explain(e.Err))
+			return nil, "", fmt.Errorf("not a JSON Schema: %w", deepestValidationError(e.Err))
 		}
 		if e, ok := errors.AsType[*jsonschema.LoadURLError](err); ok {
 			return nil, "", e.Err
 		}
 		return nil, "", errors.New(strings.ReplaceAll(err.Error(), baseURL, ""))
 	}
-	j.meter(j.root, map[*jsonschema.Schema]bool{nil: true})
+	j.countVisits(j.root, map[*jsonschema.Schema]bool{nil: true})
 	return j, j.text, nil
 }
 
@@ -113,41 +113,41 @@ func (l *importLoader) Load(url string) (any, error) {
 	if l.loads++; l.loads > 2*MaxImports {
 		return nil, errors.New("the references form a loop")
 	}
-	l.need(len(best.Source.Text)/8, len(best.Source.Text))
+	l.mustSpend(len(best.Source.Text)/8, len(best.Source.Text))
 	tree, err := readSchemaJSON(best.Source.Text)
 	if err != nil {
 		return nil, fmt.Errorf("reference %q: %w", best.Name, err)
 	}
-	return l.document(tree, url), nil
+	return l.prepareDocument(tree, url), nil
 }
 
 var knownDraft = regexp.MustCompile(`^https?://json-schema\.org/draft(-0[467]|/2019-09|/2020-12)/schema#?$`)
 
-// document converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
-func (l *importLoader) document(tree any, address string) any {
+// prepareDocument converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
+func (l *importLoader) prepareDocument(tree any, address string) any {
 	document := plainJSON(tree, func(members map[string]any) {
 		l.subschemas++
 		for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
 			if target, ok := members[keyword].(string); ok {
 				l.targets[target] = true
-				for token := range strings.SplitSeq(when(l.lenient, target), "/") {
+				for token := range strings.SplitSeq(textIf(l.lenient, target), "/") {
 					name, _ := url.PathUnescape(token)
 					l.pointedAt[strings.ReplaceAll(strings.ReplaceAll(name, "~1", "/"), "~0", "~")] = true
 				}
 			}
 		}
 	})
-	if l.subschemas > maxSubschemas || len(l.targets) > maxTargets {
-		panic(abort{fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxTargets)})
+	if l.subschemas > maxSubschemas || len(l.targets) > maxRefTargets {
+		panic(abortPanic{fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxRefTargets)})
 	}
 	members, _ := document.(map[string]any)
 	draft, named := members["$schema"].(string)
 	if draft = knownDraft.FindString(draft); named && draft == "" {
 		delete(members, "$schema")
 	}
-	payForCompiling(l.Budget, tree, address, l.subschemas, modern(draft))
+	chargeForCompiling(l.Budget, tree, address, l.subschemas, isModernDraft(draft))
 	if base, err := url.Parse(address); l.lenient && err == nil {
-		(&jsonRepair{l, address, draft, members, map[string]int{}}).schema(document, members, base)
+		(&jsonRepair{l, address, draft, members, map[string]int{}}).repairSchema(document, members, base)
 		if draft != "" {
 			members["$schema"] = draft
 		}
@@ -155,8 +155,8 @@ func (l *importLoader) document(tree any, address string) any {
 	return document
 }
 
-// modern reports whether a draft is 2019-09 or later.
-func modern(draft string) bool { return strings.Contains(draft, "/draft/20") }
+// isModernDraft reports whether a draft is 2019-09 or later.
+func isModernDraft(draft string) bool { return strings.Contains(draft, "/draft/20") }
 
 // plainJSON turns objects into maps, and calls visit for each object and, with nil, for each boolean.
 func plainJSON(tree any, visit func(map[string]any)) any {
@@ -209,7 +209,7 @@ func (all patterns) parse(text string) (jsonschema.Regexp, error) {
 	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
 	var err error
 	if len(known) < maxCheckedPatterns && len(text) <= maxPatternBytes && !strings.Contains(text, "(?") {
-		all.check.need(classSteps(text), 0)
+		all.check.mustSpend(patternParseSteps(text), 0)
 		_, err = syntax.Parse(inGo, syntax.Perl)
 	}
 	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
@@ -223,8 +223,8 @@ func (all patterns) parse(text string) (jsonschema.Regexp, error) {
 		}
 		return regexp.Compile(inGo)
 	}), sync.OnceValue(func() int {
-		tree, _ := syntax.Parse(when(len(text) <= maxPatternBytes, inGo), syntax.Perl)
-		return instructions(tree)
+		tree, _ := syntax.Parse(textIf(len(text) <= maxPatternBytes, inGo), syntax.Perl)
+		return countInstructions(tree)
 	}), all.check}
 	return known[text], nil
 }
@@ -244,14 +244,14 @@ type matcher struct {
 func (m *matcher) match(r jsonschema.Regexp, s string) bool {
 	p := r.(*pattern)
 	if !m.paid[p] {
-		m.need(classSteps(p.text), 0)
-		m.need(0, 128*p.size())
+		m.mustSpend(patternParseSteps(p.text), 0)
+		m.mustSpend(0, 128*p.size())
 		m.paid[p] = true
 	}
-	m.scan(p.size() * (1 + len(s)) / m.discount)
+	m.spendOnSearch(p.size() * (1 + len(s)) / m.discount)
 	compiled, err := p.compiled()
 	if err != nil {
-		panic(abort{fmt.Errorf("cannot check the schema's pattern %.100q: %w", p.text, err)})
+		panic(abortPanic{fmt.Errorf("cannot check the schema's pattern %.100q: %w", p.text, err)})
 	}
 	return compiled.MatchString(s)
 }
@@ -271,22 +271,22 @@ func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.check = matcher{new(NewBudget(maxSteps+2*len(text), MaxValueBytes, errCheck)), map[*pattern]bool{}, 64}
+	j.check = matcher{new(NewBudget(maxValidationSteps+2*len(text), MaxValueBytes, errValidationTooCostly)), map[*pattern]bool{}, 64}
 	if err := j.root.Validate(plainJSON(tree, func(map[string]any) {})); err != nil {
-		return nil, explain(err)
+		return nil, deepestValidationError(err)
 	}
 	return appendJSON(nil, tree, false), nil
 }
 
-// meter makes each subschema count its visits, because nested anyOf and allOf take
+// countVisits makes each subschema count its visits, because nested anyOf and allOf take
 // exponential time. The validator calls a format before it enters other subschemas.
-func (j *jsonSchema) meter(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
+func (j *jsonSchema) countVisits(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
 	if seen[s] {
 		return
 	}
 	seen[s] = true
 	step := func(any) error {
-		j.check.need(1, 0)
+		j.check.mustSpend(1, 0)
 		return nil
 	}
 	children := slices.Concat(s.AllOf, s.AnyOf, s.OneOf, s.PrefixItems, []*jsonschema.Schema{
@@ -307,7 +307,7 @@ func (j *jsonSchema) meter(s *jsonschema.Schema, seen map[*jsonschema.Schema]boo
 		}
 	}
 	for _, child := range children {
-		j.meter(child, seen)
+		j.countVisits(child, seen)
 	}
 	own := s.Format
 	s.Format = &jsonschema.Format{Validate: step}
@@ -316,8 +316,8 @@ func (j *jsonSchema) meter(s *jsonschema.Schema, seen map[*jsonschema.Schema]boo
 	}
 }
 
-// explain reduces the validator's tree of errors to its deepest one.
-func explain(err error) error {
+// deepestValidationError reduces the validator's tree of errors to its deepest one.
+func deepestValidationError(err error) error {
 	root, ok := errors.AsType[*jsonschema.ValidationError](err)
 	if !ok {
 		return err
@@ -340,9 +340,9 @@ func explain(err error) error {
 	path := pathOf(best.InstanceLocation)
 	switch k := best.ErrorKind.(type) {
 	case *kind.Required:
-		return within(join(path, k.Missing[0]), refuse("it is missing, and the schema requires it"))
+		return prefixFieldPath(joinPath(path, k.Missing[0]), fieldErrorf("it is missing, and the schema requires it"))
 	case *kind.AdditionalProperties:
-		return within(join(path, slices.Min(k.Properties)), refuse("the schema has no such field"))
+		return prefixFieldPath(joinPath(path, slices.Min(k.Properties)), fieldErrorf("the schema has no such field"))
 	}
-	return within(path, refuse("%.300s", best.ErrorKind.LocalizedString(message.NewPrinter(message.MatchLanguage("en")))))
+	return prefixFieldPath(path, fieldErrorf("%.300s", best.ErrorKind.LocalizedString(message.NewPrinter(message.MatchLanguage("en")))))
 }

@@ -18,36 +18,36 @@ type jsonCost struct {
 	unindexed            map[[2]any]bool // targets of $ref outside the definitions, with the id around them
 }
 
-// payForCompiling charges b for compiling a document. subschemas counts those of all documents so far.
-func payForCompiling(b *Budget, tree any, address string, subschemas int, modern bool) {
+// chargeForCompiling charges b for compiling a document. subschemas counts those of all documents so far.
+func chargeForCompiling(b *Budget, tree any, address string, subschemas int, modern bool) {
 	c := &jsonCost{Budget: b, modern: modern, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
-	c.value(tree, len(address), nil, false)
-	c.scan(subschemas * (c.ids + c.resources))
+	c.chargeValue(tree, len(address), nil, false)
+	c.spendOnSearch(subschemas * (c.ids + c.resources))
 	// For each $ref target outside the definitions, the compiler may copy its index of subschemas and ids.
-	c.scan(len(c.unindexed) * (16*subschemas + 64*c.ids + c.size/64))
+	c.spendOnSearch(len(c.unindexed) * (16*subschemas + 64*c.ids + c.size/64))
 }
 
-// value charges for a JSON value. path is the size of its path and ids. A constant has no subschemas.
-func (c *jsonCost) value(tree any, path int, resource *object, constant bool) {
+// chargeValue charges for a JSON value. path is the size of its path and ids. A constant has no subschemas.
+func (c *jsonCost) chargeValue(tree any, path int, resource *object, constant bool) {
 	if !constant {
-		c.need(4, 4*path)
+		c.mustSpend(4, 4*path)
 	}
 	switch v := tree.(type) {
 	case json.Number:
 		_, digits, _ := strings.Cut(strings.ToLower(string(v)), "e")
 		exponent, _ := strconv.Atoi(digits)
-		c.need(0, 4*max(exponent, -exponent))
+		c.mustSpend(0, 4*max(exponent, -exponent))
 	case []any:
 		for i, item := range v {
 			if _, nested := item.([]any); nested { // hashes of nested arrays can collide in the search for repeated values
-				c.scan(16 * i)
+				c.spendOnSearch(16 * i)
 			}
-			c.value(item, path+16, resource, constant)
+			c.chargeValue(item, path+16, resource, constant)
 		}
 	case bool:
-		c.subschema(path)
+		c.chargeSubschema(path)
 	case *object:
-		c.subschema(path)
+		c.chargeSubschema(path)
 		for _, key := range []string{"$id", "id", "$anchor", "$dynamicAnchor"} {
 			if id, ok := v.values[key].(string); ok {
 				if c.ids++; !strings.HasPrefix(id, "#") && strings.HasSuffix(key, "id") {
@@ -64,19 +64,19 @@ func (c *jsonCost) value(tree any, path int, resource *object, constant bool) {
 				}
 			}
 			_, isList := v.values[key].([]any)
-			c.value(v.values[key], path+16+len(key), resource, isList && key == "enum")
+			c.chargeValue(v.values[key], path+16+len(key), resource, isList && key == "enum")
 		}
 	}
 }
 
-func (c *jsonCost) subschema(path int) {
+func (c *jsonCost) chargeSubschema(path int) {
 	c.byLength[path]++
 	c.size += path
-	c.scan(c.byLength[path] * (1 + path/128))
+	c.spendOnSearch(c.byLength[path] * (1 + path/128))
 }
 
-// classSteps is the cost of parsing a pattern. Unicode's classes and folded cases are slow to build.
-func classSteps(pattern string) int {
+// patternParseSteps is the cost of parsing a pattern. Unicode's classes and folded cases are slow to build.
+func patternParseSteps(pattern string) int {
 	steps := len(pattern)/8 + 200*strings.Count(strings.ToLower(pattern), `\p`)
 	if foldsCase.MatchString(pattern) {
 		steps += 2000 * strings.Count(pattern, "-")
@@ -86,7 +86,7 @@ func classSteps(pattern string) int {
 
 var foldsCase = regexp.MustCompile(`\(\?[a-zU]*i`)
 
-func instructions(pattern *syntax.Regexp) int {
+func countInstructions(pattern *syntax.Regexp) int {
 	if pattern == nil {
 		return 0
 	}
@@ -95,7 +95,7 @@ func instructions(pattern *syntax.Regexp) int {
 		size = len(pattern.Rune)
 	}
 	for _, part := range pattern.Sub {
-		size += instructions(part)
+		size += countInstructions(part)
 	}
 	return size * max(1, pattern.Min, pattern.Max)
 }

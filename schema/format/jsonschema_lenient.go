@@ -20,27 +20,27 @@ type jsonRepair struct {
 	taken      map[string]int // how often each id and anchor has occurred
 }
 
-// schema repairs a subschema, or a list of them. resource is the nearest object with an id, and base is that id.
-func (r *jsonRepair) schema(value any, resource map[string]any, base *url.URL) {
+// repairSchema repairs a subschema, or a list of them. resource is the nearest object with an id, and base is that id.
+func (r *jsonRepair) repairSchema(value any, resource map[string]any, base *url.URL) {
 	switch s := value.(type) {
 	case []any:
 		for i := range s {
-			r.schema(s[i], resource, base)
+			r.repairSchema(s[i], resource, base)
 		}
 	case map[string]any:
-		if _, ok := s["$ref"].(string); ok && !modern(r.draft) { // old drafts ignore the siblings, but a $ref may point into them
+		if _, ok := s["$ref"].(string); ok && !isModernDraft(r.draft) { // old drafts ignore the siblings, but a $ref may point into them
 			maps.DeleteFunc(s, func(key string, v any) bool { return key != "$ref" && typeOf(v) != "object" })
 		}
-		if own := r.identify(s, base); own != base {
+		if own := r.dedupeIDs(s, base); own != base {
 			resource, base = s, own
 		}
 		for _, key := range slices.Sorted(maps.Keys(s)) {
-			r.keyword(s, key, resource, base)
+			r.repairKeyword(s, key, resource, base)
 		}
 	}
 }
 
-func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]any, base *url.URL) {
+func (r *jsonRepair) repairKeyword(s map[string]any, key string, resource map[string]any, base *url.URL) {
 	members, _ := s[key].(map[string]any)
 	switch key {
 	case "$schema", "$comment", "examples", "contentEncoding", "contentMediaType", "deprecated":
@@ -51,7 +51,7 @@ func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]a
 		}
 	case "$ref":
 		if target, ok := s[key].(string); ok {
-			s[key] = r.target(target, resource)
+			s[key] = r.resolveRef(target, resource)
 		}
 	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties":
 		if n, _ := s[key].(json.Number); strings.HasPrefix(string(n), "-") {
@@ -70,26 +70,26 @@ func (r *jsonRepair) keyword(s map[string]any, key string, resource map[string]a
 		fallthrough
 	case "properties", "patternProperties", "dependencies", "dependentSchemas", "dependentRequired":
 		for _, name := range slices.Sorted(maps.Keys(members)) {
-			r.schema(members[name], resource, base)
+			r.repairSchema(members[name], resource, base)
 			if allows, ok := members[name].(bool); ok { // draft 4 has no boolean schemas
 				members[name] = map[bool]map[string]any{true: {}, false: {"not": map[string]any{}}}[allows]
 			} else if strings.HasPrefix(key, "depend") {
-				tidyList(members, name)
+				dedupeList(members, name)
 			}
 		}
 	case "anyOf", "oneOf", "enum", "type", "required", "allOf", "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains",
 		"additionalProperties", "unevaluatedProperties", "propertyNames", "not", "if", "then", "else":
 		if key != "enum" {
-			r.schema(s[key], resource, base)
+			r.repairSchema(s[key], resource, base)
 		}
-		if tidyList(s, key) && slices.Contains([]string{"anyOf", "oneOf", "enum", "type"}, key) {
+		if dedupeList(s, key) && slices.Contains([]string{"anyOf", "oneOf", "enum", "type"}, key) {
 			s["not"] = map[string]any{} // no value fits an empty choice
 		}
 	}
 }
 
-// tidyList removes the repeats from an enum or a list of names. It deletes an empty list, and reports that.
-func tidyList(s map[string]any, key string) (empty bool) {
+// dedupeList removes the repeats from an enum or a list of names. It deletes an empty list, and reports that.
+func dedupeList(s map[string]any, key string) (empty bool) {
 	list, ok := s[key].([]any)
 	if ok && len(list) == 0 {
 		delete(s, key)
@@ -114,9 +114,9 @@ func anchorFor(fragment string) string {
 	return cmp.Or(plainAnchor.FindString(fragment), fmt.Sprintf("x%x", fragment))
 }
 
-// identify keeps only the first use of an id or anchor. It returns the base URL of the subschema's references.
-func (r *jsonRepair) identify(s map[string]any, base *url.URL) *url.URL {
-	key := cmp.Or(when(strings.Contains(r.draft, "draft-04"), "id"), "$id")
+// dedupeIDs keeps only the first use of an id or anchor. It returns the base URL of the subschema's references.
+func (r *jsonRepair) dedupeIDs(s map[string]any, base *url.URL) *url.URL {
+	key := cmp.Or(textIf(strings.Contains(r.draft, "draft-04"), "id"), "$id")
 	id, isText := s[key].(string)
 	id, fragment, _ := strings.Cut(id, "#")
 	if own, err := base.Parse(id); err != nil || id == "" || own.String() == base.String() {
@@ -129,7 +129,7 @@ func (r *jsonRepair) identify(s map[string]any, base *url.URL) *url.URL {
 	delete(s, "$anchor")
 	if anchor = cmp.Or(anchor, fragment); anchor != "" && r.taken[base.String()+"#"+anchor] == 0 {
 		r.taken[base.String()+"#"+anchor]++
-		s["$anchor"], id = anchorFor(anchor), id+when(!modern(r.draft), "#"+anchorFor(anchor))
+		s["$anchor"], id = anchorFor(anchor), id+textIf(!isModernDraft(r.draft), "#"+anchorFor(anchor))
 	}
 	if isText {
 		s[key] = id
@@ -137,9 +137,9 @@ func (r *jsonRepair) identify(s map[string]any, base *url.URL) *url.URL {
 	return base
 }
 
-// target resolves a pointer against the whole document if its resource lacks the first key.
+// resolveRef resolves a pointer against the whole document if its resource lacks the first key.
 // If the document lacks that too, it is an id. "$defs" also finds "definitions".
-func (r *jsonRepair) target(ref string, resource map[string]any) string {
+func (r *jsonRepair) resolveRef(ref string, resource map[string]any) string {
 	fragment, local := strings.CutPrefix(ref, "#")
 	first, rest, _ := strings.Cut(strings.TrimPrefix(fragment, "/"), "/")
 	switch {

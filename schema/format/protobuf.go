@@ -104,7 +104,7 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 
 // compile takes a descriptor through its .proto text, because only text gets all of the compiler's checks.
 func (c *protoCompiler) compile(name, text string) (_ linker.Result, err error) {
-	defer contain(&err) // some of the compiler's checks panic, and a lenient retry may still succeed
+	defer recoverAsError(&err) // some of the compiler's checks panic, and a lenient retry may still succeed
 	descriptor, err := c.readDescriptor(name, text)
 	if err != nil {
 		return nil, err
@@ -135,11 +135,11 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 		}
 		imports = append(imports, file)
 	}
-	c.payForLinking(parsed.FileDescriptorProto())
+	c.chargeForLinking(parsed.FileDescriptorProto())
 	restore := func() {}
 	if c.lenient {
 		var err error
-		if restore, err = relax(parsed, c.declarations); err != nil {
+		if restore, err = relaxForLinking(parsed, c.declarations); err != nil {
 			return nil, err
 		}
 	}
@@ -164,7 +164,7 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 // that text, so it is read as a descriptor too.
 func (c *protoCompiler) readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
-		c.need(len(raw)/4, 0)
+		c.mustSpend(len(raw)/4, 0)
 		descriptor := &descriptorpb.FileDescriptorProto{}
 		if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(raw, descriptor); err != nil {
 			return nil, errors.New("the schema is neither a .proto file nor a descriptor in base64")
@@ -192,7 +192,7 @@ func markMapEntries(messages []*descriptorpb.DescriptorProto) {
 }
 
 func (c *protoCompiler) read(name, text string, validate bool) (parser.Result, error) {
-	text, err := c.payForText(text)
+	text, err := c.chargeForParsing(text)
 	if err != nil {
 		return nil, err
 	}

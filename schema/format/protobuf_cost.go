@@ -10,14 +10,14 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// protoToken matches what payForText counts, and the strings and comments that it skips.
+// protoToken matches what chargeForParsing counts, and the strings and comments that it skips.
 var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|[][{}<>.;,:]`)
 
-// payForText charges the budget for the parser, which takes kilobytes for each nesting level. Each dot of
+// chargeForParsing charges the budget for the parser, which takes kilobytes for each nesting level. Each dot of
 // an option's name is a level too. Each statement and each value of an option repeats the names around it.
 //
 // It returns the text with its very long lines broken, because the compiler finds each column by counting.
-func (c *protoCompiler) payForText(text string) (string, error) {
+func (c *protoCompiler) chargeForParsing(text string) (string, error) {
 	var out strings.Builder
 	column, longestGap := 0, 0
 	scopes, head, dots := []int{0}, 0, 0 // the bytes of the enclosing names, and of the current statement
@@ -32,8 +32,8 @@ func (c *protoCompiler) payForText(text string) (string, error) {
 			column = 0
 		}
 		text, longestGap = text[at[1]:], max(longestGap, at[0])
-		c.scan(longestGap / 2)
-		c.need(4, 2*scope)
+		c.spendOnSearch(longestGap / 2)
+		c.mustSpend(4, 2*scope)
 		switch token {
 		case "{", "[", "<":
 			scopes, head = append(scopes, scope+head), 0
@@ -53,57 +53,57 @@ func (c *protoCompiler) payForText(text string) (string, error) {
 	return out.String() + text, nil
 }
 
-// payForLinking charges the budget for the linker. The linker builds the full name of each
+// chargeForLinking charges the budget for the linker. The linker builds the full name of each
 // declaration, and looks for each name that one uses in every enclosing scope of every visible file.
-func (c *protoCompiler) payForLinking(file *descriptorpb.FileDescriptorProto) {
+func (c *protoCompiler) chargeForLinking(file *descriptorpb.FileDescriptorProto) {
 	visible := 1 + len(file.Dependency) + c.publicImports
 	c.publicImports += len(file.PublicDependency)
 	searches := 0 // linear searches through a message's fields or an enum's values
-	eachPart(file.ProtoReflect(), len(file.GetPackage()), 1+strings.Count(file.GetPackage(), "."), func(part proto.Message, scope, levels int) {
+	walkDescriptor(file.ProtoReflect(), len(file.GetPackage()), 1+strings.Count(file.GetPackage(), "."), func(part proto.Message, scope, levels int) {
 		c.declarations++
-		c.need(4, scope)
+		c.mustSpend(4, scope)
 		used, uses := "", 1
 		switch d := part.(type) {
 		case *descriptorpb.FileDescriptorProto:
-			c.need(0, levels*scope)
-			c.scan(visible * visible)
+			c.mustSpend(0, levels*scope)
+			c.spendOnSearch(visible * visible)
 		case *descriptorpb.FieldDescriptorProto:
 			used = d.GetTypeName() + d.GetExtendee()
 			searches += min(1, len(d.GetExtendee()+d.GetDefaultValue()))
 		case *descriptorpb.MethodDescriptorProto:
 			used = d.GetInputType() + d.GetOutputType()
 		case *descriptorpb.UninterpretedOption_NamePart:
-			used = when(d.GetIsExtension(), d.GetNamePart())
+			used = textIf(d.GetIsExtension(), d.GetNamePart())
 		case *descriptorpb.UninterpretedOption:
 			searches += 1 + strings.Count(d.GetAggregateValue(), " ")/2
 			used, uses = "[", strings.Count(d.GetAggregateValue(), "[")
 		case *descriptorpb.DescriptorProto:
 			c.widest = max(c.widest, len(d.Field), len(d.ExtensionRange))
-			c.scan(len(d.Field) * (len(d.OneofDecl) + 16*len(d.NestedType)))
+			c.spendOnSearch(len(d.Field) * (len(d.OneofDecl) + 16*len(d.NestedType)))
 		case *descriptorpb.EnumDescriptorProto:
 			c.widest = max(c.widest, len(d.Value))
 		}
 		if used != "" {
-			c.need(0, uses*levels*(scope+len(used))/2)
-			c.scan(uses * levels * visible * (16 + (scope+len(used))/16))
+			c.mustSpend(0, uses*levels*(scope+len(used))/2)
+			c.spendOnSearch(uses * levels * visible * (16 + (scope+len(used))/16))
 		}
 	})
-	c.scan(searches * c.widest / 2)
+	c.spendOnSearch(searches * c.widest / 2)
 }
 
-// eachPart visits a descriptor and all within it. scope is the length of a part's full name, and levels is its depth.
-func eachPart(m pr.Message, scope, levels int, visit func(part proto.Message, scope, levels int)) {
+// walkDescriptor visits a descriptor and all within it. scope is the length of a part's full name, and levels is its depth.
+func walkDescriptor(m pr.Message, scope, levels int, visit func(part proto.Message, scope, levels int)) {
 	if named, ok := m.Interface().(interface{ GetName() string }); ok {
 		scope, levels = scope+1+len(named.GetName()), levels+1
 	}
 	visit(m.Interface(), scope, levels)
 	for f, v := range m.Range {
 		if f.Message() != nil && f.IsList() {
-			for _, item := range all(v.List()) {
-				eachPart(item.Message(), scope, levels, visit)
+			for _, item := range toSlice(v.List()) {
+				walkDescriptor(item.Message(), scope, levels, visit)
 			}
 		} else if f.Message() != nil {
-			eachPart(v.Message(), scope, levels, visit)
+			walkDescriptor(v.Message(), scope, levels, visit)
 		}
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// relax edits a file that the compiler has refused, so that it links. Confluent's parser checks little more
+// relaxForLinking edits a file that the compiler has refused, so that it links. Confluent's parser checks little more
 // than the syntax and the names of types. serial differs for each file. restore must be called after linking.
-func relax(parsed parser.Result, serial int) (restore func(), err error) {
+func relaxForLinking(parsed parser.Result, serial int) (restore func(), err error) {
 	file := parsed.FileDescriptorProto()
 	names := map[*descriptorpb.EnumValueDescriptorProto]*string{}
-	eachPart(file.ProtoReflect(), 0, 0, func(part proto.Message, _, _ int) {
+	walkDescriptor(file.ProtoReflect(), 0, 0, func(part proto.Message, _, _ int) {
 		switch d := part.(type) {
 		case *descriptorpb.EnumValueDescriptorProto: // two enums of one scope may have a name in common
 			names[d], d.Name = d.Name, new(fmt.Sprint(d.GetName(), "__", serial, "_", len(names)))
@@ -41,7 +41,7 @@ func relax(parsed parser.Result, serial int) (restore func(), err error) {
 			list.Truncate(0)
 			for _, o := range all {
 				if !slices.ContainsFunc(o.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension) &&
-					slices.Contains([]string{"features", "json_name", "packed", when(file.GetSyntax() != "proto3", "default")}, o.Name[0].GetNamePart()) {
+					slices.Contains([]string{"features", "json_name", "packed", textIf(file.GetSyntax() != "proto3", "default")}, o.Name[0].GetNamePart()) {
 					list.Append(pr.ValueOfMessage(o.ProtoReflect()))
 				}
 			}

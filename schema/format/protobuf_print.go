@@ -49,21 +49,21 @@ func printProto(s *protoSchema, normalize bool, b *Budget) string {
 		p.line("package %s;", s.file.Package())
 	}
 	var imports []string
-	for _, i := range all(s.file.Imports()) {
-		imports = append(imports, "import "+when(i.IsPublic, "public ")+quoteProto(i.Path())+";")
+	for _, i := range toSlice(s.file.Imports()) {
+		imports = append(imports, "import "+textIf(i.IsPublic, "public ")+quoteProto(i.Path())+";")
 	}
 	if normalize {
 		slices.Sort(imports)
 	}
-	section(p, imports, func(text string) { p.line("%s", text) })
-	section(p, p.options(s.file), p.option)
-	p.declarations(s.file, declared(s.file.Messages(), s.file.Extensions()))
-	section(p, all(s.file.Services()), p.service)
+	printSection(p, imports, func(text string) { p.line("%s", text) })
+	printSection(p, p.options(s.file), p.option)
+	p.declarations(s.file, standaloneMessages(s.file.Messages(), s.file.Extensions()))
+	printSection(p, toSlice(s.file.Services()), p.service)
 	return p.String()
 }
 
-// all copies one of protoreflect's lists.
-func all[T any](list interface {
+// toSlice copies one of protoreflect's lists.
+func toSlice[T any](list interface {
 	Len() int
 	Get(int) T
 },
@@ -75,7 +75,7 @@ func all[T any](list interface {
 	return items
 }
 
-func when(condition bool, text string) string {
+func textIf(condition bool, text string) string {
 	if condition {
 		return text
 	}
@@ -86,11 +86,11 @@ func (p *protoPrinter) line(format string, args ...any) {
 	before := p.Len()
 	p.WriteString(strings.Repeat("  ", p.indent))
 	fmt.Fprintf(p, format+"\n", args...)
-	p.need(1, 8*(p.Len()-before)) // long names repeat in the text
+	p.mustSpend(1, 8*(p.Len()-before)) // long names repeat in the text
 }
 
-// section prints items after an empty line.
-func section[T any](p *protoPrinter, items []T, print func(T)) {
+// printSection prints items after an empty line.
+func printSection[T any](p *protoPrinter, items []T, print func(T)) {
 	if len(items) > 0 && !strings.HasSuffix(p.String(), "{\n") {
 		p.WriteByte('\n')
 	}
@@ -103,7 +103,7 @@ func (p *protoPrinter) block(head string, d pr.Descriptor, body func()) {
 	p.line("%s {", head)
 	p.indent++
 	if d != nil {
-		section(p, p.options(d), p.option)
+		printSection(p, p.options(d), p.option)
 	}
 	body()
 	p.indent--
@@ -112,21 +112,21 @@ func (p *protoPrinter) block(head string, d pr.Descriptor, body func()) {
 
 func (p *protoPrinter) option(text string) { p.line("option %s;", text) }
 
-// inline returns the message that a map or a group declares, or nil.
-func inline(f pr.FieldDescriptor) pr.MessageDescriptor {
+// inlineMessage returns the message that a map or a group declares, or nil.
+func inlineMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
 	if f.IsMap() || f.Kind() == pr.GroupKind && f.Syntax() == pr.Proto2 {
 		return f.Message()
 	}
 	return nil
 }
 
-// declared returns the messages that no field declares.
-func declared(messages pr.MessageDescriptors, extensions pr.ExtensionDescriptors, fields ...pr.FieldDescriptor) []pr.MessageDescriptor {
+// standaloneMessages returns the messages that no field declares.
+func standaloneMessages(messages pr.MessageDescriptors, extensions pr.ExtensionDescriptors, fields ...pr.FieldDescriptor) []pr.MessageDescriptor {
 	inlined := map[pr.MessageDescriptor]bool{}
-	for _, f := range append(all(extensions), fields...) {
-		inlined[inline(f)] = true
+	for _, f := range append(toSlice(extensions), fields...) {
+		inlined[inlineMessage(f)] = true
 	}
-	return slices.DeleteFunc(all(messages), func(m pr.MessageDescriptor) bool { return inlined[m] })
+	return slices.DeleteFunc(toSlice(messages), func(m pr.MessageDescriptor) bool { return inlined[m] })
 }
 
 // scope is a file or a message.
@@ -137,15 +137,15 @@ type scope interface {
 
 func (p *protoPrinter) declarations(s scope, messages []pr.MessageDescriptor) {
 	if len(messages) > 0 {
-		section(p, messages, p.message)
-		for _, e := range all(s.Enums()) {
+		printSection(p, messages, p.message)
+		for _, e := range toSlice(s.Enums()) {
 			p.enum(e)
 		}
 	} else {
-		section(p, all(s.Enums()), p.enum)
+		printSection(p, toSlice(s.Enums()), p.enum)
 	}
-	section(p, all(s.Extensions()), func(f pr.FieldDescriptor) {
-		p.block("extend "+p.name(f.ContainingMessage(), f), nil, func() { p.field(f) })
+	printSection(p, toSlice(s.Extensions()), func(f pr.FieldDescriptor) {
+		p.block("extend "+p.relativeName(f.ContainingMessage(), f), nil, func() { p.field(f) })
 	})
 }
 
@@ -155,12 +155,12 @@ func (p *protoPrinter) message(m pr.MessageDescriptor) {
 
 func (p *protoPrinter) members(m pr.MessageDescriptor) {
 	var ranges []string
-	for _, r := range all(m.ReservedRanges()) {
-		ranges = append(ranges, span(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
+	for _, r := range toSlice(m.ReservedRanges()) {
+		ranges = append(ranges, formatRange(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
 	}
 	p.reserved(ranges, m.ReservedNames())
-	fields := all(m.Fields())
-	nested := declared(m.Messages(), m.Extensions(), fields...)
+	fields := toSlice(m.Fields())
+	nested := standaloneMessages(m.Messages(), m.Extensions(), fields...)
 	// A map or a group takes an index among the nested messages, so it must keep its place between them.
 	movable := len(nested) == m.Messages().Len() || len(nested) == 0 && !slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind })
 	if p.normalize && movable {
@@ -174,17 +174,17 @@ func (p *protoPrinter) members(m pr.MessageDescriptor) {
 		p.WriteByte('\n')
 	}
 	for _, f := range fields {
-		for own := inline(f); own != nil && len(nested) > 0 && nested[0].Index() < own.Index(); nested = nested[1:] {
+		for own := inlineMessage(f); own != nil && len(nested) > 0 && nested[0].Index() < own.Index(); nested = nested[1:] {
 			p.message(nested[0])
 		}
 		if oneof := oneofOf(f); oneof == nil {
 			p.field(f)
 		} else if members[oneof][0] == f {
-			p.block("oneof "+string(oneof.Name()), oneof, func() { section(p, members[oneof], p.field) })
+			p.block("oneof "+string(oneof.Name()), oneof, func() { printSection(p, members[oneof], p.field) })
 		}
 	}
-	section(p, all(m.ExtensionRanges()), func(r [2]pr.FieldNumber) {
-		p.line("extensions %s;", span(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
+	printSection(p, toSlice(m.ExtensionRanges()), func(r [2]pr.FieldNumber) {
+		p.line("extensions %s;", formatRange(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
 	})
 	p.declarations(m, nested)
 }
@@ -197,7 +197,7 @@ func oneofOf(f pr.FieldDescriptor) pr.OneofDescriptor {
 	return nil
 }
 
-func span(first, last, highest int) string {
+func formatRange(first, last, highest int) string {
 	switch {
 	case first == last:
 		return strconv.Itoa(first)
@@ -208,7 +208,7 @@ func span(first, last, highest int) string {
 }
 
 func (p *protoPrinter) reserved(items []string, names pr.Names) {
-	for _, name := range all(names) {
+	for _, name := range toSlice(names) {
 		if p.file.Syntax() == pr.Editions {
 			items = append(items, string(name))
 		} else {
@@ -218,7 +218,7 @@ func (p *protoPrinter) reserved(items []string, names pr.Names) {
 	if p.normalize {
 		slices.Sort(items)
 	}
-	section(p, items, func(item string) { p.line("reserved %s;", item) })
+	printSection(p, items, func(item string) { p.line("reserved %s;", item) })
 }
 
 func (p *protoPrinter) field(f pr.FieldDescriptor) {
@@ -238,7 +238,7 @@ func (p *protoPrinter) field(f pr.FieldDescriptor) {
 		options = append(options, "json_name = "+quoteProto(f.JSONName()))
 	}
 	tail := fmt.Sprintf(" = %d%s", f.Number(), bracketed(append(options, p.options(f)...)))
-	if group := inline(f); group != nil && !f.IsMap() {
+	if group := inlineMessage(f); group != nil && !f.IsMap() {
 		p.block(label+"group "+string(group.Name())+tail, group, func() { p.members(group) })
 		return
 	}
@@ -257,7 +257,7 @@ func camelCase(name string) string {
 }
 
 func bracketed(options []string) string {
-	return when(len(options) > 0, " ["+strings.Join(options, ", ")+"]")
+	return textIf(len(options) > 0, " ["+strings.Join(options, ", ")+"]")
 }
 
 func (p *protoPrinter) typeOf(f, user pr.FieldDescriptor) string {
@@ -265,16 +265,16 @@ func (p *protoPrinter) typeOf(f, user pr.FieldDescriptor) string {
 	case f.IsMap():
 		return "map<" + p.typeOf(f.MapKey(), user) + ", " + p.typeOf(f.MapValue(), f.MapValue()) + ">"
 	case f.Message() != nil:
-		return p.name(f.Message(), user)
+		return p.relativeName(f.Message(), user)
 	case f.Enum() != nil:
-		return p.name(f.Enum(), user)
+		return p.relativeName(f.Enum(), user)
 	}
 	return f.Kind().String()
 }
 
-// name returns target's name relative to the scope that it shares with user. The
+// relativeName returns target's name relative to the scope that it shares with user. The
 // name is absolute if a nearer declaration would hide it, or if it could be read as a keyword.
-func (p *protoPrinter) name(target, user pr.Descriptor) string {
+func (p *protoPrinter) relativeName(target, user pr.Descriptor) string {
 	full := string(target.FullName())
 	var passed []pr.FullName
 	for s := user.FullName().Parent(); !p.normalize; s = s.Parent() {
@@ -302,23 +302,23 @@ var protoKeywords = strings.Fields(`double float int32 int64 uint32 uint64 sint3
 func (p *protoPrinter) enum(e pr.EnumDescriptor) {
 	p.block("enum "+string(e.Name()), e, func() {
 		var ranges []string
-		for _, r := range all(e.ReservedRanges()) {
-			ranges = append(ranges, span(int(r[0]), int(r[1]), math.MaxInt32))
+		for _, r := range toSlice(e.ReservedRanges()) {
+			ranges = append(ranges, formatRange(int(r[0]), int(r[1]), math.MaxInt32))
 		}
 		p.reserved(ranges, e.ReservedNames())
-		values := all(e.Values())
+		values := toSlice(e.Values())
 		if p.normalize { // the first value is the default, and the first alias is the name in JSON
 			slices.SortStableFunc(values[1:], func(a, b pr.EnumValueDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
 		}
-		section(p, values, func(v pr.EnumValueDescriptor) { p.line("%s = %d%s;", v.Name(), v.Number(), bracketed(p.options(v))) })
+		printSection(p, values, func(v pr.EnumValueDescriptor) { p.line("%s = %d%s;", v.Name(), v.Number(), bracketed(p.options(v))) })
 	})
 }
 
 func (p *protoPrinter) service(s pr.ServiceDescriptor) {
 	p.block("service "+string(s.Name()), s, func() {
-		section(p, all(s.Methods()), func(m pr.MethodDescriptor) {
+		printSection(p, toSlice(s.Methods()), func(m pr.MethodDescriptor) {
 			head := fmt.Sprintf("rpc %s (%s%s) returns (%s%s)", m.Name(),
-				when(m.IsStreamingClient(), "stream "), p.name(m.Input(), m), when(m.IsStreamingServer(), "stream "), p.name(m.Output(), m))
+				textIf(m.IsStreamingClient(), "stream "), p.relativeName(m.Input(), m), textIf(m.IsStreamingServer(), "stream "), p.relativeName(m.Output(), m))
 			if len(p.options(m)) == 0 {
 				p.line("%s;", head)
 			} else {
@@ -334,16 +334,16 @@ func (p *protoPrinter) options(d pr.Descriptor) []string {
 	if len(raw) == 0 {
 		return nil
 	}
-	p.scan(len(raw) * (64 + len(p.symbols)/16)) // decoding each field searches the symbols
+	p.spendOnSearch(len(raw) * (64 + len(p.symbols)/16)) // decoding each field searches the symbols
 	// A descriptor holds custom options as unknown fields, until it is read with the file's extensions.
 	known := d.Options().ProtoReflect().New()
 	if err == nil {
 		err = proto.UnmarshalOptions{Resolver: linker.ResolverFromFile(p.file), AllowPartial: true, RecursionLimit: MaxDepth}.Unmarshal(raw, known.Interface())
 	}
 	if err != nil {
-		panic(abort{fmt.Errorf("the options of %s: %w", d.FullName(), err)})
+		panic(abortPanic{fmt.Errorf("the options of %s: %w", d.FullName(), err)})
 	}
-	return p.assignments(known, " = ", func(f pr.FieldDescriptor) string { return "(" + p.name(f, d) + ")" })
+	return p.assignments(known, " = ", func(f pr.FieldDescriptor) string { return "(" + p.relativeName(f, d) + ")" })
 }
 
 func (p *protoPrinter) assignments(m pr.Message, sign string, extension func(pr.FieldDescriptor) string) (list []string) {
@@ -365,14 +365,14 @@ func (p *protoPrinter) assignments(m pr.Message, sign string, extension func(pr.
 			}
 			slices.Sort(values)
 		case f.IsList():
-			for _, item := range all(v.List()) {
+			for _, item := range toSlice(v.List()) {
 				values = append(values, p.value(f, item))
 			}
 		default:
 			values = []string{p.value(f, v)}
 		}
 		for _, value := range values {
-			list = append(list, p.key(name+sign+value))
+			list = append(list, p.spendOnMapKey(name+sign+value))
 		}
 	}
 	return list
@@ -388,9 +388,9 @@ func (p *protoPrinter) value(f pr.FieldDescriptor, value pr.Value) string {
 	case float32, float64:
 		return strings.TrimPrefix(strings.ToLower(fmt.Sprint(v)), "+")
 	case pr.EnumNumber:
-		p.scan(f.Enum().Values().Len())
+		p.spendOnSearch(f.Enum().Values().Len())
 		if named := f.Enum().Values().ByNumber(v); named != nil {
-			return p.key(string(named.Name()))
+			return p.spendOnMapKey(string(named.Name()))
 		}
 	case pr.Message:
 		return "{ " + strings.Join(p.assignments(v, ": ", pr.FieldDescriptor.TextName), ", ") + " }"

@@ -42,7 +42,7 @@ func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte,
 		message = messages.Get(int(index))
 		if message.IsMapEntry() {
 			// Confluent's Java serializer does not count maps when it works from .proto text.
-			if others := slices.DeleteFunc(all(messages), pr.MessageDescriptor.IsMapEntry); index < int64(len(others)) {
+			if others := slices.DeleteFunc(toSlice(messages), pr.MessageDescriptor.IsMapEntry); index < int64(len(others)) {
 				message = others[index]
 			}
 		}
@@ -93,41 +93,41 @@ func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 	if name == "" {
 		return p.file.Messages().Get(0), nil
 	}
-	for _, full := range []string{strings.TrimPrefix(name, "."), join(string(p.file.Package()), name)} {
+	for _, full := range []string{strings.TrimPrefix(name, "."), joinPath(string(p.file.Package()), name)} {
 		if m, ok := p.file.FindDescriptorByName(pr.FullName(full)).(pr.MessageDescriptor); ok && !m.IsMapEntry() {
 			return m, nil
 		}
 	}
 	var names []string
-	for _, m := range all(p.file.Messages()) {
+	for _, m := range toSlice(p.file.Messages()) {
 		names = append(names, string(m.Name()))
 	}
 	return nil, fmt.Errorf("the schema has no message %s: it has %s", name, strings.Join(names, ", "))
 }
 
-// protoMeter walks a payload and counts its values before the library allocates them.
+// protoSizeChecker walks a payload and counts its values before the library allocates them.
 // It also enters each Any, which the library's own limit on depth does not.
-type protoMeter struct {
+type protoSizeChecker struct {
 	Budget
 	schema *protoSchema
 	opaque bool // the caller leaves the content of an Any as bytes
 	merges bool // a singular message has occurred twice, so the library merges the two
 }
 
-func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) error {
+func (m *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, depth int) error {
 	fields := d.Fields()
-	if err := m.item(depth, 0); err != nil {
+	if err := m.spendOnItem(depth, 0); err != nil {
 		return err
 	}
 	for i := range fields.Len() { // JSON shows the fields that have their default too
 		if f := fields.Get(i); f.HasPresence() && !d.IsMapEntry() {
-			m.scan(96)
+			m.spendOnSearch(96)
 		} else {
-			m.need(1, len(f.Name()))
+			m.mustSpend(1, len(f.Name()))
 			if f.Enum() != nil && !f.IsList() {
-				m.symbol(f.Enum(), f.Default().Enum())
+				m.chargeEnumValue(f.Enum(), f.Default().Enum())
 			} else if d.IsMapEntry() && f.Message() != nil {
-				if err := m.message(f.Message(), nil, depth+1); err != nil {
+				if err := m.checkMessage(f.Message(), nil, depth+1); err != nil {
 					return err
 				}
 			}
@@ -150,13 +150,13 @@ func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) 
 		case protowire.BytesType:
 			value, _ = protowire.ConsumeBytes(value)
 		case protowire.StartGroupType:
-			m.scan(2 * size)
+			m.spendOnSearch(2 * size)
 			value, _ = protowire.ConsumeGroup(number, value)
 		}
 		if int(number) < len(anyParts) && kind == protowire.BytesType {
 			anyParts[number] = value
 		}
-		if err := m.field(m.find(d, number), kind, value, seen[number], depth); err != nil {
+		if err := m.checkField(m.findField(d, number), kind, value, seen[number], depth); err != nil {
 			return err
 		}
 		seen[number] = true
@@ -165,53 +165,53 @@ func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) 
 		if m.merges && (anyParts[1] == nil) != (anyParts[2] == nil) {
 			return errors.New("an Any has its type and its value in different parts of the payload")
 		}
-		m.scan(16 * len(m.schema.files))
+		m.spendOnSearch(16 * len(m.schema.files))
 		if inner, err := m.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
-			return m.message(inner.Descriptor(), anyParts[2], depth+1)
+			return m.checkMessage(inner.Descriptor(), anyParts[2], depth+1)
 		}
 	}
 	return nil
 }
 
-// find returns nil for an unknown field. The compiler's descriptors search their lists from the start.
-func (m *protoMeter) find(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
-	m.scan(d.Fields().Len())
+// findField returns nil for an unknown field. The compiler's descriptors search their lists from the start.
+func (m *protoSizeChecker) findField(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
+	m.spendOnSearch(d.Fields().Len())
 	if f := d.Fields().ByNumber(number); f != nil || d.ExtensionRanges().Len() == 0 {
 		return f
 	}
-	m.scan(16 * m.schema.declarations)
+	m.spendOnSearch(16 * m.schema.declarations)
 	extension, err := m.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
 	if err != nil {
 		return nil
 	}
-	m.need(0, len(extension.TypeDescriptor().FullName()))
+	m.mustSpend(0, len(extension.TypeDescriptor().FullName()))
 	return extension.TypeDescriptor()
 }
 
-func (m *protoMeter) symbol(enum pr.EnumDescriptor, number pr.EnumNumber) {
-	m.scan(enum.Values().Len())
+func (m *protoSizeChecker) chargeEnumValue(enum pr.EnumDescriptor, number pr.EnumNumber) {
+	m.spendOnSearch(enum.Values().Len())
 	if value := enum.Values().ByNumber(number); value != nil {
-		m.need(0, len(value.Name()))
+		m.mustSpend(0, len(value.Name()))
 	}
 }
 
-func (m *protoMeter) field(f pr.FieldDescriptor, kind protowire.Type, value []byte, again bool, depth int) error {
+func (m *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type, value []byte, again bool, depth int) error {
 	if f == nil {
-		return m.item(depth, 0)
+		return m.spendOnItem(depth, 0)
 	}
-	m.need(0, len(f.Name()))
+	m.mustSpend(0, len(f.Name()))
 	if oneof := f.ContainingOneof(); oneof != nil { // setting a member clears the others
-		m.scan(4 * oneof.Fields().Len())
+		m.spendOnSearch(4 * oneof.Fields().Len())
 	}
 	items := 0 // elements of a packed list
 	switch k := f.Kind(); {
 	case f.Message() != nil && (kind == protowire.BytesType || kind == protowire.StartGroupType):
 		m.merges = m.merges || again && f.Cardinality() != pr.Repeated
-		return m.message(f.Message(), value, depth+1)
+		return m.checkMessage(f.Message(), value, depth+1)
 	case k == pr.StringKind:
-		m.need(0, quotedSize(value, false))
+		m.mustSpend(0, quotedSize(value, false))
 	case k == pr.BytesKind:
-		m.need(0, len(value)*4/3)
+		m.mustSpend(0, len(value)*4/3)
 	case k == pr.DoubleKind || k == pr.Fixed64Kind || k == pr.Sfixed64Kind:
 		items = len(value) / 8
 	case k == pr.FloatKind || k == pr.Fixed32Kind || k == pr.Sfixed32Kind:
@@ -219,7 +219,7 @@ func (m *protoMeter) field(f pr.FieldDescriptor, kind protowire.Type, value []by
 	default:
 		for number, n := binary.Uvarint(value); n > 0; number, n = binary.Uvarint(value) {
 			if value, items = value[n:], items+1; k == pr.EnumKind {
-				m.symbol(f.Enum(), pr.EnumNumber(number))
+				m.chargeEnumValue(f.Enum(), pr.EnumNumber(number))
 			}
 		}
 	}
@@ -231,15 +231,15 @@ func (p *protoSchema) decode(payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &protoMeter{Budget: ValueBudget(), schema: p}
-	if err := m.message(descriptor, payload, 1); err != nil {
+	m := &protoSizeChecker{Budget: ValueBudget(), schema: p}
+	if err := m.checkMessage(descriptor, payload, 1); err != nil {
 		return nil, err
 	}
 	message := dynamicpb.NewMessage(descriptor)
 	if err := (proto.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(payload, message); err != nil {
 		return nil, err
 	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.MarshalAppend(m.buffer(), message)
+	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.MarshalAppend(m.newOutputBuffer(), message)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func (p *protoSchema) encode(text []byte, name string) ([]byte, error) {
 	}
 	message := dynamicpb.NewMessage(descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(text, message); err != nil {
-		return nil, locate(text, err)
+		return nil, addFieldToError(text, err)
 	}
 	if bytes.Contains(text, []byte(`"NaN"`)) {
 		useCommonNaN(message)
@@ -280,7 +280,7 @@ func useCommonNaN(m pr.Message) {
 				v.Map().Set(key, replace(item))
 			}
 		case f.IsList():
-			for i, item := range all(v.List()) {
+			for i, item := range toSlice(v.List()) {
 				v.List().Set(i, replace(item))
 			}
 		default:
@@ -291,9 +291,9 @@ func useCommonNaN(m pr.Message) {
 
 var protoPosition = regexp.MustCompile(`\(line 1:(\d+)\): (.*)`)
 
-// locate replaces the column in an error of protojson with the field at that column.
+// addFieldToError replaces the column in an error of protojson with the field at that column.
 // The library gives the position only as text. An error without one stays as it is.
-func locate(text []byte, err error) error {
+func addFieldToError(text []byte, err error) error {
 	match := protoPosition.FindStringSubmatch(err.Error())
 	if match == nil {
 		return err
@@ -307,5 +307,5 @@ func locate(text []byte, err error) error {
 			break
 		}
 	}
-	return within(pathOf(slices.Collect(d.StackPointer().Tokens())), refuse("%s", match[2]))
+	return prefixFieldPath(pathOf(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("%s", match[2]))
 }

@@ -67,8 +67,8 @@ type language interface {
 	normalized(*Budget) string
 	decode(payload []byte) ([]byte, error)
 	encode(text []byte, message string) ([]byte, error)
-	// problems lists why this schema cannot read writer's data. writer must have the same language.
-	problems(writer language, b *Budget) []Problem
+	// incompatibilities lists why this schema cannot read writer's data. writer must have the same language.
+	incompatibilities(writer language, b *Budget) []Problem
 }
 
 // Problem is what is wrong with one field. Field is a dotted path, and is empty
@@ -87,20 +87,20 @@ type FieldError struct{ Problem }
 
 func (e *FieldError) Error() string { return e.String() }
 
-func refuse(reason string, args ...any) error {
-	return &FieldError{Problem{Reason: brief(fmt.Sprintf(reason, args...))}}
+func fieldErrorf(reason string, args ...any) error {
+	return &FieldError{Problem{Reason: abbreviate(fmt.Sprintf(reason, args...))}}
 }
 
-// within puts a field's name, or an index such as "[2]", before the path of a FieldError.
-func within(name string, err error) error {
+// prefixFieldPath puts a field's name, or an index such as "[2]", before the path of a FieldError.
+func prefixFieldPath(name string, err error) error {
 	if e, ok := errors.AsType[*FieldError](err); ok {
-		return &FieldError{Problem{brief(join(brief(name), e.Field)), e.Reason}}
+		return &FieldError{Problem{abbreviate(joinPath(abbreviate(name), e.Field)), e.Reason}}
 	}
 	return err
 }
 
-// brief cuts the middle out of a long name, path or reason.
-func brief(text string) string {
+// abbreviate cuts the middle out of a long name, path or reason.
+func abbreviate(text string) string {
 	const end = 250
 	if len(text) <= 2*end+len("...") {
 		return text
@@ -108,7 +108,7 @@ func brief(text string) string {
 	return strings.ToValidUTF8(text[:end]+"..."+text[len(text)-end:], "")
 }
 
-func join(parent, child string) string {
+func joinPath(parent, child string) string {
 	if parent == "" || child == "" || child[0] == '[' {
 		return parent + child
 	}
@@ -117,16 +117,16 @@ func join(parent, child string) string {
 
 // Parse parses a registered schema with its references. Its budget is four times that of a new
 // schema, because another registry or an earlier release may have accepted it.
-func Parse(source Source) (*Schema, error) { return ParseWithin(nil, source, true) }
+func Parse(source Source) (*Schema, error) { return ParseWithBudget(nil, source, true) }
 
-// ParseWithin is Parse that also charges the budget job, unless job is nil.
-func ParseWithin(job *Budget, source Source, registered bool) (_ *Schema, err error) {
-	defer contain(&err)
-	b := job.part(errExpands)
+// ParseWithBudget is Parse that also charges the budget job, unless job is nil.
+func ParseWithBudget(job *Budget, source Source, registered bool) (_ *Schema, err error) {
+	defer recoverAsError(&err)
+	b := job.subBudget(errSchemaTooLarge)
 	if registered {
 		b.steps, b.bytes = 4*b.steps, 4*b.bytes
 	}
-	imports, err := flatten(source, b)
+	imports, err := flattenImports(source, b)
 	if err != nil {
 		return nil, err
 	}
@@ -163,8 +163,8 @@ func checkText(text string) error {
 	return nil
 }
 
-// flatten lists each import once, after the imports that it needs.
-func flatten(root Source, b *Budget) ([]Import, error) {
+// flattenImports lists each import once, after the imports that it needs.
+func flattenImports(root Source, b *Budget) ([]Import, error) {
 	var list []Import
 	seen, total := map[string]bool{}, 0
 	var visit func(Source) error
@@ -175,7 +175,7 @@ func flatten(root Source, b *Budget) ([]Import, error) {
 		if total += len(source.Text); total > maxTotalBytes || len(seen) > MaxImports {
 			return errReferences
 		}
-		b.need(20+len(source.Text)/8, len(source.Text))
+		b.mustSpend(20+len(source.Text)/8, len(source.Text))
 		for _, i := range source.Imports {
 			if seen[i.Name] {
 				continue
@@ -194,15 +194,15 @@ func flatten(root Source, b *Budget) ([]Import, error) {
 	return list, visit(root)
 }
 
-// abort is a panic that leaves a library's recursion from one of our callbacks.
-type abort struct{ error }
+// abortPanic is a panic that leaves a library's recursion from one of our callbacks.
+type abortPanic struct{ error }
 
-// contain turns a panic into an error. It also keeps a library's panic on malformed
+// recoverAsError turns a panic into an error. It also keeps a library's panic on malformed
 // input, such as a descriptor with a wrong index, from ending the process.
-func contain(err *error) {
+func recoverAsError(err *error) {
 	switch r := recover().(type) {
 	case nil:
-	case abort:
+	case abortPanic:
 		*err = r.error
 	default:
 		*err = fmt.Errorf("malformed input: %v", r)
@@ -220,8 +220,8 @@ func (s *Schema) Text() string { return s.text }
 // Normalized is like Text, and also sorts the parts that have no meaningful order. It also
 // charges the budget job, unless job is nil.
 func (s *Schema) Normalized(job *Budget) (_ string, err error) {
-	defer contain(&err)
-	return s.language.normalized(job.part(errExpands)), nil
+	defer recoverAsError(&err)
+	return s.language.normalized(job.subBudget(errSchemaTooLarge)), nil
 }
 
 // Serialized returns a Protobuf schema's FileDescriptorProto in base64, and the Text of other schemas.
@@ -235,7 +235,7 @@ func (s *Schema) Serialized() string {
 // Decode converts a payload to one line of JSON, which Encode accepts. The payload
 // is what follows the schema id, so for Protobuf it starts with the message indexes.
 func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
-	defer contain(&err)
+	defer recoverAsError(&err)
 	if len(payload) > MaxValueBytes {
 		return nil, ErrTooLarge
 	}
@@ -249,16 +249,16 @@ func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
 // Body prepares a payload for a caller that decodes it with the language's library. For Protobuf
 // it reads the message indexes, and returns the message that they name.
 func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []byte, err error) {
-	defer contain(&err)
+	defer recoverAsError(&err)
 	switch language := s.language.(type) {
 	case *protoSchema:
 		message, body, err := language.readIndexes(payload)
 		if err == nil {
-			err = (&protoMeter{Budget: ValueBudget(), schema: language, opaque: true}).message(message, body, 1)
+			err = (&protoSizeChecker{Budget: ValueBudget(), schema: language, opaque: true}).checkMessage(message, body, 1)
 		}
 		return message, body, err
 	case *avroSchema:
-		payload, err = language.body(&avroMeter{}, payload)
+		payload, err = language.checkedBody(&avroSizeChecker{}, payload)
 	}
 	return nil, payload, err
 }
@@ -266,7 +266,7 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 // Encode converts JSON to a payload. For Protobuf, message names the type, and ""
 // is the file's first message. An error about one field is a [*FieldError].
 func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
-	defer contain(&err)
+	defer recoverAsError(&err)
 	if len(text) > MaxValueBytes {
 		return nil, ErrTooLarge
 	}
@@ -275,27 +275,29 @@ func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
 
 // Incompatibilities lists why reader cannot read all that writer can write. It
 // lists at most 100 problems, and for Avro only the first.
-func Incompatibilities(reader, writer *Schema) []Problem { return CompareWithin(nil, reader, writer) }
+func Incompatibilities(reader, writer *Schema) []Problem {
+	return CompareWithBudget(nil, reader, writer)
+}
 
-// CompareWithin is Incompatibilities that also charges the budget job, unless job is nil.
-func CompareWithin(job *Budget, reader, writer *Schema) []Problem {
+// CompareWithBudget is Incompatibilities that also charges the budget job, unless job is nil.
+func CompareWithBudget(job *Budget, reader, writer *Schema) []Problem {
 	if reader.kind != writer.kind {
 		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}
 	}
 	var problems []Problem
 	err := func() (err error) {
-		defer contain(&err)
-		problems = reader.language.problems(writer.language, job.part(errCompare))
+		defer recoverAsError(&err)
+		problems = reader.language.incompatibilities(writer.language, job.subBudget(errCompareTooCostly))
 		return nil
 	}()
 	if err != nil {
 		return []Problem{{Reason: err.Error()}}
 	}
-	return merge(nil, problems...)
+	return mergeProblems(nil, problems...)
 }
 
-// merge appends the problems that list lacks, up to maxProblems.
-func merge(list []Problem, more ...Problem) []Problem {
+// mergeProblems appends the problems that list lacks, up to maxProblems.
+func mergeProblems(list []Problem, more ...Problem) []Problem {
 	for _, p := range more {
 		if len(list) < maxProblems && !slices.Contains(list, p) {
 			list = append(list, p)

@@ -13,41 +13,43 @@ import (
 // problemsMax bounds the reasons that a refusal gives.
 const problemsMax = 20
 
-// candidate is a schema from a client, parsed and in the form that the registry stores.
-type candidate struct {
+// candidateSchema is a schema from a client, parsed and in the form that the registry stores.
+type candidateSchema struct {
 	Schema
 	parsed *format.Schema
 	// loose says that the schema matches every schema with the same normal form.
 	loose bool
 }
 
-func invalid(cause any) error { return Errorf(CodeInvalidSchema, "Invalid schema: %v", cause) }
+func invalidSchemaError(cause any) error {
+	return Errorf(CodeInvalidSchema, "Invalid schema: %v", cause)
+}
 
-// resolve fills in the type of a client's schema, and the versions and ids of its references.
-func (s *State) resolve(in Schema, deleted bool) (Schema, error) {
+// resolveReferences fills in the type of a client's schema, and the versions and ids of its references.
+func (s *State) resolveReferences(in Schema, deleted bool) (Schema, error) {
 	c := Schema{Type: cmp.Or(in.Type, format.Avro), Text: in.Text, References: slices.Clone(in.References)}
 	for i, ref := range c.References {
 		v, err := s.Version(ref.Subject, ref.Version, deleted)
 		if err != nil {
-			return c, invalid(fmt.Sprintf("the reference %q names version %d of the subject %q, which does not exist", ref.Name, ref.Version, ref.Subject))
+			return c, invalidSchemaError(fmt.Sprintf("the reference %q names version %d of the subject %q, which does not exist", ref.Name, ref.Version, ref.Subject))
 		}
 		c.References[i].Version, c.References[i].ID = v.Number, v.ID
 	}
 	return c, nil
 }
 
-// prepare resolves a client's schema, and parses it.
-func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (c candidate, err error) {
-	if c.Schema, err = s.resolve(in, deleted); err != nil {
+// parseCandidate resolves a client's schema, and parses it.
+func (s *State) parseCandidate(subject string, in Schema, normalize, deleted bool) (c candidateSchema, err error) {
+	if c.Schema, err = s.resolveReferences(in, deleted); err != nil {
 		return c, err
 	}
 	if c.parsed, err = s.parse(c.Schema, s.byDigest[c.digest()] != nil); err != nil {
-		return c, invalid(err)
+		return c, invalidSchemaError(err)
 	}
 	c.Text = c.parsed.Text()
-	if byDefault := s.Effective(subject).Normalize; normalize || byDefault != nil && *byDefault {
+	if byDefault := s.EffectiveSettings(subject).Normalize; normalize || byDefault != nil && *byDefault {
 		if c.Text, err = c.parsed.Normalized(s.budget); err != nil {
-			return c, invalid(err)
+			return c, invalidSchemaError(err)
 		}
 		c.loose = true
 		slices.SortStableFunc(c.References, byName)
@@ -65,21 +67,21 @@ func byName(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
 func (s *State) Parse(schema Schema) (*format.Schema, error) { return s.parse(schema, true) }
 
 func (s *State) parse(schema Schema, registered bool) (*format.Schema, error) {
-	source, err := s.source(schema, map[int]*format.Source{})
+	source, err := s.buildSource(schema, map[int]*format.Source{})
 	if err != nil {
 		return nil, err
 	}
-	return format.ParseWithin(s.budget, source, registered)
+	return format.ParseWithBudget(s.budget, source, registered)
 }
 
-// source builds each import once, so that a diamond of references does not grow exponentially.
-func (s *State) source(schema Schema, built map[int]*format.Source) (format.Source, error) {
+// buildSource builds each import once, so that a diamond of references does not grow exponentially.
+func (s *State) buildSource(schema Schema, built map[int]*format.Source) (format.Source, error) {
 	out := format.Source{Type: schema.Type, Text: schema.Text}
 	for _, ref := range schema.References {
 		imported, begun := built[ref.ID]
 		if !begun && s.entries[ref.ID] != nil {
 			built[ref.ID] = nil
-			source, err := s.source(s.entries[ref.ID].Schema, built)
+			source, err := s.buildSource(s.entries[ref.ID].Schema, built)
 			if err != nil {
 				return out, err
 			}
@@ -93,8 +95,8 @@ func (s *State) source(schema Schema, built map[int]*format.Source) (format.Sour
 	return out, nil
 }
 
-// find returns the highest of the versions that has the candidate's schema.
-func (s *State) find(c candidate, versions []Version) (Version, bool) {
+// findVersion returns the highest of the versions that has the candidate's schema.
+func (s *State) findVersion(c candidateSchema, versions []Version) (Version, bool) {
 	ids := s.byDigest[c.digest()]
 	for _, v := range slices.Backward(versions) {
 		if slices.Contains(ids, v.ID) {
@@ -124,20 +126,20 @@ func (s *State) Lookup(subject string, in Schema, normalize, deleted bool) (Vers
 	if err != nil {
 		return Version{}, err
 	}
-	c, err := s.prepare(subject, in, normalize, true)
+	c, err := s.parseCandidate(subject, in, normalize, true)
 	if err != nil {
 		return Version{}, err
 	}
-	if v, found := s.find(c, versions); found {
+	if v, found := s.findVersion(c, versions); found {
 		return v, nil
 	}
 	return Version{}, Errorf(CodeNoSchema, "Schema not found")
 }
 
-// Check returns why a schema is incompatible with a version, under the subject's level.
+// CheckCompatibility returns why a schema is incompatible with a version, under the subject's level.
 // With the number 0, it checks as a registration would.
-func (s *State) Check(subject string, number int, in Schema, normalize bool) ([]string, error) {
-	versions := copies(s.subjects[subject], false)
+func (s *State) CheckCompatibility(subject string, number int, in Schema, normalize bool) ([]string, error) {
+	versions := copyVersions(s.subjects[subject], false)
 	if number != 0 && (number != Latest || versions != nil) {
 		v, err := s.Version(subject, number, false)
 		if err != nil {
@@ -145,16 +147,16 @@ func (s *State) Check(subject string, number int, in Schema, normalize bool) ([]
 		}
 		versions = []Version{v}
 	}
-	c, err := s.prepare(subject, in, normalize, false)
+	c, err := s.parseCandidate(subject, in, normalize, false)
 	if err != nil {
 		return nil, err
 	}
-	return s.problems(c, s.Effective(subject).Level, versions), nil
+	return s.incompatibilities(c, s.EffectiveSettings(subject).Level, versions), nil
 }
 
-// problems compares a candidate with the last of the versions, or with all under a transitive
+// incompatibilities compares a candidate with the last of the versions, or with all under a transitive
 // level. It returns the problems with the highest version that has any.
-func (s *State) problems(c candidate, level Level, versions []Version) (out []string) {
+func (s *State) incompatibilities(c candidateSchema, level Level, versions []Version) (out []string) {
 	for _, v := range slices.Backward(versions) {
 		if level == "NONE" {
 			break
@@ -164,14 +166,14 @@ func (s *State) problems(c candidate, level Level, versions []Version) (out []st
 			return []string{fmt.Sprintf("version %d does not parse: %v", v.Number, err)}
 		}
 		note := func(what string, reader, writer *format.Schema) {
-			for _, p := range format.CompareWithin(s.budget, reader, writer) {
+			for _, p := range format.CompareWithBudget(s.budget, reader, writer) {
 				out = append(out, fmt.Sprintf(what+": %s", v.Number, p))
 			}
 		}
-		if level.has("BACKWARD") {
+		if level.includesDirection("BACKWARD") {
 			note("the new schema cannot read records of version %d", c.parsed, old)
 		}
-		if level.has("FORWARD") {
+		if level.includesDirection("FORWARD") {
 			note("version %d cannot read records of the new schema", old, c.parsed)
 		}
 		if out != nil || !level.transitive() {

@@ -41,7 +41,7 @@ type Change struct {
 	Permanent bool     `json:"permanent"`
 	Force     bool     `json:"force"`
 
-	review *review
+	review *reviewResult
 }
 
 // Outcome is the answer to a Change.
@@ -59,8 +59,8 @@ type Decision struct {
 	Again bool
 }
 
-// Decide applies the rules to a change. Its errors are *Error, ErrStale and ErrNotStored.
-func (s *State) Decide(c Change, t Outside) (Decision, error) {
+// Decide applies the rules to a change. Its errors are *Error, ErrStaleReview and ErrReservationNotStored.
+func (s *State) Decide(c Change, t IDContext) (Decision, error) {
 	if err := checkSubject(c.Subject); err != nil {
 		return Decision{}, err
 	}
@@ -95,7 +95,7 @@ func checkSubject(name string) error {
 	return nil
 }
 
-func (s *State) register(c Change, t Outside) (Decision, error) {
+func (s *State) register(c Change, t IDContext) (Decision, error) {
 	in, err := s.reviewOf(c)
 	if err != nil {
 		return Decision{}, err
@@ -105,7 +105,7 @@ func (s *State) register(c Change, t Outside) (Decision, error) {
 		return Decision{Outcome: Outcome{ID: v.ID, Versions: []int{v.Number}}}, nil
 	}
 	imports := in.basis.settings.Mode == Import
-	number, err := s.numberFor(c, imports)
+	number, err := s.newVersionNumber(c, imports)
 	if err != nil {
 		return Decision{}, err
 	}
@@ -118,7 +118,7 @@ func (s *State) register(c Change, t Outside) (Decision, error) {
 		return Decision{Record: first, Again: true}, err
 	}
 	r := &Record{Kind: kindVersion, Subject: c.Subject, Version: number, ID: id, Schema: in.schema}
-	for _, old := range s.Uses(id, true) {
+	for _, old := range s.VersionsWithID(id, true) {
 		// A schema that is registered again replaces its soft-deleted versions.
 		if !imports && old.Subject == c.Subject && old.Deleted && s.Referrers(old, true) == nil {
 			r.Drops = append(r.Drops, old.Number)
@@ -127,14 +127,14 @@ func (s *State) register(c Change, t Outside) (Decision, error) {
 	return Decision{Outcome: Outcome{ID: id, Versions: []int{number}}, Record: r}, nil
 }
 
-// numberFor returns the number of a new version, if the subject's mode allows one.
-func (s *State) numberFor(c Change, imports bool) (int, error) {
+// newVersionNumber returns the number of a new version, if the subject's mode allows one.
+func (s *State) newVersionNumber(c Change, imports bool) (int, error) {
 	all, next := s.subjects[c.Subject], 1
 	if len(all) > 0 {
 		next = all[len(all)-1].Number + 1
 	}
-	at, taken := s.search(c.Subject, c.Version)
-	switch err := s.writable(c.Subject); {
+	at, taken := s.versionIndex(c.Subject, c.Version)
+	switch err := s.checkWritable(c.Subject); {
 	case err != nil:
 		return 0, err
 	case c.ID != 0 && !imports:
@@ -146,7 +146,7 @@ func (s *State) numberFor(c Change, imports bool) (int, error) {
 	case c.Version == 0:
 		return next, nil
 	case c.Version != next && !imports:
-		return 0, invalid("Version is not one more than previous version")
+		return 0, invalidSchemaError("Version is not one more than previous version")
 	case taken && all[at].ID != c.ID:
 		return 0, Errorf(CodeNotPermitted, "Version %d of subject %s exists, with the id %d", c.Version, c.Subject, all[at].ID)
 	}
@@ -154,7 +154,7 @@ func (s *State) numberFor(c Change, imports bool) (int, error) {
 }
 
 // idFor returns the id of a schema. want is the id that an import asks for, or 0.
-func (s *State) idFor(want int, schema Schema, t Outside) (id int, first *Record, err error) {
+func (s *State) idFor(want int, schema Schema, t IDContext) (id int, first *Record, err error) {
 	known := s.byDigest[schema.digest()]
 	switch {
 	case want == 0 && known != nil:
@@ -164,23 +164,23 @@ func (s *State) idFor(want int, schema Schema, t Outside) (id int, first *Record
 	case s.entries[want] != nil:
 		return 0, nil, Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: that id has another schema", want)
 	}
-	return s.ids.take(want, t)
+	return s.ids.allocate(want, t)
 }
 
 func (s *State) deleteSubject(c Change) (Decision, error) {
 	all, err := s.Versions(c.Subject, true)
-	live := copies(s.subjects[c.Subject], false)
+	live := copyVersions(s.subjects[c.Subject], false)
 	switch {
 	case err != nil:
 		return Decision{}, err
 	case c.Permanent && live != nil:
 		return Decision{}, Errorf(codeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted", c.Subject)
 	case c.Permanent:
-		return s.drop(c, all)
+		return s.deleteVersions(c, all)
 	case live == nil:
 		return Decision{}, Errorf(codeSubjectDeleted, "Subject '%s' was soft deleted.Set permanent=true to delete permanently", c.Subject)
 	}
-	return s.drop(c, live)
+	return s.deleteVersions(c, live)
 }
 
 func (s *State) deleteVersion(c Change) (Decision, error) {
@@ -193,11 +193,11 @@ func (s *State) deleteVersion(c Change) (Decision, error) {
 	case !c.Permanent && v.Deleted:
 		return Decision{}, Errorf(codeVersionDeleted, "Subject '%s' Version %d was soft deleted.Set permanent=true to delete permanently", c.Subject, v.Number)
 	}
-	return s.drop(c, []Version{v})
+	return s.deleteVersions(c, []Version{v})
 }
 
-// drop deletes versions of one subject, unless a version that stays refers to one.
-func (s *State) drop(c Change, versions []Version) (Decision, error) {
+// deleteVersions deletes versions of one subject, unless a version that stays refers to one.
+func (s *State) deleteVersions(c Change, versions []Version) (Decision, error) {
 	r := &Record{Kind: kindDelete, Subject: c.Subject}
 	if c.Permanent {
 		r.Kind, r.Whole = kindPurge, c.Op == DeleteSubject
@@ -210,5 +210,5 @@ func (s *State) drop(c Change, versions []Version) (Decision, error) {
 		}
 		r.Drops = append(r.Drops, v.Number)
 	}
-	return Decision{Outcome: Outcome{Versions: r.Drops}, Record: r}, s.writable(c.Subject)
+	return Decision{Outcome: Outcome{Versions: r.Drops}, Record: r}, s.checkWritable(c.Subject)
 }

@@ -17,10 +17,10 @@ type world struct {
 	t     testing.TB
 	log   [][]byte
 	state *State
-	tier  Outside
+	tier  IDContext
 }
 
-func newWorld(t testing.TB) *world { return &world{t: t, state: New(), tier: Outside{Tiered: true}} }
+func newWorld(t testing.TB) *world { return &world{t: t, state: New(), tier: IDContext{Tiered: true}} }
 
 func (w *world) change(c Change) (Outcome, error) {
 	for {
@@ -73,7 +73,7 @@ func TestAnIDNeverGetsASecondMeaning(t *testing.T) {
 				_, _ = w.change(Change{Op: DeleteSubject, Subject: c.Subject, Permanent: true})
 			default:
 				out, err := w.change(c)
-				if errors.Is(err, ErrNotStored) {
+				if errors.Is(err, ErrReservationNotStored) {
 					continue
 				}
 				require.NoError(t, err)
@@ -90,15 +90,15 @@ func TestAnIDNeverGetsASecondMeaning(t *testing.T) {
 func TestRegistrationsGoOnWhileTheStoreIsDown(t *testing.T) {
 	w := newWorld(t)
 	_, err := w.change(numbered(0))
-	require.ErrorIs(t, err, ErrNotStored)
+	require.ErrorIs(t, err, ErrReservationNotStored)
 	w.upload()
-	for n := range 2 * idsAhead {
+	for n := range 2 * reservedIDsAhead {
 		out, err := w.change(numbered(n))
 		require.NoError(t, err)
 		require.Equal(t, n+1, out.ID)
 	}
-	_, err = w.change(numbered(2 * idsAhead))
-	require.ErrorIs(t, err, ErrNotStored)
+	_, err = w.change(numbered(2 * reservedIDsAhead))
+	require.ErrorIs(t, err, ErrReservationNotStored)
 }
 
 func TestAnImportedIDIsReservedToo(t *testing.T) {
@@ -107,13 +107,13 @@ func TestAnImportedIDIsReservedToo(t *testing.T) {
 	require.NoError(t, err)
 	c.ID = 100_000
 	_, err = w.change(c)
-	require.ErrorIs(t, err, ErrNotStored)
+	require.ErrorIs(t, err, ErrReservationNotStored)
 	w.upload()
 	_, err = w.change(c)
 	require.NoError(t, err)
 	w.lose()
 	_, err = w.change(numbered(1))
-	require.ErrorIs(t, err, ErrNotStored)
+	require.ErrorIs(t, err, ErrReservationNotStored)
 	w.upload()
 	out, err := w.change(numbered(1))
 	require.NoError(t, err)
@@ -138,8 +138,8 @@ func TestStoredRecordsReplay(t *testing.T) {
 	w.replay()
 	w.upload()
 	require.Equal(t, []Version{{"b", 1, 2, true}}, w.state.Referrers(Version{"a", 1, 1, false}, true))
-	require.Equal(t, []Version{{"a", 1, 1, false}}, w.state.Uses(1, true))
-	require.Equal(t, Settings{Level: "FULL", Mode: readOnly}, w.state.Effective("a"))
+	require.Equal(t, []Version{{"a", 1, 1, false}}, w.state.VersionsWithID(1, true))
+	require.Equal(t, Settings{Level: "FULL", Mode: readOnly}, w.state.EffectiveSettings("a"))
 	out, err := w.change(numbered(0))
 	require.NoError(t, err)
 	require.Equal(t, 2001, out.ID)

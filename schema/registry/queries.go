@@ -15,7 +15,7 @@ func (s *State) Subjects(deleted bool) []string {
 	})
 }
 
-func copies(versions []*Version, deleted bool) (out []Version) {
+func copyVersions(versions []*Version, deleted bool) (out []Version) {
 	for _, v := range versions {
 		if deleted || !v.Deleted {
 			out = append(out, *v)
@@ -26,7 +26,7 @@ func copies(versions []*Version, deleted bool) (out []Version) {
 
 // Versions returns a subject's versions in order, or an error if it has none.
 func (s *State) Versions(subject string, deleted bool) ([]Version, error) {
-	if out := copies(s.subjects[subject], deleted); out != nil {
+	if out := copyVersions(s.subjects[subject], deleted); out != nil {
 		return out, nil
 	}
 	return nil, noSubject(subject)
@@ -34,7 +34,7 @@ func (s *State) Versions(subject string, deleted bool) ([]Version, error) {
 
 // Version returns a version by its number, or the Latest.
 func (s *State) Version(subject string, number int, deleted bool) (Version, error) {
-	if at, found := s.search(subject, number); found && (deleted || !s.subjects[subject][at].Deleted) {
+	if at, found := s.versionIndex(subject, number); found && (deleted || !s.subjects[subject][at].Deleted) {
 		return *s.subjects[subject][at], nil
 	}
 	all, err := s.Versions(subject, deleted)
@@ -47,10 +47,10 @@ func (s *State) Version(subject string, number int, deleted bool) (Version, erro
 	return Version{}, Errorf(CodeNoVersion, "Version %d not found.", number)
 }
 
-// Uses returns the versions that have an id.
-func (s *State) Uses(id int, deleted bool) []Version {
+// VersionsWithID returns the versions that have an id.
+func (s *State) VersionsWithID(id int, deleted bool) []Version {
 	if e := s.entries[id]; e != nil {
-		return copies(e.versions, deleted)
+		return copyVersions(e.versions, deleted)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (s *State) Referrers(v Version, deleted bool) (out []Version) {
 		if slices.ContainsFunc(s.entries[id].References, func(r Reference) bool {
 			return r.Subject == v.Subject && r.Version == v.Number && r.ID == v.ID
 		}) {
-			out = append(out, s.Uses(id, deleted)...)
+			out = append(out, s.VersionsWithID(id, deleted)...)
 		}
 	}
 	return out

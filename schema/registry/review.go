@@ -6,28 +6,28 @@ import (
 	"slices"
 )
 
-// ErrStale means that the state has changed in a way that needs a new Review.
-var ErrStale = errors.New("the subject has changed while its new schema was checked")
+// ErrStaleReview means that the state has changed in a way that needs a new Review.
+var ErrStaleReview = errors.New("the subject has changed while its new schema was checked")
 
-// review is what parsing and comparing have found out about a registration.
-type review struct {
-	basis    basis
+// reviewResult is what parsing and comparing have found out about a registration.
+type reviewResult struct {
+	basis    reviewInputs
 	schema   Schema
 	known    Version // the version that has this schema already; its Number is 0 if none does
 	problems []string
 }
 
-// basis is all that a review reads from the state, since an id keeps its meaning (R2).
-type basis struct {
+// reviewInputs is all that a review reads from the state, since an id keeps its meaning (R2).
+type reviewInputs struct {
 	settings Settings
 	live     []Version
 	offered  Schema // with its references resolved
 }
 
-func (s *State) basisOf(c Change) (basis, error) {
-	settings := s.Effective(c.Subject)
-	offered, err := s.resolve(c.Schema, settings.Mode == Import)
-	return basis{settings, copies(s.subjects[c.Subject], false), offered}, err
+func (s *State) reviewInputsOf(c Change) (reviewInputs, error) {
+	settings := s.EffectiveSettings(c.Subject)
+	offered, err := s.resolveReferences(c.Schema, settings.Mode == Import)
+	return reviewInputs{settings, copyVersions(s.subjects[c.Subject], false), offered}, err
 }
 
 // Review does all the parsing and comparing that a change needs. Decide takes
@@ -36,36 +36,36 @@ func (s *State) Review(c Change) (Change, error) {
 	if err := checkSubject(c.Subject); err != nil || c.Op != Register {
 		return c, err
 	}
-	b, _ := s.basisOf(c) // parseCandidate returns the same error
+	b, _ := s.reviewInputsOf(c) // parseCandidate returns the same error
 	imports := b.settings.Mode == Import
-	in, err := s.prepare(c.Subject, c.Schema, c.Normalize, imports)
+	in, err := s.parseCandidate(c.Subject, c.Schema, c.Normalize, imports)
 	if err != nil {
 		return c, err
 	}
-	known, found := s.find(in, slices.DeleteFunc(slices.Clone(b.live), func(v Version) bool {
+	known, found := s.findVersion(in, slices.DeleteFunc(slices.Clone(b.live), func(v Version) bool {
 		return c.ID != 0 && v.ID != c.ID || c.Version != 0 && v.Number != c.Version
 	}))
-	c.review = &review{basis: b, schema: in.Schema, known: known}
+	c.review = &reviewResult{basis: b, schema: in.Schema, known: known}
 	if !found && in.Text != c.Schema.Text { // the stored form can be larger, and must stay readable
 		if _, err := s.Parse(in.Schema); err != nil {
-			return c, invalid(err)
+			return c, invalidSchemaError(err)
 		}
 	}
 	if !found && !imports {
-		c.review.problems = s.problems(in, b.settings.Level, b.live)
+		c.review.problems = s.incompatibilities(in, b.settings.Level, b.live)
 	}
 	return c, nil
 }
 
 // reviewOf returns the review of a registration, and makes one if it has none.
-func (s *State) reviewOf(c Change) (*review, error) {
+func (s *State) reviewOf(c Change) (*reviewResult, error) {
 	if c.review == nil {
 		c, err := s.Review(c)
 		return c.review, err
 	}
-	b, err := s.basisOf(c)
+	b, err := s.reviewInputsOf(c)
 	if err == nil && !reflect.DeepEqual(b, c.review.basis) {
-		err = ErrStale
+		err = ErrStaleReview
 	}
 	return c.review, err
 }

@@ -26,7 +26,7 @@ func TestClonesAndReviewsOutliveChanges(t *testing.T) {
 	shown := func(s *State) (out []any) {
 		for i := range 5 {
 			versions, _ := s.Versions(fmt.Sprint(i), true)
-			out = append(out, versions, s.Uses(i, true), s.Effective(fmt.Sprint(i)))
+			out = append(out, versions, s.VersionsWithID(i, true), s.EffectiveSettings(fmt.Sprint(i)))
 		}
 		return out
 	}
@@ -40,8 +40,8 @@ func TestClonesAndReviewsOutliveChanges(t *testing.T) {
 		require.Equal(t, before, shown(old))
 
 		want, wantErr := w.state.Decide(c, w.tier)
-		got, err := w.state.Within(new(format.NewBudget(0, 0, errors.New("it parsed")))).Decide(reviewed, w.tier)
-		if errors.Is(err, ErrStale) {
+		got, err := w.state.WithBudget(new(format.NewBudget(0, 0, errors.New("it parsed")))).Decide(reviewed, w.tier)
+		if errors.Is(err, ErrStaleReview) {
 			stale++
 			continue
 		}
@@ -55,15 +55,15 @@ func TestRegisteredSchemaPastTheBudgetStaysUsable(t *testing.T) {
 	s := New()
 	costly := Schema{Type: format.JSON, Text: `{"` + strings.Repeat("a", 30_000) + `":[0` + strings.Repeat(",0", 1000) + `]}`}
 	register := Change{Op: Register, Subject: "a", Schema: costly}
-	_, err := s.Decide(register, Outside{})
+	_, err := s.Decide(register, IDContext{})
 	require.ErrorContains(t, err, "too large")
 
 	record, _ := json.Marshal(Record{Kind: kindVersion, Subject: "a", Version: 1, ID: 7, Schema: costly})
 	require.NoError(t, s.Apply(0, record))
-	d, err := s.Decide(register, Outside{})
+	d, err := s.Decide(register, IDContext{})
 	require.NoError(t, err)
 	require.Equal(t, 7, d.ID)
-	problems, err := s.Check("a", 0, Schema{Type: format.JSON, Text: `{}`}, false)
+	problems, err := s.CheckCompatibility("a", 0, Schema{Type: format.JSON, Text: `{}`}, false)
 	require.NoError(t, err)
 	require.Empty(t, problems)
 }

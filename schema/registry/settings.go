@@ -11,7 +11,7 @@ type Level string
 
 var levels = []Level{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
 
-func (l Level) has(prefix string) bool {
+func (l Level) includesDirection(prefix string) bool {
 	return strings.HasPrefix(string(l), prefix) || strings.HasPrefix(string(l), "FULL")
 }
 
@@ -28,8 +28,8 @@ const (
 	Import           Mode = "IMPORT"
 )
 
-// Effective returns the settings in force for a subject, or for the registry if it is "".
-func (s *State) Effective(subject string) Settings {
+// EffectiveSettings returns the settings in force for a subject, or for the registry if it is "".
+func (s *State) EffectiveSettings(subject string) Settings {
 	own, global := s.settings[subject], s.settings[""]
 	if global.Mode == readOnlyOverride {
 		own.Mode = readOnlyOverride
@@ -45,7 +45,7 @@ func (s *State) Config(subject string, inherit bool) (Settings, error) {
 	if own := s.settings[subject]; subject != "" && !inherit && own.Level == "" && own.Normalize == nil {
 		return Settings{}, Errorf(codeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
 	}
-	return s.Effective(subject), nil
+	return s.EffectiveSettings(subject), nil
 }
 
 // Mode returns the mode in force. Unless inherit is set, a subject must have a mode of its own.
@@ -53,11 +53,11 @@ func (s *State) Mode(subject string, inherit bool) (Settings, error) {
 	if subject != "" && !inherit && s.settings[subject].Mode == "" {
 		return Settings{}, Errorf(codeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", subject)
 	}
-	return s.Effective(subject), nil
+	return s.EffectiveSettings(subject), nil
 }
 
-func (s *State) writable(subject string) error {
-	if mode := s.Effective(subject).Mode; mode == readOnly || mode == readOnlyOverride {
+func (s *State) checkWritable(subject string) error {
+	if mode := s.EffectiveSettings(subject).Mode; mode == readOnly || mode == readOnlyOverride {
 		return Errorf(CodeNotPermitted, "Subject %s is in read-only mode", cmp.Or(subject, "null"))
 	}
 	return nil
@@ -71,7 +71,7 @@ func (s *State) setConfig(c Change) (Decision, error) {
 	}
 	own := s.settings[c.Subject]
 	own.Level, own.Normalize = cmp.Or(level, own.Level), cmp.Or(c.Settings.Normalize, own.Normalize)
-	return s.replace(c.Subject, own, Settings{Level: level, Normalize: c.Settings.Normalize}), s.writable(c.Subject)
+	return s.replaceSettings(c.Subject, own, Settings{Level: level, Normalize: c.Settings.Normalize}), s.checkWritable(c.Subject)
 }
 
 func (s *State) clearConfig(c Change) (Decision, error) {
@@ -79,7 +79,7 @@ func (s *State) clearConfig(c Change) (Decision, error) {
 	if err != nil {
 		return Decision{}, noSubject(c.Subject)
 	}
-	return s.replace(c.Subject, Settings{Mode: s.settings[c.Subject].Mode}, before), s.writable(c.Subject)
+	return s.replaceSettings(c.Subject, Settings{Mode: s.settings[c.Subject].Mode}, before), s.checkWritable(c.Subject)
 }
 
 func (s *State) setMode(c Change) (Decision, error) {
@@ -88,11 +88,11 @@ func (s *State) setMode(c Change) (Decision, error) {
 	if !slices.Contains([]Mode{readWrite, readOnly, readOnlyOverride, Import}, own.Mode) {
 		return Decision{}, Errorf(codeInvalidMode, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
 	}
-	if own.Mode == Import && s.Effective(c.Subject).Mode != Import && !c.Force &&
+	if own.Mode == Import && s.EffectiveSettings(c.Subject).Mode != Import && !c.Force &&
 		slices.ContainsFunc(s.Subjects(false), func(name string) bool { return c.Subject == "" || name == c.Subject }) {
 		return Decision{}, Errorf(CodeNotPermitted, "Cannot import since found existing subjects")
 	}
-	return s.replace(c.Subject, own, Settings{Mode: own.Mode}), nil
+	return s.replaceSettings(c.Subject, own, Settings{Mode: own.Mode}), nil
 }
 
 func (s *State) clearMode(c Change) (Decision, error) {
@@ -102,10 +102,10 @@ func (s *State) clearMode(c Change) (Decision, error) {
 	}
 	own := s.settings[c.Subject]
 	own.Mode = ""
-	return s.replace(c.Subject, own, before), nil
+	return s.replaceSettings(c.Subject, own, before), nil
 }
 
-func (s *State) replace(subject string, own, answer Settings) Decision {
+func (s *State) replaceSettings(subject string, own, answer Settings) Decision {
 	d := Decision{Outcome: Outcome{Settings: answer}}
 	if own != s.settings[subject] {
 		d.Record = &Record{Kind: kindSettings, Subject: subject, Settings: own}

@@ -72,8 +72,8 @@ const (
 	kindReserve  = "reserve"
 )
 
-// entry is the schema of one id, with its uses. It outlives its versions (R2).
-type entry struct {
+// schemaEntry is the schema of one id, with its uses. It outlives its versions (R2).
+type schemaEntry struct {
 	Schema
 	versions  []*Version
 	referrers []int // the ids that refer to this one
@@ -82,18 +82,18 @@ type entry struct {
 // State is the registry after a prefix of its log. It is not safe for concurrent changes.
 type State struct {
 	subjects map[string][]*Version // each list is sorted by version number, and never empty
-	entries  map[int]*entry
+	entries  map[int]*schemaEntry
 	byDigest map[digest][]int // an import can give one schema several ids
 	settings map[string]Settings
-	ids      ids
+	ids      idAllocator
 	budget   *format.Budget // bounds one request's parsing; set by WithBudget
 }
 
 // New returns the state of an empty log.
 func New() *State {
 	return &State{
-		subjects: map[string][]*Version{}, entries: map[int]*entry{}, byDigest: map[digest][]int{}, settings: map[string]Settings{},
-		ids: ids{next: 1},
+		subjects: map[string][]*Version{}, entries: map[int]*schemaEntry{}, byDigest: map[digest][]int{}, settings: map[string]Settings{},
+		ids: idAllocator{next: 1},
 	}
 }
 
@@ -103,16 +103,16 @@ func (s *State) Clone() *State {
 	return &State{subjects: maps.Clone(s.subjects), entries: maps.Clone(s.entries), byDigest: maps.Clone(s.byDigest), settings: maps.Clone(s.settings), ids: s.ids}
 }
 
-// Within returns a view for one request, whose parsing and comparing all come out of one budget.
+// WithBudget returns a view for one request, whose parsing and comparing all come out of one budget.
 // If that runs out, the caller must discard the answers.
-func (s *State) Within(budget *format.Budget) *State {
+func (s *State) WithBudget(budget *format.Budget) *State {
 	view := *s
 	view.budget = budget
 	return &view
 }
 
-// edit returns an id's entry as a copy that is safe to change, since no clone shares it.
-func (s *State) edit(id int) *entry {
+// mutableEntry returns an id's entry as a copy that is safe to change, since no clone shares it.
+func (s *State) mutableEntry(id int) *schemaEntry {
 	s.entries[id] = new(*s.entries[id])
 	return s.entries[id]
 }
@@ -147,23 +147,23 @@ func (s *State) Apply(offset cluster.Offset, value []byte) error {
 func (s *State) add(r Record) {
 	if s.entries[r.ID] == nil {
 		d := r.Schema.digest()
-		s.entries[r.ID], s.byDigest[d] = &entry{Schema: r.Schema}, append(s.byDigest[d], r.ID)
+		s.entries[r.ID], s.byDigest[d] = &schemaEntry{Schema: r.Schema}, append(s.byDigest[d], r.ID)
 		for _, ref := range r.Schema.References {
 			if s.entries[ref.ID] != nil {
-				target := s.edit(ref.ID)
+				target := s.mutableEntry(ref.ID)
 				target.referrers = append(target.referrers, r.ID)
 			}
 		}
 	}
 	v := &Version{Subject: r.Subject, Number: r.Version, ID: r.ID}
-	at, _ := s.search(r.Subject, r.Version)
+	at, _ := s.versionIndex(r.Subject, r.Version)
 	s.subjects[r.Subject] = slices.Insert(slices.Clip(s.subjects[r.Subject]), at, v)
-	e := s.edit(r.ID)
+	e := s.mutableEntry(r.ID)
 	e.versions = append(e.versions, v)
 	s.ids.next = max(s.ids.next, r.ID+1)
 }
 
-func (s *State) search(subject string, number int) (int, bool) {
+func (s *State) versionIndex(subject string, number int) (int, bool) {
 	return slices.BinarySearchFunc(s.subjects[subject], number, func(v *Version, n int) int { return cmp.Compare(v.Number, n) })
 }
 
@@ -172,7 +172,7 @@ func (s *State) markDeleted(subject string, numbers []int) {
 	for i, v := range versions {
 		if slices.Contains(numbers, v.Number) {
 			versions[i], s.subjects[subject] = &Version{v.Subject, v.Number, v.ID, true}, versions
-			e := s.edit(v.ID)
+			e := s.mutableEntry(v.ID)
 			e.versions = slices.Clone(e.versions)
 			e.versions[slices.Index(e.versions, v)] = versions[i]
 		}
@@ -181,12 +181,12 @@ func (s *State) markDeleted(subject string, numbers []int) {
 
 func (s *State) remove(subject string, numbers []int) {
 	for _, n := range numbers {
-		at, found := s.search(subject, n)
+		at, found := s.versionIndex(subject, n)
 		if !found {
 			continue
 		}
 		v := s.subjects[subject][at]
-		e := s.edit(v.ID)
+		e := s.mutableEntry(v.ID)
 		e.versions = slices.DeleteFunc(slices.Clone(e.versions), func(other *Version) bool { return other == v })
 		if s.subjects[subject] = slices.Delete(slices.Clone(s.subjects[subject]), at, at+1); len(s.subjects[subject]) == 0 {
 			delete(s.subjects, subject)

@@ -9,7 +9,7 @@
 //
 //   - L1 A query sees every change that was acknowledged before it began. The controller
 //     confirms the leader, and the replay reaches that leader's high watermark. Only
-//     ReadKnown may fall back on an older replay.
+//     ReadByID may fall back on an older replay.
 //   - L2 The leader decides on a replay of its whole log, and appends in the same leader epoch.
 //   - L3 A replay starts again if the topic is another, or the log no longer has its last record.
 //   - L4 While the store may hold a lost cluster's schemas, a missing topic is not an empty

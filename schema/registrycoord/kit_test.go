@@ -100,7 +100,7 @@ func (k *kit) submit(_ context.Context, req request.Request) (request.Result, er
 		k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic, Internal: true, Configs: req.Topics[0].Configs}, images.Healthy(1))
 		k.emptyLog()
 	case request.NoteSchemaID:
-		k.meta.Apply(k.meta.Image().NoteSchemaID(req.ID)...)
+		k.meta.Apply(k.meta.Image().LastSchemaIDRecords(req.ID)...)
 	case request.AlterConfigs:
 		op := req.Resources[0].Ops[0]
 		k.meta.Apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: k.topic().ID, Changes: []command.ConfigChange{{Key: op.Key, Value: op.Value}}})

@@ -17,12 +17,12 @@ import (
 const changeMethod = "schemas.change"
 
 type changeRequest struct {
-	Tenure tenure          `json:"tenure"`
-	Change registry.Change `json:"change"`
+	Leadership leadership      `json:"tenure"`
+	Change     registry.Change `json:"change"`
 }
 
-// verdict is the leader's answer to a change. After a Failure, the change may be retried.
-type verdict struct {
+// changeResponse is the leader's answer to a change. After a Failure, the change may be retried.
+type changeResponse struct {
 	Outcome registry.Outcome `json:"outcome"`
 	Refusal *registry.Error  `json:"refusal"`
 	Failure string           `json:"failure"`
@@ -31,22 +31,22 @@ type verdict struct {
 
 var errUncommitted = errors.New("the replicas have not confirmed the record")
 
-func (r *Registry) askToChange(ctx context.Context, q changeRequest) verdict {
-	if q.Tenure.Leader == r.cfg.Self {
+func (r *Registry) sendChangeToLeader(ctx context.Context, q changeRequest) changeResponse {
+	if q.Leadership.Leader == r.cfg.Self {
 		return r.changeAsLeader(ctx, q)
 	}
-	v, err := callLeader[verdict](ctx, r, q.Tenure, changeMethod, q)
+	v, err := callLeader[changeResponse](ctx, r, q.Leadership, changeMethod, q)
 	if err != nil {
 		unsent := errors.Is(err, peer.ErrNoAddress) || errors.As(err, new(*peer.DialError))
-		return verdict{Failure: err.Error(), Unknown: !unsent && !errors.As(err, new(*peer.RemoteError))}
+		return changeResponse{Failure: err.Error(), Unknown: !unsent && !errors.As(err, new(*peer.RemoteError))}
 	}
 	return v
 }
 
-func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdict) {
+func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v changeResponse) {
 	var err error
-	if v.Outcome, err = r.reviewAndCommit(ctx, q); errors.Is(err, registry.ErrNotStored) {
-		err = fmt.Errorf("%w: %s", err, cmp.Or(r.cfg.Upload(ctx, q.Tenure.partition()), "it is being uploaded"))
+	if v.Outcome, err = r.reviewAndCommit(ctx, q); errors.Is(err, registry.ErrReservationNotStored) {
+		err = fmt.Errorf("%w: %s", err, cmp.Or(r.cfg.Upload(ctx, q.Leadership.partition()), "it is being uploaded"))
 	}
 	if err != nil && !errors.As(err, &v.Refusal) {
 		v.Failure, v.Unknown = err.Error(), errors.Is(err, errUncommitted)
@@ -57,9 +57,9 @@ func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdi
 // reviewAndCommit parses outside the deciding lock (L5), then commits. It retries if the
 // subject changed meanwhile.
 func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out registry.Outcome, err error) {
-	for err = registry.ErrStale; errors.Is(err, registry.ErrStale); {
-		if err = r.replayTo(ctx, q.Tenure); err == nil {
-			err = r.view(ctx, func(s *registry.State) (err error) {
+	for err = registry.ErrStaleReview; errors.Is(err, registry.ErrStaleReview); {
+		if err = r.replayTo(ctx, q.Leadership); err == nil {
+			err = r.runQuery(ctx, func(s *registry.State) (err error) {
 				q.Change, err = s.Review(q.Change)
 				return err
 			})
@@ -73,26 +73,26 @@ func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out re
 
 // commit decides a reviewed change and appends its records (L2).
 func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Outcome, _ error) {
-	log, err := r.cfg.Replica(q.Tenure.partition())
+	log, err := r.cfg.Replica(q.Leadership.partition())
 	if err != nil {
 		return out, err
 	}
-	leave, err := await(ctx, r.deciding)
+	leave, err := acquire(ctx, r.deciding)
 	if err != nil {
 		return out, err
 	}
 	defer leave()
 	for {
-		if err := r.replayTo(ctx, q.Tenure); err != nil {
+		if err := r.replayTo(ctx, q.Leadership); err != nil {
 			return out, err
 		}
 		lastID := r.cfg.Image().LastSchemaID()
 		s, replay := r.current()
-		if replay.Topic != q.Tenure.Topic || replay.Next != log.LogEndOffset() {
+		if replay.Topic != q.Leadership.Topic || replay.Next != log.LogEndOffset() {
 			return out, errors.New("the replicas have not confirmed an earlier change")
 		}
-		d, err := s.Decide(q.Change, registry.Outside{
-			LastID: lastID, Tiered: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset(),
+		d, err := s.Decide(q.Change, registry.IDContext{
+			LastID: lastID, Tiered: log.Settings().Tiered, Stored: r.cfg.Stored(q.Leadership.partition()), LocalStart: log.LocalLogStartOffset(),
 		})
 		if err == nil && d.Record != nil && d.Record.ID > lastID {
 			if _, err := r.cfg.Submit(ctx, request.NoteSchemaID{ID: d.Record.ID}); err != nil {
@@ -100,7 +100,7 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 			}
 		}
 		if err == nil && d.Record != nil {
-			err = r.append(ctx, log, q.Tenure, d.Record)
+			err = r.append(ctx, log, q.Leadership, d.Record)
 		}
 		if err != nil || !d.Again {
 			return d.Outcome, err
@@ -108,7 +108,7 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 	}
 }
 
-func (r *Registry) append(ctx context.Context, log *partition.Partition, at tenure, rec *registry.Record) error {
+func (r *Registry) append(ctx context.Context, log *partition.Partition, at leadership, rec *registry.Record) error {
 	value, err := json.Marshal(rec)
 	if err != nil {
 		return err

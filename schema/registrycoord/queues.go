@@ -7,22 +7,22 @@ import (
 	"strandline/schema/registry"
 )
 
-var errTooMuch = registry.Errorf(registry.CodeInvalidSchema,
+var errTooManySteps = registry.Errorf(registry.CodeInvalidSchema,
 	"Invalid schema: the request takes too many steps; ask for fewer schemas, delete old versions, or use a level that is not transitive")
 
-// queue admits the queries that need at most a certain budget.
-type queue struct {
-	steps, bytes  int
-	places, turns chan struct{} // semaphores: queries that wait or run, and queries that run
+// queryQueue admits the queries that need at most a certain budget.
+type queryQueue struct {
+	steps, bytes      int
+	admitted, running chan struct{} // semaphores: queries that wait or run, and queries that run
 }
 
-// queues bounds the memory of all parsing, and keeps cheap queries from waiting for costly ones (L5).
-type queues []queue
+// queryQueues bounds the memory of all parsing, and keeps cheap queries from waiting for costly ones (L5).
+type queryQueues []queryQueue
 
-func newQueues() queues {
+func newQueues() queryQueues {
 	tokens := func(n int) chan struct{} { return make(chan struct{}, n) }
 	const unlimited = 1 << 30
-	return queues{
+	return queryQueues{
 		{0, 0, tokens(unlimited), tokens(unlimited)},
 		{format.SchemaSteps / 8, format.SchemaBytes / 8, tokens(unlimited), tokens(4)},
 		// Half of the listener's 64 requests stay free for cheaper queries.
@@ -31,26 +31,26 @@ func newQueues() queues {
 }
 
 // run starts a query again in the next queue whenever its budget runs out.
-func (qs queues) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (qs queryQueues) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, q := range qs {
-		budget := format.NewBudget(q.steps, q.bytes, errTooMuch)
-		if err := q.run(ctx, s.Within(&budget), query); budget.Spend(0, 0) == nil {
+		budget := format.NewBudget(q.steps, q.bytes, errTooManySteps)
+		if err := q.run(ctx, s.WithBudget(&budget), query); budget.Spend(0, 0) == nil {
 			return err
 		}
 	}
-	return errTooMuch
+	return errTooManySteps
 }
 
-func (q queue) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
+func (q queryQueue) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
 	select {
-	case q.places <- struct{}{}:
-		defer func() { <-q.places }()
+	case q.admitted <- struct{}{}:
+		defer func() { <-q.admitted }()
 	default:
 		return unavailable("too many large schemas wait to be parsed")
 	}
-	leave, err := await(ctx, q.turns)
+	leave, err := acquire(ctx, q.running)
 	if err != nil {
 		return unavailable(err)
 	}

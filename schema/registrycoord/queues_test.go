@@ -15,8 +15,8 @@ func TestCostlyQueriesHoldUpOnlyEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Registry{state: registry.New(), queues: newQueues()}
 		check := func(text string, then func()) error {
-			return r.view(t.Context(), func(s *registry.State) error {
-				_, err := s.Check("a", 0, registry.Schema{Type: format.JSON, Text: text}, false)
+			return r.runQuery(t.Context(), func(s *registry.State) error {
+				_, err := s.CheckCompatibility("a", 0, registry.Schema{Type: format.JSON, Text: text}, false)
 				if err == nil {
 					then()
 				}
@@ -28,17 +28,17 @@ func TestCostlyQueriesHoldUpOnlyEachOther(t *testing.T) {
 		go func() { done <- check(costly, func() { <-release }) }()
 		synctest.Wait()
 
-		require.NoError(t, r.apply(page{To: position{Next: 1}, Records: []record{{Value: []byte(`{"kind":"settings"}`)}}}))
+		require.NoError(t, r.apply(readResponse{To: replayPosition{Next: 1}, Records: []record{{Value: []byte(`{"kind":"settings"}`)}}}))
 		require.NoError(t, check(`{}`, func() {}))
 		require.ErrorContains(t, check(costly, func() {}), "earlier requests take too long")
 		close(release)
 		require.NoError(t, <-done)
 
-		require.ErrorIs(t, r.view(t.Context(), func(s *registry.State) (err error) {
+		require.ErrorIs(t, r.runQuery(t.Context(), func(s *registry.State) (err error) {
 			for err == nil {
 				_, err = s.Parse(registry.Schema{Type: format.JSON, Text: costly})
 			}
 			return nil
-		}), errTooMuch, "an answer from a spent budget may be incomplete")
+		}), errTooManySteps, "an answer from a spent budget may be incomplete")
 	})
 }

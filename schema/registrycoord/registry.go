@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// patience bounds a request. Clients wait about 10 s, and should learn the cause of a failure.
-	patience = 8 * time.Second
-	// knownWait is how long ReadKnown tries to catch up.
-	knownWait = 250 * time.Millisecond
-	retryMin  = 10 * time.Millisecond
-	retryMax  = 250 * time.Millisecond
+	// requestTimeout bounds a request. Clients wait about 10 s, and should learn the cause of a failure.
+	requestTimeout = 8 * time.Second
+	// knownIDCatchUpTimeout is how long ReadByID tries to catch up.
+	knownIDCatchUpTimeout = 250 * time.Millisecond
+	retryMin              = 10 * time.Millisecond
+	retryMax              = 250 * time.Millisecond
 )
 
 // Config configures a Registry.
@@ -49,20 +49,20 @@ type Registry struct {
 	cfg Config
 	// Channels used as locks, for deciding a change and for replaying the log. deciding is taken first.
 	deciding, replaying chan struct{}
-	queues              queues
+	queues              queryQueues
 
 	mu     sync.RWMutex // guards state and replay; writers also hold replaying
 	state  *registry.State
-	replay position
+	replay replayPosition
 }
 
 // New returns a registry that answers other brokers at once.
 func New(cfg Config) *Registry {
 	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), queues: newQueues(), state: registry.New()}
-	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (page, error) {
+	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (readResponse, error) {
 		return r.readAsLeader(ctx, q)
 	})
-	peer.Handle(cfg.Mesh, changeMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q changeRequest) (verdict, error) {
+	peer.Handle(cfg.Mesh, changeMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q changeRequest) (changeResponse, error) {
 		return r.changeAsLeader(ctx, q), nil
 	})
 	return r
@@ -77,43 +77,43 @@ func (r *Registry) InUse() bool {
 // Read calls query with the current state (L1), and returns its error. query may not change the state.
 // A query that parses is called several times, and the last call counts.
 func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) error {
-	if err := retry(ctx, patience, r.catchUp); err != nil {
+	if err := retry(ctx, requestTimeout, r.catchUp); err != nil {
 		return err
 	}
-	return r.view(ctx, query)
+	return r.runQuery(ctx, query)
 }
 
-// ReadKnown is Read for a query about an id. An id never changes its meaning, so one
+// ReadByID is Read for a query about an id. An id never changes its meaning, so one
 // that this broker knows is served also while the log has no leader.
-func (r *Registry) ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error {
-	if s, _ := r.current(); s.Uses(id, true) == nil {
+func (r *Registry) ReadByID(ctx context.Context, id int, query func(*registry.State) error) error {
+	if s, _ := r.current(); s.VersionsWithID(id, true) == nil {
 		return r.Read(ctx, query)
 	}
-	_ = retry(ctx, knownWait, r.catchUp)
-	return r.view(ctx, query)
+	_ = retry(ctx, knownIDCatchUpTimeout, r.catchUp)
+	return r.runQuery(ctx, query)
 }
 
 // current returns a state that no longer changes, and the end of its replay.
-func (r *Registry) current() (*registry.State, position) {
+func (r *Registry) current() (*registry.State, replayPosition) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state, r.replay
 }
 
-func (r *Registry) view(ctx context.Context, query func(*registry.State) error) error {
+func (r *Registry) runQuery(ctx context.Context, query func(*registry.State) error) error {
 	s, _ := r.current()
 	return r.queues.run(ctx, s, query)
 }
 
 // Change has the leader decide a change, and returns once it is committed.
 func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.Outcome, _ error) {
-	err := retry(ctx, patience, func(ctx context.Context) error {
-		at, exists, err := r.locate(ctx)
+	err := retry(ctx, requestTimeout, func(ctx context.Context) error {
+		at, exists, err := r.findLeader(ctx)
 		if err == nil && !exists {
 			// A change that is refused or has no effect needs no topic.
 			var d registry.Decision
 			err := r.queues.run(ctx, registry.New(), func(s *registry.State) (err error) {
-				d, err = s.Decide(c, registry.Outside{})
+				d, err = s.Decide(c, registry.IDContext{})
 				return err
 			})
 			if out = d.Outcome; err != nil || d.Record == nil {
@@ -125,9 +125,9 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 			return err
 		}
 		if !at.Tiered {
-			r.tryToTier(ctx)
+			r.tryEnableTiering(ctx)
 		}
-		v := r.askToChange(ctx, changeRequest{at, c})
+		v := r.sendChangeToLeader(ctx, changeRequest{at, c})
 		switch out = v.Outcome; {
 		case v.Refusal != nil:
 			return v.Refusal
@@ -164,18 +164,18 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 	}
 }
 
-// tenure identifies the leader and the leader epoch of the registry's partition.
-type tenure struct {
+// leadership identifies the leader and the leader epoch of the registry's partition.
+type leadership struct {
 	Topic  cluster.TopicID     `json:"topic"`
 	Leader cluster.BrokerID    `json:"leader"`
 	Epoch  cluster.LeaderEpoch `json:"epoch"`
 	Tiered bool                `json:"tiered"`
 }
 
-func (t tenure) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: t.Topic} }
+func (t leadership) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: t.Topic} }
 
-// locate returns the current leader of the registry's partition, as the controller confirms it.
-func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err error) {
+// findLeader returns the current leader of the registry's partition, as the controller confirms it.
+func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, err error) {
 	if err := r.cfg.CatchUp(ctx); err != nil {
 		return at, false, fmt.Errorf("no controller answers: %w", err)
 	}
@@ -191,7 +191,7 @@ func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err erro
 	switch {
 	case !exists && notOwn != nil:
 		return at, false, unavailable(notOwn)
-	case !exists && (img.Recovering() || img.RestWaits()):
+	case !exists && (img.Recovering() || img.HasUnrecoveredState()):
 		return at, false, unavailable("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
 	case !exists:
 		return at, false, nil
@@ -201,7 +201,7 @@ func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err erro
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader == cluster.NoBroker:
 		return at, true, errors.New(cluster.SchemasTopic + " has no leader; see `strandline cluster status`")
 	}
-	return tenure{t.ID, t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch, t.Tiered}, true, nil
+	return leadership{t.ID, t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch, t.Tiered}, true, nil
 }
 
 // createTopic always returns an error, which is one to retry if the topic now exists.
@@ -220,21 +220,21 @@ func (r *Registry) createTopic(ctx context.Context) error {
 	return errors.New(cluster.SchemasTopic + " is being created")
 }
 
-// TierTopic returns once the topic is tiered or absent. It is for the start of a broker with
+// EnsureTopicTiered returns once the topic is tiered or absent. It is for the start of a broker with
 // a store: the topic may be older than that setting, and no further change may come.
-func (r *Registry) TierTopic(ctx context.Context) {
+func (r *Registry) EnsureTopicTiered(ctx context.Context) {
 	for pause := retryMax; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
 		if t, exists := r.cfg.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
 			return
 		}
-		r.tryToTier(ctx)
+		r.tryEnableTiering(ctx)
 		chans.Sleep(ctx, pause)
 	}
 }
 
-// tryToTier switches the tier on if the cluster has got a store. After a failure, the next change tries again.
-func (r *Registry) tryToTier(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, patience/5)
+// tryEnableTiering switches the tier on if the cluster has got a store. After a failure, the next change tries again.
+func (r *Registry) tryEnableTiering(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout/5)
 	defer cancel()
 	if has, err := r.cfg.HasStore(ctx); has && err == nil {
 		_, _ = r.cfg.Submit(ctx, request.AlterConfigs{Resources: []request.AlterConfig{{
@@ -244,7 +244,7 @@ func (r *Registry) tryToTier(ctx context.Context) {
 }
 
 // callLeader calls another broker. The call ends when the leader changes, since a frozen leader never answers.
-func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method string, q any) (reply Reply, err error) {
+func callLeader[Reply any](ctx context.Context, r *Registry, at leadership, method string, q any) (reply Reply, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // polls, because a subscription's first delta would list every partition
@@ -266,8 +266,8 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method s
 	return reply, nil
 }
 
-// await takes a slot of a semaphore, and returns the function that releases it.
-func await(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
+// acquire takes a slot of a semaphore, and returns the function that releases it.
+func acquire(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
 	select {
 	case turn <- struct{}{}:
 		return func() { <-turn }, nil

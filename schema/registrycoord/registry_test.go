@@ -67,9 +67,9 @@ func TestAnOutageLeavesOnlyKnownIDsReadable(t *testing.T) {
 				unseen := k.register(k.leader, "b")
 				begin(k)
 				began := time.Now()
-				require.NoError(k, k.other.ReadKnown(k.Context(), known, anyQuery))
+				require.NoError(k, k.other.ReadByID(k.Context(), known, anyQuery))
 				require.Less(k, time.Since(began), time.Second)
-				k.requireCode(registry.CodeUnavailable, k.other.ReadKnown(k.Context(), unseen, anyQuery))
+				k.requireCode(registry.CodeUnavailable, k.other.ReadByID(k.Context(), unseen, anyQuery))
 				require.Less(k, time.Since(began), 10*time.Second, "clients wait no longer")
 				k.requireCode(registry.CodeUnavailable, k.other.Read(k.Context(), anyQuery))
 				k.requireCode(registry.CodeUnavailable, k.change(k.other, deleteA))
@@ -131,7 +131,7 @@ func TestOnlyARepeatableChangeIsRepeatedAfterALostAnswer(t *testing.T) {
 	bubble(t, func(k *kit) {
 		loseAnswer(k)
 		k.requireCode(registry.CodeUnavailable, k.change(k.other, deleteA))
-		k.net.MendAll()
+		k.net.RepairAll()
 		k.requireSubjects()
 	})
 }
@@ -140,7 +140,7 @@ func TestAChangeThatReachedNoLeaderIsRepeated(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.register(k.leader, "a")
 		k.net.Refuse("b1", "b2")
-		time.AfterFunc(time.Second, k.net.MendAll)
+		time.AfterFunc(time.Second, k.net.RepairAll)
 		require.NoError(k, k.change(k.other, deleteA))
 	})
 }
@@ -172,7 +172,7 @@ func TestAReplayTakesSeveralReadsOfALongLog(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.register(k.leader, "a")
 		for range 2 {
-			k.write(`{"kind":"settings"}` + strings.Repeat(" ", pageBytes/2))
+			k.write(`{"kind":"settings"}` + strings.Repeat(" ", readMaxBytes/2))
 		}
 		require.NoError(k, k.leader.Read(k.Context(), anyQuery))
 		_, replay := k.leader.current()
@@ -196,7 +196,7 @@ func TestAMissingTopicIsNotAlwaysAnEmptyRegistry(t *testing.T) {
 	for name, prepare := range map[string]func(*kit){
 		"another cluster's store": func(k *kit) { k.foreignStore.Store(true) },
 		"running recovery":        func(k *kit) { k.meta.Apply(command.RecoveryMarked{Running: true}) },
-		"partial recovery":        func(k *kit) { k.meta.Apply(k.meta.Image().SetRestWaits(true)...) },
+		"partial recovery":        func(k *kit) { k.meta.Apply(k.meta.Image().SetUnrecoveredState(true)...) },
 		"a client's topic":        func(k *kit) { k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic}, images.Healthy(1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -238,7 +238,7 @@ func TestTheTopicIsTieredOnceTheClusterHasAStore(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.register(k.leader, "a")
 		time.AfterFunc(time.Minute, func() { k.hasStore.Store(true) })
-		k.other.TierTopic(k.Context())
+		k.other.EnsureTopicTiered(k.Context())
 		require.True(k, k.topic().Tiered)
 	})
 }

@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	readMethod = "schemas.read"
-	pageBytes  = 1 << 20
+	readMethod   = "schemas.read"
+	readMaxBytes = 1 << 20
 )
 
-// position is the end of a replay, with the leader epoch of its last record.
-type position struct {
+// replayPosition is the end of a replay, with the leader epoch of its last record.
+type replayPosition struct {
 	Topic cluster.TopicID     `json:"topic"`
 	Next  cluster.Offset      `json:"next"`
 	Epoch cluster.LeaderEpoch `json:"epoch"`
 }
 
 type readRequest struct {
-	Tenure tenure   `json:"tenure"`
-	From   position `json:"from"`
+	Leadership leadership     `json:"tenure"`
+	From       replayPosition `json:"from"`
 }
 
-// page holds committed records from the leader's log.
-type page struct {
-	Reset   bool     `json:"reset"` // Records begin at the log's start, so the replay must restart (L3)
-	Records []record `json:"records"`
-	To      position `json:"to"`
-	Last    bool     `json:"last"` // To is the high watermark
+// readResponse holds committed records from the leader's log.
+type readResponse struct {
+	Reset   bool           `json:"reset"` // Records begin at the log's start, so the replay must restart (L3)
+	Records []record       `json:"records"`
+	To      replayPosition `json:"to"`
+	Last    bool           `json:"last"` // To is the high watermark
 }
 
 type record struct {
@@ -42,7 +42,7 @@ type record struct {
 }
 
 func (r *Registry) catchUp(ctx context.Context) error {
-	at, exists, err := r.locate(ctx)
+	at, exists, err := r.findLeader(ctx)
 	if err != nil || !exists {
 		return err
 	}
@@ -50,18 +50,18 @@ func (r *Registry) catchUp(ctx context.Context) error {
 }
 
 // replayTo brings the state to a leader's high watermark. What it has read stays after an error.
-func (r *Registry) replayTo(ctx context.Context, at tenure) error {
-	leave, err := await(ctx, r.replaying)
+func (r *Registry) replayTo(ctx context.Context, at leadership) error {
+	leave, err := acquire(ctx, r.replaying)
 	if err != nil {
 		return err
 	}
 	defer leave()
 	for {
-		var p page
+		var p readResponse
 		if q := (readRequest{at, r.replay}); at.Leader == r.cfg.Self {
 			p, err = r.readAsLeader(ctx, q)
 		} else {
-			p, err = callLeader[page](ctx, r, at, readMethod, q)
+			p, err = callLeader[readResponse](ctx, r, at, readMethod, q)
 		}
 		if err == nil {
 			err = r.apply(p)
@@ -72,7 +72,7 @@ func (r *Registry) replayTo(ctx context.Context, at tenure) error {
 	}
 }
 
-func (r *Registry) apply(p page) error {
+func (r *Registry) apply(p readResponse) error {
 	if !p.Reset && p.To == r.replay {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (r *Registry) apply(p page) error {
 	}
 	for _, rec := range p.Records {
 		if err := r.state.Apply(rec.Offset, rec.Value); err != nil {
-			r.state, r.replay = registry.New(), position{}
+			r.state, r.replay = registry.New(), replayPosition{}
 			return unavailable(err)
 		}
 	}
@@ -91,35 +91,35 @@ func (r *Registry) apply(p page) error {
 	return nil
 }
 
-func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out page, _ error) {
-	log, err := r.cfg.Replica(q.Tenure.partition())
+func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out readResponse, _ error) {
+	log, err := r.cfg.Replica(q.Leadership.partition())
 	if err != nil {
 		return out, err
 	}
-	if err := log.Withheld(); err != nil { // the store may have later schemas
+	if err := log.CheckWritable(); err != nil { // the store may have later schemas
 		return out, err
 	}
 	// This fails until a new leader's high watermark covers all that its predecessor committed.
-	end, err := log.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: partition.LatestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: q.Tenure.Epoch})
+	end, err := log.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: partition.LatestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: q.Leadership.Epoch})
 	if err != nil {
 		return out, err
 	}
 	out.To = q.From
-	if epoch, known := log.EpochAt(q.From.Next - 1); q.From.Topic != q.Tenure.Topic || q.From.Next > end.Offset ||
+	if epoch, known := log.EpochAt(q.From.Next - 1); q.From.Topic != q.Leadership.Topic || q.From.Next > end.Offset ||
 		known && q.From.Epoch != cluster.NoLeaderEpoch && epoch != q.From.Epoch {
-		out.Reset, out.To = true, position{q.Tenure.Topic, log.LogStartOffset(), cluster.NoLeaderEpoch}
+		out.Reset, out.To = true, replayPosition{q.Leadership.Topic, log.LogStartOffset(), cluster.NoLeaderEpoch}
 	}
 	if out.To.Next < end.Offset {
-		err = out.fill(ctx, log, q.Tenure.Epoch)
+		err = out.readRecords(ctx, log, q.Leadership.Epoch)
 	}
 	out.Last = out.To.Next >= end.Offset
 	return out, err
 }
 
-// fill adds the records from p.To on, from either tier.
-func (p *page) fill(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
+// readRecords adds the records from p.To on, from either tier.
+func (p *readResponse) readRecords(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
 	req := partition.ReadRequest{
-		Offset: p.To.Next, MaxBytes: pageBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+		Offset: p.To.Next, MaxBytes: readMaxBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
 	}
 	read, err := log.Read(req)
 	if err == nil && read.Remote {
@@ -128,12 +128,12 @@ func (p *page) fill(ctx context.Context, log *partition.Partition, epoch cluster
 	if err != nil {
 		return err
 	}
-	rest, err := read.Take()
+	rest, err := read.CopyAndRelease()
 	decoder := recordbatch.NewDecoder(recordbatch.DecodedBytesMax)
 	for len(rest) > 0 && err == nil {
 		var batch recordbatch.Batch
 		if batch, rest, err = recordbatch.First(rest); err == nil {
-			err = p.add(batch, decoder)
+			err = p.addBatch(batch, decoder)
 		}
 	}
 	if err != nil {
@@ -148,7 +148,7 @@ func (p *page) fill(ctx context.Context, log *partition.Partition, epoch cluster
 	return nil
 }
 
-func (p *page) add(batch recordbatch.Batch, decoder *recordbatch.Decoder) error {
+func (p *readResponse) addBatch(batch recordbatch.Batch, decoder *recordbatch.Decoder) error {
 	if err := batch.Verify(); err != nil || batch.NextOffset() <= p.To.Next {
 		return err
 	}

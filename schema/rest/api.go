@@ -30,7 +30,7 @@ const ContentType = "application/vnd.schemaregistry.v1+json"
 // Registry reads and changes the registry's state; registrycoord.Registry documents the methods.
 type Registry interface {
 	Read(ctx context.Context, query func(*registry.State) error) error
-	ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error
+	ReadByID(ctx context.Context, id int, query func(*registry.State) error) error
 	Change(ctx context.Context, c registry.Change) (registry.Outcome, error)
 }
 
@@ -47,8 +47,8 @@ type Response struct {
 	Body   []byte `json:"body"`
 }
 
-// Refuse returns the Response for an error.
-func Refuse(err *registry.Error) Response {
+// ErrorResponse returns the Response for an error.
+func ErrorResponse(err *registry.Error) Response {
 	body, _ := json.Marshal(err) // a number and a string always encode
 	return Response{err.Status(), body}
 }
@@ -83,15 +83,15 @@ type call struct {
 	version, id int
 }
 
-// text is an answer that is sent as it is.
-type text string
+// rawResponse is an answer that is sent as it is.
+type rawResponse string
 
 // Serve answers a request with the caller's rights.
 func (a *API) Serve(ctx context.Context, rights authorizer.Rights, r Request) Response {
 	rights.API = "SchemaRegistry"
 	value, err := a.route(ctx, &call{API: a, rights: rights, body: r.Body}, r)
 	out := Response{Status: http.StatusOK}
-	if raw, ok := value.(text); ok {
+	if raw, ok := value.(rawResponse); ok {
 		out.Body = []byte(raw)
 	} else if err == nil {
 		out.Body, err = json.Marshal(value)
@@ -99,7 +99,7 @@ func (a *API) Serve(ctx context.Context, rights authorizer.Rights, r Request) Re
 	if err != nil {
 		refusal := registry.Errorf(http.StatusInternalServerError, "%v", err)
 		errors.As(err, &refusal)
-		out = Refuse(refusal)
+		out = ErrorResponse(refusal)
 	}
 	a.requests.WithLabelValues(strconv.Itoa(out.Status/100) + "xx").Inc()
 	return out
@@ -124,7 +124,7 @@ func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
 		if status = http.StatusMethodNotAllowed; route.method != r.Method {
 			continue
 		}
-		if err := c.takePath(pattern, parts); err != nil {
+		if err := c.parsePath(pattern, parts); err != nil {
 			return nil, err
 		}
 		if err := c.authorize(ctx, route.method, route.needs); err != nil {
@@ -140,7 +140,7 @@ func TooLarge() *registry.Error {
 	return registry.Errorf(http.StatusRequestEntityTooLarge, "The request has more than %d bytes", BodyMax)
 }
 
-func (c *call) takePath(pattern, parts []string) (err error) {
+func (c *call) parsePath(pattern, parts []string) (err error) {
 	for i, part := range parts {
 		number, notNumber := strconv.ParseInt(part, 10, 32)
 		switch pattern[i] {
@@ -167,25 +167,25 @@ func (c *call) takePath(pattern, parts []string) (err error) {
 // authorize checks a route's operation: on the subject, or else for a change on the cluster.
 func (c *call) authorize(ctx context.Context, method string, op access.Operation) error {
 	switch {
-	case method == http.MethodGet && c.version > 0 && !c.shows(c.subject):
-		return c.mayAsReference(ctx)
+	case method == http.MethodGet && c.version > 0 && !c.mayDescribe(c.subject):
+		return c.authorizeAsReference(ctx)
 	case c.subject != "":
-		return c.mayOn(op, c.subject)
+		return c.authorizeSubject(op, c.subject)
 	case op != access.Describe:
-		return c.mayAlterCluster()
+		return c.authorizeAlterCluster()
 	}
 	return nil
 }
 
-// mayAsReference lets a caller who may read a schema also read the versions that it refers
+// authorizeAsReference lets a caller who may read a schema also read the versions that it refers
 // to, at any depth. Records do not decode without them.
-func (c *call) mayAsReference(ctx context.Context) error {
+func (c *call) authorizeAsReference(ctx context.Context) error {
 	return c.registry.Read(ctx, func(s *registry.State) error {
 		v, err := s.Version(c.subject, c.version, true)
 		seen := map[registry.Version]bool{}
 		for queue := []registry.Version{v}; err == nil && len(queue) > 0; queue = queue[1:] {
 			for _, by := range s.Referrers(queue[0], true) {
-				if c.shows(by.Subject) {
+				if c.mayDescribe(by.Subject) {
 					return nil
 				}
 				if !seen[by] {
@@ -193,7 +193,7 @@ func (c *call) mayAsReference(ctx context.Context) error {
 				}
 			}
 		}
-		return c.mayOn(access.Describe, c.subject)
+		return c.authorizeSubject(access.Describe, c.subject)
 	})
 }
 
@@ -206,25 +206,25 @@ func topicOf(subject string) string {
 	return cmp.Or(topic, subject)
 }
 
-func (c *call) mayOn(op access.Operation, subject string) error {
+func (c *call) authorizeSubject(op access.Operation, subject string) error {
 	if c.rights.May(op, access.Topic, topicOf(subject)) {
 		return nil
 	}
 	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s", c.rights.Principal, op, topicOf(subject), subject)
 }
 
-func (c *call) mayAlterCluster() error {
+func (c *call) authorizeAlterCluster() error {
 	if c.rights.May(access.Alter, access.Cluster, access.ClusterName) {
 		return nil
 	}
 	return registry.Errorf(registry.CodeForbidden, "%s lacks Alter on the cluster", c.rights.Principal)
 }
 
-func (c *call) shows(subject string) bool {
-	return c.rights.Shows(access.Describe, access.Topic, topicOf(subject))
+func (c *call) mayDescribe(subject string) bool {
+	return c.rights.MayList(access.Describe, access.Topic, topicOf(subject))
 }
 
-func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
+func (c *call) boolParam(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
 
 // decode parses the JSON body, which may be in any text encoding that editors save.
 func (c *call) decode(into any) error {

@@ -15,8 +15,8 @@ import (
 	"strandline/schema/registry"
 )
 
-// offered is a schema in the body of a request.
-type offered struct {
+// schemaRequest is a schema in the body of a request.
+type schemaRequest struct {
 	registry.Schema
 	Version  int32 `json:"version"`
 	ID       int32 `json:"id"`
@@ -24,8 +24,8 @@ type offered struct {
 	RuleSet  any   `json:"ruleSet"`
 }
 
-// schema reads the body's schema. Refusals quote referenced schemas, so the caller must be allowed to read those.
-func (c *call) schema() (in offered, _ error) {
+// readSchema reads the body's schema. Refusals quote referenced schemas, so the caller must be allowed to read those.
+func (c *call) readSchema() (in schemaRequest, _ error) {
 	if err := c.decode(&in); err != nil {
 		return in, err
 	}
@@ -41,19 +41,19 @@ func (c *call) schema() (in offered, _ error) {
 		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it has more than %d references", format.MaxImports)
 	}
 	for _, ref := range in.References {
-		if err := c.mayOn(access.Describe, ref.Subject); err != nil {
+		if err := c.authorizeSubject(access.Describe, ref.Subject); err != nil {
 			return in, err
 		}
 	}
 	return in, nil
 }
 
-// blank reports whether a decoded JSON value says nothing. Clients send such values for features that they do not use.
-func blank(value any) bool {
+// isEmptyJSON reports whether a decoded JSON value says nothing. Clients send such values for features that they do not use.
+func isEmptyJSON(value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
 		for _, field := range v {
-			if !blank(field) {
+			if !isEmptyJSON(field) {
 				return false
 			}
 		}
@@ -64,8 +64,8 @@ func blank(value any) bool {
 	return value == nil || value == "" || value == false
 }
 
-// change makes a change of the path's subject, and audits it.
-func (c *call) change(ctx context.Context, change registry.Change) (registry.Outcome, error) {
+// submitChange makes a change of the path's subject, and audits it.
+func (c *call) submitChange(ctx context.Context, change registry.Change) (registry.Outcome, error) {
 	change.Subject = c.subject
 	out, err := c.registry.Change(ctx, change)
 	item, result := fmt.Sprintf("%s %q", change.Op, cmp.Or(c.subject, "*")), "NONE"
@@ -85,29 +85,29 @@ func (c *call) change(ctx context.Context, change registry.Change) (registry.Out
 }
 
 func (c *call) register(ctx context.Context) (any, error) {
-	in, err := c.schema()
+	in, err := c.readSchema()
 	if err == nil && in.ID > 0 {
-		err = c.mayAlterCluster()
+		err = c.authorizeAlterCluster()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !blank(in.Metadata) || !blank(in.RuleSet) { // dropping a rule could leave a field unencrypted
+	if !isEmptyJSON(in.Metadata) || !isEmptyJSON(in.RuleSet) { // dropping a rule could leave a field unencrypted
 		return nil, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: this registry stores neither metadata nor a ruleSet")
 	}
-	out, err := c.change(ctx, registry.Change{
-		Op: registry.Register, Schema: in.Schema, ID: max(0, int(in.ID)), Version: max(0, int(in.Version)), Normalize: c.flag("normalize"),
+	out, err := c.submitChange(ctx, registry.Change{
+		Op: registry.Register, Schema: in.Schema, ID: max(0, int(in.ID)), Version: max(0, int(in.Version)), Normalize: c.boolParam("normalize"),
 	})
 	return map[string]int{"id": out.ID}, err
 }
 
 func (c *call) deleteSubject(ctx context.Context) (any, error) {
-	out, err := c.change(ctx, registry.Change{Op: registry.DeleteSubject, Permanent: c.flag("permanent")})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.DeleteSubject, Permanent: c.boolParam("permanent")})
 	return out.Versions, err
 }
 
 func (c *call) deleteVersion(ctx context.Context) (any, error) {
-	out, err := c.change(ctx, registry.Change{Op: registry.DeleteVersion, Version: c.version, Permanent: c.flag("permanent")})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.DeleteVersion, Version: c.version, Permanent: c.boolParam("permanent")})
 	if err != nil {
 		return nil, err
 	}
@@ -121,16 +121,16 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	for name, value := range fields {
-		if name != "compatibility" && name != "normalize" && !blank(value) {
+		if name != "compatibility" && name != "normalize" && !isEmptyJSON(value) {
 			return nil, registry.Errorf(http.StatusUnprocessableEntity, "This registry's config has compatibility and normalize, and no %q", name)
 		}
 	}
-	out, err := c.change(ctx, registry.Change{Op: registry.SetConfig, Settings: registry.Settings{Level: in.Level, Normalize: in.Normalize}})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.SetConfig, Settings: registry.Settings{Level: in.Level, Normalize: in.Normalize}})
 	return out.Settings, err
 }
 
 func (c *call) clearConfig(ctx context.Context) (any, error) {
-	out, err := c.change(ctx, registry.Change{Op: registry.ClearConfig})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.ClearConfig})
 	return configOf(out.Settings), err
 }
 
@@ -138,16 +138,16 @@ func (c *call) setMode(ctx context.Context) (any, error) {
 	var in registry.Settings
 	err := c.decode(&in)
 	if err == nil && strings.EqualFold(string(in.Mode), string(registry.Import)) {
-		err = c.mayAlterCluster()
+		err = c.authorizeAlterCluster()
 	}
 	if err != nil {
 		return nil, err
 	}
-	out, err := c.change(ctx, registry.Change{Op: registry.SetMode, Settings: registry.Settings{Mode: in.Mode}, Force: c.flag("force")})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.SetMode, Settings: registry.Settings{Mode: in.Mode}, Force: c.boolParam("force")})
 	return out.Settings, err
 }
 
 func (c *call) clearMode(ctx context.Context) (any, error) {
-	out, err := c.change(ctx, registry.Change{Op: registry.ClearMode})
+	out, err := c.submitChange(ctx, registry.Change{Op: registry.ClearMode})
 	return registry.Settings{Mode: out.Settings.Mode}, err
 }

@@ -9,8 +9,8 @@ import (
 	"strandline/schema/registry"
 )
 
-// described is a schema as the API shows it, with its version where a route has one.
-type described struct {
+// schemaResponse is a schema as the API shows it, with its version where a route has one.
+type schemaResponse struct {
 	Subject string `json:"subject,omitempty"`
 	Version int    `json:"version,omitempty"`
 	ID      int    `json:"id,omitempty"`
@@ -18,8 +18,8 @@ type described struct {
 	Deleted bool `json:"deleted,omitempty"`
 }
 
-// present returns a schema in the form that the parameter format asks for.
-func (c *call) present(s *registry.State, id int) (registry.Schema, error) {
+// formatSchema returns a schema in the form that the parameter format asks for.
+func (c *call) formatSchema(s *registry.State, id int) (registry.Schema, error) {
 	out := s.Schema(id)
 	if c.query.Get("format") == "serialized" && out.Type == format.Protobuf {
 		parsed, err := s.Parse(out)
@@ -38,28 +38,28 @@ func (c *call) present(s *registry.State, id int) (registry.Schema, error) {
 	return out, nil
 }
 
-func (c *call) described(s *registry.State, v registry.Version) (any, error) {
-	schema, err := c.present(s, v.ID)
-	return described{v.Subject, v.Number, v.ID, schema, v.Deleted}, err
+func (c *call) describeVersion(s *registry.State, v registry.Version) (any, error) {
+	schema, err := c.formatSchema(s, v.ID)
+	return schemaResponse{v.Subject, v.Number, v.ID, schema, v.Deleted}, err
 }
 
 func (c *call) textOfVersion(s *registry.State, v registry.Version) (any, error) {
-	schema, err := c.present(s, v.ID)
-	return text(schema.Text), err
+	schema, err := c.formatSchema(s, v.ID)
+	return rawResponse(schema.Text), err
 }
 
 func (c *call) referrers(s *registry.State, v registry.Version) (any, error) {
 	var ids []int
-	for _, by := range c.shown(s.Referrers(v, false), false) {
+	for _, by := range c.visibleVersions(s.Referrers(v, false), false) {
 		ids = append(ids, by.ID)
 	}
 	return paged(c, slices.Compact(ids)), nil
 }
 
-// shown leaves out the versions that the caller may not describe, and unless deleted the soft-deleted ones.
-func (c *call) shown(all []registry.Version, deleted bool) (out []registry.Version) {
+// visibleVersions leaves out the versions that the caller may not describe, and unless deleted the soft-deleted ones.
+func (c *call) visibleVersions(all []registry.Version, deleted bool) (out []registry.Version) {
 	for _, v := range all {
-		if (deleted || !v.Deleted) && c.shows(v.Subject) {
+		if (deleted || !v.Deleted) && c.mayDescribe(v.Subject) {
 			out = append(out, v)
 		}
 	}
@@ -67,7 +67,7 @@ func (c *call) shown(all []registry.Version, deleted bool) (out []registry.Versi
 }
 
 func (c *call) schemaOfID(s *registry.State, _ []registry.Version) (any, error) {
-	return c.present(s, c.id)
+	return c.formatSchema(s, c.id)
 }
 
 func (c *call) textOfID(s *registry.State, uses []registry.Version) (any, error) {
@@ -76,7 +76,7 @@ func (c *call) textOfID(s *registry.State, uses []registry.Version) (any, error)
 
 func (c *call) subjectsOfID(_ *registry.State, uses []registry.Version) (any, error) {
 	var names []string
-	for _, v := range c.shown(uses, c.flag("deleted")) {
+	for _, v := range c.visibleVersions(uses, c.boolParam("deleted")) {
 		names = append(names, v.Subject)
 	}
 	slices.Sort(names)
@@ -89,30 +89,30 @@ func (c *call) versionsOfID(_ *registry.State, uses []registry.Version) (any, er
 		Version int    `json:"version"`
 	}
 	var out []use
-	for _, v := range c.shown(uses, c.flag("deleted")) {
+	for _, v := range c.visibleVersions(uses, c.boolParam("deleted")) {
 		out = append(out, use{v.Subject, v.Number})
 	}
 	return paged(c, out), nil
 }
 
-// names returns the subjects that the parameters select, of those that the caller may describe.
-func (c *call) names(s *registry.State) []string {
+// visibleSubjects returns the subjects that the parameters select, of those that the caller may describe.
+func (c *call) visibleSubjects(s *registry.State) []string {
 	prefix := strings.TrimPrefix(c.query.Get("subjectPrefix"), ":*:") // ":*:" stands for all schema contexts
-	return slices.DeleteFunc(s.Subjects(c.flag("deleted") || c.flag("deletedOnly")), func(name string) bool {
-		if _, gone := s.Version(name, registry.Latest, false); c.flag("deletedOnly") && gone == nil {
+	return slices.DeleteFunc(s.Subjects(c.boolParam("deleted") || c.boolParam("deletedOnly")), func(name string) bool {
+		if _, gone := s.Version(name, registry.Latest, false); c.boolParam("deletedOnly") && gone == nil {
 			return true
 		}
-		return !strings.HasPrefix(name, prefix) || !c.shows(name)
+		return !strings.HasPrefix(name, prefix) || !c.mayDescribe(name)
 	})
 }
 
-func (c *call) subjects(s *registry.State) (any, error) { return paged(c, c.names(s)), nil }
+func (c *call) subjects(s *registry.State) (any, error) { return paged(c, c.visibleSubjects(s)), nil }
 
 func (c *call) versions(s *registry.State) (any, error) {
-	all, err := s.Versions(c.subject, c.flag("deleted") || c.flag("deletedOnly"))
+	all, err := s.Versions(c.subject, c.boolParam("deleted") || c.boolParam("deletedOnly"))
 	var numbers []int
 	for _, v := range all {
-		if v.Deleted || !c.flag("deletedOnly") {
+		if v.Deleted || !c.boolParam("deletedOnly") {
 			numbers = append(numbers, v.Number)
 		}
 	}
@@ -121,16 +121,16 @@ func (c *call) versions(s *registry.State) (any, error) {
 
 func (c *call) schemas(s *registry.State) (any, error) {
 	var chosen []registry.Version
-	for _, name := range c.names(s) {
-		all, _ := s.Versions(name, c.flag("deleted"))
-		if c.flag("latestOnly") {
+	for _, name := range c.visibleSubjects(s) {
+		all, _ := s.Versions(name, c.boolParam("deleted"))
+		if c.boolParam("latestOnly") {
 			all = all[max(0, len(all)-1):]
 		}
 		chosen = append(chosen, all...)
 	}
 	out := []any{}
 	for _, v := range paged(c, chosen) {
-		d, err := c.described(s, v)
+		d, err := c.describeVersion(s, v)
 		if err != nil {
 			return nil, err
 		}
@@ -140,28 +140,28 @@ func (c *call) schemas(s *registry.State) (any, error) {
 }
 
 func (c *call) lookup(ctx context.Context) (any, error) {
-	in, err := c.schema()
+	in, err := c.readSchema()
 	if err != nil {
 		return nil, err
 	}
-	return reading(func(c *call, s *registry.State) (any, error) {
-		v, err := s.Lookup(c.subject, in.Schema, c.flag("normalize"), c.flag("deleted"))
+	return stateHandler(func(c *call, s *registry.State) (any, error) {
+		v, err := s.Lookup(c.subject, in.Schema, c.boolParam("normalize"), c.boolParam("deleted"))
 		if err != nil {
 			return nil, err
 		}
-		return c.described(s, v)
+		return c.describeVersion(s, v)
 	})(c, ctx)
 }
 
-func (c *call) check(ctx context.Context) (any, error) {
-	in, err := c.schema()
+func (c *call) checkCompatibility(ctx context.Context) (any, error) {
+	in, err := c.readSchema()
 	if err != nil {
 		return nil, err
 	}
-	return reading(func(c *call, s *registry.State) (any, error) {
-		problems, err := s.Check(c.subject, c.version, in.Schema, c.flag("normalize"))
+	return stateHandler(func(c *call, s *registry.State) (any, error) {
+		problems, err := s.CheckCompatibility(c.subject, c.version, in.Schema, c.boolParam("normalize"))
 		out := map[string]any{"is_compatible": problems == nil}
-		if c.flag("verbose") {
+		if c.boolParam("verbose") {
 			out["messages"] = append([]string{}, problems...)
 		}
 		return out, err
@@ -176,11 +176,11 @@ func configOf(s registry.Settings) any {
 }
 
 func (c *call) config(s *registry.State) (any, error) {
-	settings, err := s.Config(c.subject, c.flag("defaultToGlobal"))
+	settings, err := s.Config(c.subject, c.boolParam("defaultToGlobal"))
 	return configOf(settings), err
 }
 
 func (c *call) mode(s *registry.State) (any, error) {
-	settings, err := s.Mode(c.subject, c.flag("defaultToGlobal"))
+	settings, err := s.Mode(c.subject, c.boolParam("defaultToGlobal"))
 	return registry.Settings{Mode: settings.Mode}, err
 }

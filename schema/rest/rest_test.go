@@ -29,12 +29,12 @@ func (m *memory) Read(_ context.Context, query func(*registry.State) error) erro
 	return query(m.state)
 }
 
-func (m *memory) ReadKnown(ctx context.Context, _ int, query func(*registry.State) error) error {
+func (m *memory) ReadByID(ctx context.Context, _ int, query func(*registry.State) error) error {
 	return m.Read(ctx, query)
 }
 
 func (m *memory) Change(_ context.Context, c registry.Change) (registry.Outcome, error) {
-	d, err := m.state.Decide(c, registry.Outside{})
+	d, err := m.state.Decide(c, registry.IDContext{})
 	if err == nil && d.Record != nil {
 		value, _ := json.Marshal(d.Record)
 		err = m.state.Apply(m.next, value)

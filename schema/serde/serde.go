@@ -17,12 +17,12 @@ import (
 
 const (
 	headerBytes = 5
-	// NumberBytes is the size of a plain 64-bit number. Most such numbers start like a frame.
-	NumberBytes = 8
+	// Int64Bytes is the size of a plain 64-bit number. Most such numbers start like a frame.
+	Int64Bytes = 8
 	// cacheBytes bounds the text of the cached schemas. Each also counts entryBytes.
 	cacheBytes, entryBytes = 16 << 20, 4 << 10
 	// A failed id is remembered briefly, because many plain numbers start with a zero byte.
-	failureTime, maxFailures = 2 * time.Second, 10_000
+	failureTTL, maxFailures = 2 * time.Second, 10_000
 )
 
 // ErrNotFramed is the error for data that does not start with a schema id.
@@ -35,7 +35,7 @@ func Split(data []byte) (id int, payload []byte, framed bool) {
 		return 0, nil, false
 	}
 	id = int(binary.BigEndian.Uint32(data[1:]))
-	return id, data[headerBytes:], id != 0 || len(data) != NumberBytes
+	return id, data[headerBytes:], id != 0 || len(data) != Int64Bytes
 }
 
 // Codec caches the parsed schemas of one registry. Users with different rights need a Codec each.
@@ -43,24 +43,24 @@ type Codec struct {
 	registry *sr.Client
 
 	mu       sync.Mutex
-	schemas  map[int]cached
+	schemas  map[int]cachedSchema
 	bytes    int
-	failures map[int]failure
-	outage   failure // applies to every id that is not cached
+	failures map[int]cachedFailure
+	outage   cachedFailure // applies to every id that is not cached
 }
 
-type cached struct {
+type cachedSchema struct {
 	schema *format.Schema
 	bytes  int
 }
 
-type failure struct {
+type cachedFailure struct {
 	err   error
 	until time.Time
 }
 
 func New(registry *sr.Client) *Codec {
-	return &Codec{registry: registry, schemas: map[int]cached{}, failures: map[int]failure{}}
+	return &Codec{registry: registry, schemas: map[int]cachedSchema{}, failures: map[int]cachedFailure{}}
 }
 
 // Decode returns framed data as one line of JSON. It returns the id with every error but ErrNotFramed.
@@ -100,7 +100,7 @@ func (c *Codec) Check(ctx context.Context, schema sr.Schema) error {
 func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, error) {
 	id, payload, _ := Split(data)
 	schema, err := c.Schema(ctx, id)
-	if len(data) != NumberBytes {
+	if len(data) != Int64Bytes {
 		return schema, err
 	}
 	if down, ok := errors.AsType[*UnavailableError](err); ok && down.Status == http.StatusForbidden {
@@ -116,24 +116,24 @@ func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, erro
 
 // Schema returns the schema with an id.
 func (c *Codec) Schema(ctx context.Context, id int) (*format.Schema, error) {
-	if schema, err := c.recall(id); schema != nil || err != nil {
+	if schema, err := c.lookUpCache(id); schema != nil || err != nil {
 		return schema, err
 	}
 	start := time.Now()
 	entry, err := c.load(ctx, id)
 	if ctx.Err() == nil { // do not cache a failure that this caller's deadline caused
-		c.remember(id, entry, err, time.Since(start))
+		c.storeInCache(id, entry, err, time.Since(start))
 	}
 	return entry.schema, err
 }
 
-func (c *Codec) recall(id int) (*format.Schema, error) {
+func (c *Codec) lookUpCache(id int) (*format.Schema, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if entry, ok := c.schemas[id]; ok {
 		return entry.schema, nil
 	}
-	for _, f := range []failure{c.failures[id], c.outage} {
+	for _, f := range []cachedFailure{c.failures[id], c.outage} {
 		if time.Now().Before(f.until) {
 			return nil, f.err
 		}
@@ -141,12 +141,12 @@ func (c *Codec) recall(id int) (*format.Schema, error) {
 	return nil, nil
 }
 
-func (c *Codec) remember(id int, entry cached, err error, took time.Duration) {
+func (c *Codec) storeInCache(id int, entry cachedSchema, err error, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
 		// A slow failure is kept longer, so that a registry that hangs does not slow every record.
-		f := failure{err, time.Now().Add(max(failureTime, took))}
+		f := cachedFailure{err, time.Now().Add(max(failureTTL, took))}
 		if down, ok := errors.AsType[*UnavailableError](err); ok && down.Status != http.StatusForbidden {
 			c.outage = f
 			return
@@ -170,29 +170,29 @@ func (c *Codec) remember(id int, entry cached, err error, took time.Duration) {
 	}
 }
 
-func (c *Codec) load(ctx context.Context, id int) (cached, error) {
+func (c *Codec) load(ctx context.Context, id int) (cachedSchema, error) {
 	stored, err := c.registry.SchemaByID(ctx, id)
 	if NotFound(err) {
-		return cached{}, fmt.Errorf("the registry has no schema %d", id)
+		return cachedSchema{}, fmt.Errorf("the registry has no schema %d", id)
 	}
 	if err != nil {
-		return cached{}, unavailable(err)
+		return cachedSchema{}, unavailable(err)
 	}
 	entry, err := c.parse(ctx, stored)
 	if err != nil {
-		return cached{}, fmt.Errorf("schema %d: %w", id, err)
+		return cachedSchema{}, fmt.Errorf("schema %d: %w", id, err)
 	}
 	return entry, nil
 }
 
-func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cached, error) {
+func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cachedSchema, error) {
 	r := resolver{registry: c.registry, seen: map[string]bool{}}
 	source, err := r.source(sr.WithParams(ctx, sr.ShowDeleted), stored)
 	if err != nil {
-		return cached{}, err
+		return cachedSchema{}, err
 	}
 	schema, err := format.Parse(source)
-	return cached{schema, entryBytes + r.bytes}, err
+	return cachedSchema{schema, entryBytes + r.bytes}, err
 }
 
 // resolver fetches each name once, in the order in which package format reads imports.

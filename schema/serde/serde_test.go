@@ -15,30 +15,30 @@ import (
 
 // fakeRegistry answers from responses, or with status if that is set.
 type fakeRegistry struct {
-	pages            map[string]string
+	responses        map[string]string
 	status, requests int
 }
 
 func (f *fakeRegistry) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.requests++
 	w := httptest.NewRecorder()
-	page, found := f.pages[r.URL.RequestURI()]
+	body, found := f.responses[r.URL.RequestURI()]
 	switch {
 	case f.status != 0:
 		w.WriteHeader(f.status)
 	case !found:
 		w.WriteHeader(http.StatusNotFound)
-		page = `{"error_code":40403}`
+		body = `{"error_code":40403}`
 		fallthrough
 	default:
-		_, _ = w.WriteString(page)
+		_, _ = w.WriteString(body)
 	}
 	return w.Result(), nil
 }
 
 func newCodec(t *testing.T) (*Codec, *fakeRegistry) {
 	const user = `"schema":"[\"null\",\"E\"]","references":[{"name":"E","subject":"e","version":1}]}`
-	f := &fakeRegistry{pages: map[string]string{
+	f := &fakeRegistry{responses: map[string]string{
 		"/schemas/ids/1":                         "{" + user,
 		"/subjects/a:b/versions/latest":          `{"id":1,"version":4,` + user,
 		"/subjects/e/versions/1?deleted=true":    `{"schema":"{\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"A\"]}"}`,
@@ -99,9 +99,9 @@ func TestFailuresAreRememberedBriefly(t *testing.T) {
 				require.Error(t, err)
 			}
 			require.Equal(t, before+1, f.requests)
-			time.Sleep(failureTime)
+			time.Sleep(failureTTL)
 		}
-		f.status, f.pages["/schemas/ids/9"] = 0, f.pages["/schemas/ids/1"]
+		f.status, f.responses["/schemas/ids/9"] = 0, f.responses["/schemas/ids/1"]
 		_, err := c.Schema(t.Context(), 9)
 		require.NoError(t, err)
 	})
@@ -110,8 +110,8 @@ func TestFailuresAreRememberedBriefly(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	c := New(nil)
 	for id := range 3 * maxFailures {
-		c.remember(id, cached{bytes: entryBytes}, nil, 0)
-		c.remember(-id, cached{}, ErrNotFramed, 0)
+		c.storeInCache(id, cachedSchema{bytes: entryBytes}, nil, 0)
+		c.storeInCache(-id, cachedSchema{}, ErrNotFramed, 0)
 	}
 	require.Len(t, c.schemas, cacheBytes/entryBytes)
 	require.LessOrEqual(t, len(c.failures), maxFailures)

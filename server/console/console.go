@@ -37,19 +37,19 @@ func Pages() *httpauth.Pages {
 	schemas.Routes(mux)
 	access.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
-	return &httpauth.Pages{Routes: withVisitor(mux), Login: login}
+	return &httpauth.Pages{Routes: withVisitor(mux), Login: renderLogin}
 }
 
 // withVisitor attaches the user's name and mode to each request, for the page layout to show.
 func withVisitor(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		v := visit.Of(r)
-		next.ServeHTTP(w, page.With(r, page.Visitor{User: v.Principal, ReadOnly: v.ReadOnly, CanLogOut: v.CanLogOut}))
+		v := visit.FromRequest(r)
+		next.ServeHTTP(w, page.WithVisitor(r, page.Visitor{User: v.Principal, ReadOnly: v.ReadOnly, CanLogOut: v.CanLogOut}))
 	})
 }
 
-func login(w http.ResponseWriter, r *http.Request, form httpauth.LoginForm) {
-	views.Render(w, page.With(r, page.Visitor{Anonymous: true}), "login.html", page.View{Title: "Log in", Status: form.Status, Data: form})
+func renderLogin(w http.ResponseWriter, r *http.Request, form httpauth.LoginForm) {
+	views.Render(w, page.WithVisitor(r, page.Visitor{Anonymous: true}), "login.html", page.View{Title: "Log in", Status: form.Status, Data: form})
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {

@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 	_ = syscall.Getrlimit(syscall.RLIMIT_CORE, &limit)
 	limit.Cur = limit.Max // as under systemd with LimitCORE=infinity
 	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &limit)
-	SetExit()
+	AbortOnCrash()
 	go fault()
 	<-time.After(time.Minute)
 }

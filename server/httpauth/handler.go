@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	requestsMax = 256
-	bodyMax     = 4 << 20
-	bodyTimeout = 30 * time.Second
+	concurrentRequestsMax = 256
+	bodyMax               = 4 << 20
+	bodyTimeout           = 30 * time.Second
 	// staticPath holds the files that need no login.
 	staticPath = "/console/static/"
 )
@@ -54,47 +54,47 @@ type Cluster interface {
 }
 
 // Handler authenticates the console's requests on the admin listener, and passes them to Pages.
-type Door struct {
+type Handler struct {
 	cfg      Config
-	plan     plan
+	policy   authPolicy
 	cluster  atomic.Pointer[Cluster] // nil until Open
 	life     context.Context         // ends with Close
 	end      context.CancelFunc
 	sessions sessions
-	registry *visit.OtherRegistry
+	registry *visit.ExternalRegistry
 	// Semaphores that limit concurrent requests and password checks.
 	requests, logins chan struct{}
 }
 
 // New returns a Handler. Until Open is called, it answers that the broker is starting.
-func New(cfg Config) *Door {
-	d := &Door{cfg: cfg, plan: planOf(cfg.Broker), requests: make(chan struct{}, requestsMax), logins: make(chan struct{}, loginsMax)}
-	d.registry = visit.NewOtherRegistry(cfg.Broker.Console.Registry)
+func New(cfg Config) *Handler {
+	d := &Handler{cfg: cfg, policy: consolePolicy(cfg.Broker), requests: make(chan struct{}, concurrentRequestsMax), logins: make(chan struct{}, concurrentLoginsMax)}
+	d.registry = visit.NewExternalRegistry(cfg.Broker.Console.Registry)
 	d.life, d.end = context.WithCancel(context.Background())
 	return d
 }
 
 // Off returns why the console is off, or "".
-func (d *Door) Off() string { return d.plan.off }
+func (d *Handler) Off() string { return d.policy.off }
 
 // URL returns the address of a console that is on. Call it once the ports are bound.
-func (d *Door) URL() string { return d.plan.address(d.cfg.Broker) }
+func (d *Handler) URL() string { return d.policy.consoleURL(d.cfg.Broker) }
 
 // Anonymous reports whether the console is on and asks for no login.
-func (d *Door) Anonymous() bool { return d.plan.off == "" && !d.plan.secured }
+func (d *Handler) Anonymous() bool { return d.policy.off == "" && !d.policy.secured }
 
 // Open begins to admit requests.
-func (d *Door) Open(c Cluster) { d.cluster.Store(&c) }
+func (d *Handler) Open(c Cluster) { d.cluster.Store(&c) }
 
 // UsersChanged ends the sessions of changed and deleted passwords, with their requests.
-func (d *Door) UsersChanged() { d.sessions.sweep(time.Now()) }
+func (d *Handler) UsersChanged() { d.sessions.dropExpired(time.Now()) }
 
 // Close ends the requests in progress, and refuses further ones.
-func (d *Door) Close() { d.end() }
+func (d *Handler) Close() { d.end() }
 
-func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	protect(w.Header())
-	if status, why := d.refusal(r); why != "" {
+func (d *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setSecurityHeaders(w.Header())
+	if status, why := d.refusalReason(r); why != "" {
 		http.Error(w, why, status)
 		return
 	}
@@ -102,30 +102,32 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case d.cluster.Load() == nil || d.life.Err() != nil:
 		w.Header().Set("Refresh", "2")
 		http.Error(w, "The broker serves no clients now: "+strings.Join(d.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
-	case strings.HasPrefix(path, staticPath) && reads(r):
+	case strings.HasPrefix(path, staticPath) && isReadRequest(r):
 		d.cfg.Pages.Routes.ServeHTTP(w, r)
-	case path == "/console" || path == "/console/" || !d.plan.secured && (path == loginPath || path == logoutPath):
+	case path == "/console" || path == "/console/" || !d.policy.secured && (path == loginPath || path == logoutPath):
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	case path == loginPath:
 		d.logIn(w, r)
 	case path == logoutPath && r.Method == http.MethodPost:
 		d.logOut(w, r)
-	case !d.plan.secured:
-		d.pass(w, r, relay.Client{Principal: peer.Anonymous, Listener: d.plan.listeners[0]}, visit.Visit{})
+	case !d.policy.secured:
+		d.serveAs(w, r, relay.Client{Principal: peer.Anonymous, Listener: d.policy.listeners[0]}, visit.Visit{})
 	default:
-		d.identify(w, r)
+		d.authenticate(w, r)
 	}
 }
 
-func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+func isReadRequest(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
 
 // serveAs serves a console page as client c. Its broker connections close when the request ends.
-func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
-	if v.ReadOnly = d.cfg.Broker.Console.ReadOnly; v.ReadOnly && !reads(r) {
+func (d *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
+	if v.ReadOnly = d.cfg.Broker.Console.ReadOnly; v.ReadOnly && !isReadRequest(r) {
 		http.Error(w, "This console is read-only (console.read.only), so nothing was changed.", http.StatusForbidden)
 		return
 	}
-	if !take(w, d.requests) {
+	if !tryAcquireSlot(w, d.requests) {
 		return
 	}
 	defer func() { <-d.requests }()
@@ -137,7 +139,7 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 	defer context.AfterFunc(d.life, cancel)()
 	defer unblockWrites(ctx, w)()
 	cluster := *d.cluster.Load()
-	c.Remote, v.Bootstrap = remoteOf(r), cluster.Address(c.Listener)
+	c.Remote, v.Bootstrap = remoteAddr(r), cluster.Address(c.Listener)
 	v.OtherRegistry = d.registry
 	v.Dial = func(opening context.Context, address string) (net.Conn, error) {
 		if ctx.Err() != nil {
@@ -147,9 +149,9 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 		if err != nil {
 			return nil, err
 		}
-		return bound{nc, context.AfterFunc(ctx, func() { _ = nc.Close() })}, nil
+		return requestConn{nc, context.AfterFunc(ctx, func() { _ = nc.Close() })}, nil
 	}
-	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.With(ctx, v)))
+	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.NewContext(ctx, v)))
 }
 
 // unblockWrites sets a write deadline when ctx ends, so a stalled response cannot block the
@@ -167,24 +169,24 @@ func unblockWrites(ctx context.Context, w http.ResponseWriter) (release func()) 
 	}
 }
 
-// bound is a connection that the end of a request closes.
-type bound struct {
+// requestConn is a connection that the end of a request closes.
+type requestConn struct {
 	net.Conn
 	release func() bool
 }
 
-func (b bound) Close() error {
+func (b requestConn) Close() error {
 	b.release()
 	return b.Conn.Close()
 }
 
-func remoteOf(r *http.Request) netip.AddrPort {
+func remoteAddr(r *http.Request) netip.AddrPort {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // admin listeners are TCP
 	return remote
 }
 
 // tryAcquireSlot acquires the semaphore slots, or answers that the server is busy and returns false.
-func take(w http.ResponseWriter, slots chan struct{}) bool {
+func tryAcquireSlot(w http.ResponseWriter, slots chan struct{}) bool {
 	select {
 	case slots <- struct{}{}:
 		return true

@@ -29,25 +29,25 @@ import (
 // rig is a Handler in front of one page, which connects to a broker. /console/stream then reads
 // until that connection is closed.
 type rig struct {
-	*Door
+	*Handler
 	log     bytes.Buffer
 	clients chan relay.Client // one for each page that was served
 }
 
 func newRig(t *testing.T, pairs ...string) *rig {
 	t.Helper()
-	g := &rig{clients: make(chan relay.Client, 2*requestsMax)}
+	g := &rig{clients: make(chan relay.Client, 2*concurrentRequestsMax)}
 	b := settings(t, append([]string{"console.enable=true"}, pairs...)...)
 	log := audit.New(slog.New(slog.NewTextHandler(&g.log, nil)), prometheus.NewRegistry())
 	logins, err := sasl.New(sasl.Config{Broker: *b, Audit: log})
 	require.NoError(t, err)
 	t.Cleanup(logins.Close)
-	g.Door = New(Config{Broker: b, Logins: logins, Audit: log, Ready: func() admin.Readiness { return admin.Readiness{Reasons: []string{"stopping"}} }, Pages: Pages{
+	g.Handler = New(Config{Broker: b, Logins: logins, Audit: log, Ready: func() admin.Readiness { return admin.Readiness{Reasons: []string{"stopping"}} }, Pages: Pages{
 		Login: func(w http.ResponseWriter, _ *http.Request, f LoginForm) {
 			http.Error(w, "login "+f.Next+" "+f.Problem, f.Status)
 		},
 		Routes: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if dial := visit.Of(r).Dial; dial != nil {
+			if dial := visit.FromRequest(r).Dial; dial != nil {
 				if nc, err := dial(r.Context(), ""); err == nil && r.URL.Path == "/console/stream" {
 					_, _ = io.ReadAll(nc)
 				}
@@ -160,7 +160,7 @@ func TestLogin(t *testing.T) {
 
 func TestALoginLeadsOnlyToOwnPages(t *testing.T) {
 	for _, next := range []string{"", "//other.example", "http://other.example/console/x", "/debug/pprof/", `/console/../\other.example`, "/console/%2e%2e/metrics", "/console/\n"} {
-		require.Equal(t, "/", ownPage(next), next)
+		require.Equal(t, "/", safeRedirectPath(next), next)
 	}
 }
 
@@ -183,13 +183,13 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 func TestWhatEndsAPagesConnections(t *testing.T) {
 	for name, end := range map[string]func(*rig, string){
 		"logout": func(g *rig, cookie string) { g.ask("POST "+logoutPath, "", "Cookie", cookie) },
-		"expiry": func(*rig, string) { time.Sleep(sessionMax) },
+		"expiry": func(*rig, string) { time.Sleep(sessionLifetime) },
 		"stop":   func(g *rig, _ string) { g.Close() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, withPlain)
-			cookie, ended := g.cookieOfAlice(), make(chan int, requestsMax)
-			for range requestsMax {
+			cookie, ended := g.cookieOfAlice(), make(chan int, concurrentRequestsMax)
+			for range concurrentRequestsMax {
 				go func() { ended <- g.ask("GET /console/stream", "", "Cookie", cookie).Code }()
 			}
 			synctest.Wait()
@@ -197,7 +197,7 @@ func TestWhatEndsAPagesConnections(t *testing.T) {
 			require.Equal(t, http.StatusServiceUnavailable, g.ask("GET /", "", "Cookie", cookie).Code)
 			end(g, cookie)
 			synctest.Wait()
-			require.Len(t, ended, requestsMax, name)
+			require.Len(t, ended, concurrentRequestsMax, name)
 			require.NotEqual(t, http.StatusOK, g.ask("GET /", "", "Cookie", cookie).Code, name)
 		})
 	}
@@ -248,7 +248,7 @@ func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
 // get asks a real admin listener on loopback.
 func get(t *testing.T, address, path string, headers ...string) string {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1:"+parsed(address).Port()+path, nil)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1:"+parseURL(address).Port()+path, nil)
 	require.NoError(t, err)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])

@@ -8,7 +8,7 @@ import (
 )
 
 // setSecurityHeaders sets the browser security headers that every response carries.
-func protect(h http.Header) {
+func setSecurityHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
 		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("X-Frame-Options", "DENY")
@@ -21,33 +21,35 @@ func protect(h http.Header) {
 
 var crossOrigin http.CrossOriginProtection
 
-// refusal returns why a request is refused whatever its credentials, or "".
-func (d *Door) refusal(r *http.Request) (status int, why string) {
+// refusalReason returns why a request is refused whatever its credentials, or "".
+func (d *Handler) refusalReason(r *http.Request) (status int, why string) {
 	auto := d.cfg.Broker.Console.Enable == config.ConsoleAuto
 	switch {
-	case d.plan.off != "":
-		return off(d.plan.off)
+	case d.policy.off != "":
+		return consoleOffResponse(d.policy.off)
 	case auto && !admin.OnLoopback(r):
-		return off(notOnLoopback)
+		return consoleOffResponse(notOnLoopback)
 	case auto && r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For") != "":
-		return off("this request came through a proxy; set console.enable=true to serve those")
-	case !d.plan.hosts.Match(r.Host):
+		return consoleOffResponse("this request came through a proxy; set console.enable=true to serve those")
+	case !d.policy.hosts.Match(r.Host):
 		return http.StatusForbidden, "The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
-	case crossOrigin.Check(r) != nil || embedded(r):
+	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r):
 		return http.StatusForbidden, "The console refuses requests from the pages of another origin."
-	case d.plan.secured && r.TLS == nil && !remoteOf(r).Addr().IsLoopback():
+	case d.policy.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
 		return http.StatusForbidden, "A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
-	case !reads(r) && r.Method != http.MethodPost:
+	case !isReadRequest(r) && r.Method != http.MethodPost:
 		return http.StatusMethodNotAllowed, "The console takes only GET and POST."
 	}
 	return 0, ""
 }
 
-func off(why string) (int, string) { return http.StatusNotFound, "The console is off: " + why + "." }
+func consoleOffResponse(why string) (int, string) {
+	return http.StatusNotFound, "The console is off: " + why + "."
+}
 
-// embedded reports whether a page of another origin asks for anything but a link's target.
+// isCrossOriginEmbed reports whether a page of another origin asks for anything but a link's target.
 // It could not read the answer, but it could time it.
-func embedded(r *http.Request) bool {
+func isCrossOriginEmbed(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
 }

@@ -22,17 +22,17 @@ import (
 )
 
 // registryQueueTimeout is how long a request waits while admin.MaxConnections others are running.
-const registryWait = 10 * time.Second
+const registryQueueTimeout = 10 * time.Second
 
 // RegistryAPI serves an authenticated request to the schema registry.
-type API func(context.Context, authorizer.Rights, rest.Request) rest.Response
+type RegistryAPI func(context.Context, authorizer.Rights, rest.Request) rest.Response
 
 // Registry is the handler of the schema registry's listener. It takes the console's logins,
 // with HTTP Basic in place of a form, and the tokens of OAUTHBEARER.
 type Registry struct {
-	door       *Door
+	auth       *Handler
 	authorizer *authorizer.Authorizer
-	api        atomic.Pointer[API] // nil until Open
+	api        atomic.Pointer[RegistryAPI] // nil until Open
 	// salt is prefixed to credentials to form a session token, so that repeated requests skip the password check.
 	salt string
 }
@@ -41,33 +41,33 @@ type Registry struct {
 // if the cluster is secured and no caller could log in. Config.Pages is not used.
 func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
 	d := New(cfg)
-	d.plan, d.requests = loginsOf(cfg.Broker, cfg.Broker.SchemaRegistry.TLS), make(chan struct{}, admin.MaxConnections)
-	if d.plan.secured && len(d.plan.passwords)+len(d.plan.tokens)+len(d.plan.certificates) == 0 {
+	d.policy, d.requests = listenerPolicy(cfg.Broker, cfg.Broker.SchemaRegistry.TLS), make(chan struct{}, admin.MaxConnections)
+	if d.policy.secured && len(d.policy.passwords)+len(d.policy.tokens)+len(d.policy.certificates) == 0 {
 		return nil, errors.New("the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN, SCRAM or OAUTHBEARER, " +
 			"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested")
 	}
-	return &Registry{door: d, authorizer: a, salt: rand.Text()}, nil
+	return &Registry{auth: d, authorizer: a, salt: rand.Text()}, nil
 }
 
 // Open begins to admit requests.
-func (g *Registry) Open(api API) { g.api.Store(&api) }
+func (g *Registry) Open(api RegistryAPI) { g.api.Store(&api) }
 
 // Close ends the requests in progress, and refuses further ones.
-func (g *Registry) Close() { g.door.Close() }
+func (g *Registry) Close() { g.auth.Close() }
 
 func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(g.door.life, cancel)()
+	defer context.AfterFunc(g.auth.life, cancel)()
 	out, refusal := g.serve(w, r.WithContext(ctx))
 	if refusal != nil {
-		out = rest.Refuse(refusal)
+		out = rest.ErrorResponse(refusal)
 	}
-	protect(w.Header())
+	setSecurityHeaders(w.Header())
 	switch out.Status {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
-		if len(g.door.plan.tokens) > 0 {
+		if len(g.auth.policy.tokens) > 0 {
 			w.Header().Add("WWW-Authenticate", `Bearer realm="schema registry"`)
 		}
 	case http.StatusServiceUnavailable:
@@ -80,19 +80,19 @@ func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Response, _ *registry.Error) {
-	if refusal := g.refusal(r); refusal != nil {
+	if refusal := g.checkRequest(r); refusal != nil {
 		return none, refusal
 	}
 	caller := audit.Caller{Principal: peer.Anonymous, Remote: r.RemoteAddr, Listener: config.RegistryListener}
-	if g.door.plan.secured {
-		if refusal := g.identify(r, &caller); refusal != nil {
+	if g.auth.policy.secured {
+		if refusal := g.authenticate(r, &caller); refusal != nil {
 			return none, refusal
 		}
 	}
-	if !awaitTurn(r, g.door.requests, registryWait) {
+	if !acquireSlot(r, g.auth.requests, registryQueueTimeout) {
 		return none, registry.Errorf(registry.CodeUnavailable, "The schema registry has too many requests at once. Try again.")
 	}
-	defer func() { <-g.door.requests }()
+	defer func() { <-g.auth.requests }()
 	body, err := bodyOf(w, r, rest.BodyMax)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
@@ -104,26 +104,26 @@ func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Resp
 	return (*g.api.Load())(r.Context(), rights, rest.Request{Method: r.Method, Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery, Body: body}), nil
 }
 
-// refusal returns why a request is refused whatever its credentials, or nil.
-func (g *Registry) refusal(r *http.Request) *registry.Error {
-	plan := g.door.plan
+// checkRequest returns why a request is refused whatever its credentials, or nil.
+func (g *Registry) checkRequest(r *http.Request) *registry.Error {
+	plan := g.auth.policy
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	// Programs reach a public address under any name, such as that of a load balancer.
 	mayBeRebound := admin.OnLoopback(r) || r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
 		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	switch {
-	case crossOrigin.Check(r) != nil || embedded(r) || !sameOrigin(r):
+	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r) || !sameOrigin(r):
 		return registry.Errorf(registry.CodeForbidden, "The schema registry refuses requests from the pages of another origin.")
 	case !plan.secured && mayBeRebound && r.Host != "" && !plan.hosts.Match(r.Host):
 		return registry.Errorf(registry.CodeForbidden, "This node does not know this host name. Use its IP address, or add the name to console.hosts.")
-	case plan.secured && r.TLS == nil && !remoteOf(r).Addr().IsLoopback():
+	case plan.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
 		return registry.Errorf(registry.CodeForbidden, "A login needs HTTPS or loopback. Give schema.registry.listeners an https address.")
 	case r.ContentLength > rest.BodyMax:
 		return rest.TooLarge()
 	case r.ContentLength != 0 && kind != "" && kind != "application/octet-stream" && !strings.HasSuffix(kind, "json"):
 		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: send the header Content-Type: %s", rest.ContentType)
-	case g.api.Load() == nil || g.door.life.Err() != nil:
-		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(g.door.cfg.Ready().Reasons, "; "))
+	case g.api.Load() == nil || g.auth.life.Err() != nil:
+		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(g.auth.cfg.Ready().Reasons, "; "))
 	}
 	return nil
 }
@@ -134,15 +134,15 @@ func sameOrigin(r *http.Request) bool {
 	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
 }
 
-// identify sets the principal of a password or a bearer token, or else of a certificate.
-func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Error {
-	d := g.door
+// authenticate sets the principal of a password or a bearer token, or else of a certificate.
+func (g *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry.Error {
+	d := g.auth
 	user, password, basic := r.BasicAuth()
 	header := r.Header.Get("Authorization")
 	scheme, jwt, _ := strings.Cut(header, " ")
-	bearer := strings.EqualFold(scheme, "Bearer") && len(d.plan.tokens) > 0
+	bearer := strings.EqualFold(scheme, "Bearer") && len(d.policy.tokens) > 0
 	if !basic && !bearer && hasCertificate(r) {
-		c, err := d.certified(r)
+		c, err := d.certificateClient(r)
 		caller.Principal = c.Principal
 		if d.cfg.Audit.Login(*caller, "SSL", err); err != nil {
 			return registry.Errorf(registry.CodeUnauthorized, "Your certificate is no login: %v", err)
@@ -151,26 +151,26 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 	}
 	var listeners []string
 	if basic {
-		listeners = d.openTo(r, d.plan.passwords)
+		listeners = d.usableListeners(r, d.policy.passwords)
 	} else if bearer {
-		listeners = d.openTo(r, d.plan.tokens)
+		listeners = d.usableListeners(r, d.policy.tokens)
 	}
 	if len(listeners) == 0 {
 		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
 	}
 	token := strings.Join(append([]string{g.salt, header}, listeners...), "\x00")
 	known := func() bool {
-		s := d.sessions.enter(token, time.Now())
+		s := d.sessions.acquire(token, time.Now())
 		if s != nil {
 			caller.Principal = s.Principal
-			d.sessions.leave(s, time.Now())
+			d.sessions.release(s, time.Now())
 		}
 		return s != nil
 	}
 	if known() {
 		return nil
 	}
-	if !awaitTurn(r, d.logins, loginWait) {
+	if !acquireSlot(r, d.logins, loginQueueTimeout) {
 		return registry.Errorf(registry.CodeUnavailable, "There are too many logins at once. Try again.")
 	}
 	defer func() { <-d.logins }()
@@ -194,7 +194,7 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 }
 
 // acquireSlot acquires the semaphore slots. It returns false after limit, or if the request ends.
-func awaitTurn(r *http.Request, slots chan struct{}, limit time.Duration) bool {
+func acquireSlot(r *http.Request, slots chan struct{}, limit time.Duration) bool {
 	select {
 	case slots <- struct{}{}:
 		return true

@@ -16,7 +16,7 @@ import (
 	"strandline/schema/rest"
 )
 
-// registryOf returns a registry's handler over an API that answers with the caller's principal.
+// registryOf returns a registry's handler over an RegistryAPI that answers with the caller's principal.
 func registryOf(t *testing.T, pairs ...string) *Registry {
 	g, err := NewRegistry(newRig(t, pairs...).cfg, nil)
 	require.NoError(t, err)
@@ -81,9 +81,9 @@ func TestRegistryRequestsWaitForATurnAndEndWithTheBroker(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		require.Equal(t, http.StatusServiceUnavailable, askRegistry(g, "GET http://localhost/x", "").Code)
-		require.Equal(t, registryWait, time.Since(began))
+		require.Equal(t, registryQueueTimeout, time.Since(began))
 		g.Close()
 		synctest.Wait()
-		require.Empty(t, g.door.requests)
+		require.Empty(t, g.auth.requests)
 	})
 }

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	sessionMax      = 12 * time.Hour
-	idleMax         = time.Hour
-	sessionsMax     = 1024
-	userSessionsMax = 16
+	sessionLifetime    = 12 * time.Hour
+	sessionIdleTimeout = time.Hour
+	sessionsMax        = 1024
+	userSessionsMax    = 16
 )
 
 // session is a login with a password or a bearer token.
@@ -29,15 +29,15 @@ type session struct {
 	requests int // number of this session's requests in progress
 }
 
-// digest is the hash of a session's token. A lookup by it tells nothing through its timing.
-type digest [sha256.Size]byte
+// tokenHash is the hash of a session's token. A lookup by it tells nothing through its timing.
+type tokenHash [sha256.Size]byte
 
-func digestOf(token string) digest { return sha256.Sum256([]byte(token)) }
+func hashToken(token string) tokenHash { return sha256.Sum256([]byte(token)) }
 
 // sessions holds the logins of one node. The zero value is ready for use.
 type sessions struct {
 	mu  sync.Mutex
-	all map[digest]*session
+	all map[tokenHash]*session
 }
 
 // add starts a session and returns its token.
@@ -50,22 +50,22 @@ func (t *sessions) add(login sasl.Login, now time.Time) string {
 // put starts the session of a token. At a limit, it ends the least recently used session of
 // that user, or else of all users.
 func (t *sessions) put(token string, login sasl.Login, now time.Time) {
-	t.sweep(now)
+	t.dropExpired(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.makeRoomLocked(userSessionsMax, func(s *session) bool { return s.Principal == login.Principal })
 	t.makeRoomLocked(sessionsMax, func(*session) bool { return true })
 	if t.all == nil {
-		t.all = map[digest]*session{}
+		t.all = map[tokenHash]*session{}
 	}
-	s := &session{Login: login, expires: now.Add(sessionMax), used: now}
+	s := &session{Login: login, expires: now.Add(sessionLifetime), used: now}
 	s.life, s.end = context.WithCancel(context.Background())
-	t.dropLocked(digestOf(token))
-	t.all[digestOf(token)] = s
+	t.dropLocked(hashToken(token))
+	t.all[hashToken(token)] = s
 }
 
 func (t *sessions) makeRoomLocked(limit int, counts func(*session) bool) {
-	var oldest digest
+	var oldest tokenHash
 	n := 0
 	for key, s := range t.all {
 		if !counts(s) {
@@ -81,12 +81,12 @@ func (t *sessions) makeRoomLocked(limit int, counts func(*session) bool) {
 }
 
 // acquire returns the session of a token, or nil. The caller must release the session.
-func (t *sessions) enter(token string, now time.Time) *session {
+func (t *sessions) acquire(token string, now time.Time) *session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	key := digestOf(token)
+	key := hashToken(token)
 	s := t.all[key]
-	if s == nil || s.over(now) {
+	if s == nil || s.expired(now) {
 		t.dropLocked(key)
 		return nil
 	}
@@ -95,7 +95,7 @@ func (t *sessions) enter(token string, now time.Time) *session {
 	return s
 }
 
-func (t *sessions) leave(s *session, now time.Time) {
+func (t *sessions) release(s *session, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.used = now
@@ -105,10 +105,10 @@ func (t *sessions) leave(s *session, now time.Time) {
 func (t *sessions) drop(token string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.dropLocked(digestOf(token))
+	t.dropLocked(hashToken(token))
 }
 
-func (t *sessions) dropLocked(key digest) {
+func (t *sessions) dropLocked(key tokenHash) {
 	if s := t.all[key]; s != nil {
 		s.end()
 		delete(t.all, key)
@@ -116,16 +116,16 @@ func (t *sessions) dropLocked(key digest) {
 }
 
 // dropExpired drops the sessions that have timed out or whose login is no longer valid.
-func (t *sessions) sweep(now time.Time) {
+func (t *sessions) dropExpired(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, s := range t.all {
-		if s.over(now) {
+		if s.expired(now) {
 			t.dropLocked(key)
 		}
 	}
 }
 
-func (s *session) over(now time.Time) bool {
-	return !now.Before(s.expires) || s.requests == 0 && now.Sub(s.used) >= idleMax || !s.Current()
+func (s *session) expired(now time.Time) bool {
+	return !now.Before(s.expires) || s.requests == 0 && now.Sub(s.used) >= sessionIdleTimeout || !s.Current()
 }

@@ -16,9 +16,9 @@ func loginOf(user string) sasl.Login {
 
 // opens makes one request with a token.
 func (t *sessions) opens(token string, now time.Time) bool {
-	s := t.enter(token, now)
+	s := t.acquire(token, now)
 	if s != nil {
-		t.leave(s, now)
+		t.release(s, now)
 	}
 	return s != nil
 }
@@ -27,23 +27,23 @@ func TestSessionsExpire(t *testing.T) {
 	var all sessions
 	began := time.Now()
 	idle, busy, streaming := all.add(loginOf("a"), began), all.add(loginOf("a"), began), all.add(loginOf("a"), began)
-	require.NotNil(t, all.enter(streaming, began))
-	require.False(t, all.opens(idle, began.Add(idleMax)))
-	require.True(t, all.opens(streaming, began.Add(2*idleMax)), "a request in progress is use")
-	for after := time.Duration(0); after < sessionMax; after += idleMax - time.Second {
+	require.NotNil(t, all.acquire(streaming, began))
+	require.False(t, all.opens(idle, began.Add(sessionIdleTimeout)))
+	require.True(t, all.opens(streaming, began.Add(2*sessionIdleTimeout)), "a request in progress is use")
+	for after := time.Duration(0); after < sessionLifetime; after += sessionIdleTimeout - time.Second {
 		require.True(t, all.opens(busy, began.Add(after)))
 	}
-	require.False(t, all.opens(busy, began.Add(sessionMax)))
+	require.False(t, all.opens(busy, began.Add(sessionLifetime)))
 	require.False(t, all.opens("", began))
 }
 
 func TestAChangedPasswordEndsTheRequestsOfItsSessions(t *testing.T) {
 	var all sessions
 	now, current := time.Now(), true
-	changed := all.enter(all.add(sasl.Login{Current: func() bool { return current }}, now), now)
-	other := all.enter(all.add(loginOf("b"), now), now)
+	changed := all.acquire(all.add(sasl.Login{Current: func() bool { return current }}, now), now)
+	other := all.acquire(all.add(loginOf("b"), now), now)
 	current = false
-	all.sweep(now)
+	all.dropExpired(now)
 	require.Error(t, changed.life.Err())
 	require.NoError(t, other.life.Err())
 }

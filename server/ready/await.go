@@ -12,7 +12,7 @@ import (
 
 // peersTimeout bounds how long a broker of a cluster waits for its partitions and
 // coordinators before it announces itself. They may depend on other brokers.
-const peersPatience = 2 * time.Second
+const peersTimeout = 2 * time.Second
 
 // Broker is a broker that the controller has just unfenced.
 type Broker struct {
@@ -50,7 +50,7 @@ func Await(ctx context.Context, b Broker) error {
 		if servable && !b.Coordinates.Load() {
 			b.Coordinates.Store(b.Settled(time.Since(served)))
 		}
-		if servable && len(unopened) == 0 && b.Coordinates.Load() || clustered && time.Since(unfenced) >= peersPatience {
+		if servable && len(unopened) == 0 && b.Coordinates.Load() || clustered && time.Since(unfenced) >= peersTimeout {
 			b.Coordinates.Store(true)
 			return nil
 		}

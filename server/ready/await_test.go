@@ -20,7 +20,7 @@ func TestWhenABrokerServesAndIsReady(t *testing.T) {
 	}{
 		"alone":                  {servable: 3 * time.Second, loads: time.Second, serves: 3 * time.Second, readyAt: 4 * time.Second},
 		"a log does not open":    {unopened: []string{"t-0"}, readyAt: never},
-		"its peers keep it back": {clustered: true, servable: never, readyAt: peersPatience},
+		"its peers keep it back": {clustered: true, servable: never, readyAt: peersTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// Line is the content of the ready log line and the ready file.
-type Line struct {
+// Announcement is the content of the ready log line and the ready file.
+type Announcement struct {
 	NodeID    int32    `json:"node.id"`
 	ClusterID string   `json:"cluster.id"`
 	Listeners []string `json:"listeners"`
@@ -32,9 +32,9 @@ type Line struct {
 // TierOff is the ready line's tier if no store is configured and no topic is tiered.
 const TierOff = "off"
 
-// Tier returns the ready line's tier: the URL of the store, or TierOff. switchedOff says
+// TierLabel returns the ready line's tier: the URL of the store, or TierOff. switchedOff says
 // that the brokers have different stores.
-func Tier(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) string {
+func TierLabel(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) string {
 	if switchedOff {
 		return TierOff
 	}
@@ -51,19 +51,19 @@ func Tier(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) stri
 
 // Announce writes the ready file and then prints the banner, so the file exists
 // once the banner appears.
-func Announce(out io.Writer, command, version string, b config.Broker, line Line) error {
+func Announce(out io.Writer, command, version string, b config.Broker, line Announcement) error {
 	if b.ReadyFile != "" {
 		if err := writeFile(b.ReadyFile, line); err != nil {
 			return err
 		}
 	}
-	banner(out, command, version, b, line)
+	printBanner(out, command, version, b, line)
 	return nil
 }
 
 // writeFile renames the line into place, so that a reader sees all or
 // nothing.
-func writeFile(name string, line Line) error {
+func writeFile(name string, line Announcement) error {
 	data, err := json.Marshal(line)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func CheckFile(name string, made []string) error {
 
 // printBanner prints the start-up banner, the server's only standard output. command is how the
 // program was called, so that the lines can be pasted.
-func banner(out io.Writer, command, version string, b config.Broker, line Line) {
+func printBanner(out io.Writer, command, version string, b config.Broker, line Announcement) {
 	if line.Tier == TierOff {
 		line.Tier += " (topics stay on the local disk; set remote.store.url to tier them)"
 	}

@@ -43,10 +43,10 @@ func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {
 	const url = "file:tier"
 	implied, named := config.Store{URL: url}, config.Store{URL: url, Explicit: true}
 	plain, tiered := slices.Values([]*image.Topic{{}}), slices.Values([]*image.Topic{{}, {Tiered: true}})
-	require.Equal(t, TierOff, Tier(config.Broker{Store: implied}, plain, false))
-	require.Equal(t, url, Tier(config.Broker{Store: implied}, tiered, false))
+	require.Equal(t, TierOff, TierLabel(config.Broker{Store: implied}, plain, false))
+	require.Equal(t, url, TierLabel(config.Broker{Store: implied}, tiered, false))
 	for _, b := range []config.Broker{{Store: named}, {Store: implied, TierByDefault: true}, {Store: implied, TierCompactedByDefault: true}} {
-		require.Equal(t, url, Tier(b, plain, false))
-		require.Equal(t, TierOff, Tier(b, plain, true))
+		require.Equal(t, url, TierLabel(b, plain, false))
+		require.Equal(t, TierOff, TierLabel(b, plain, true))
 	}
 }

@@ -11,11 +11,11 @@ import (
 )
 
 // runAction runs an admin action sent by the command line. Actions are refused until the node is ready.
-func (n *Node) act(ctx context.Context, caller authorizer.Rights, path string) []byte {
+func (n *Node) runAction(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	if !n.ready.Load() {
-		return status.Act(ctx, caller, nil, path)
+		return status.RunAction(ctx, caller, nil, path)
 	}
-	return status.Act(ctx, caller, map[string]status.Action{
+	return status.RunAction(ctx, caller, map[string]status.Action{
 		report.LogLevelPath:  n.status.LogLevels,
 		backup.FlushPath:     n.flushes.Flush,
 		recovery.RecoverPath: n.recoveries.Recover,

@@ -19,8 +19,8 @@ func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
 	n.admin = admin.New(n.withConsole(admin.Config{
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
-		Handlers: n.status.Handlers(), Hosts: admin.HostsOf(&n.cfg.Broker), Sockets: n.descriptors.AdminSockets,
-		Keys: n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
+		Handlers: n.status.Handlers(), Hosts: admin.HostsOf(&n.cfg.Broker), Sockets: n.descriptors.AdminSocketsMax,
+		Keys: n.keys.ForListener(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
 	}))
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
@@ -32,8 +32,8 @@ func (n *Node) listenAdmin() error {
 		case err != nil:
 			return &ExitError{Code: ExitListen, Err: fmt.Errorf("admin.listeners: %w", err)}
 		}
-		if n.line.Admin == "" {
-			n.line.Admin = bound
+		if n.announcement.Admin == "" {
+			n.announcement.Admin = bound
 		}
 		addresses = append(addresses, bound)
 	}
@@ -46,8 +46,8 @@ func (n *Node) listenAdmin() error {
 		b.Static, b.AdminListeners = static, addresses
 	}
 	n.announceConsole()
-	n.status.Admin = n.line.Admin
-	n.status.Offer()
+	n.status.Admin = n.announcement.Admin
+	n.status.RegisterPeerHandlers()
 	n.registry.MustRegister(metrics.Cluster(n.status))
 	n.admin.Serve()
 	if n.cfg.Listening != nil {
@@ -64,20 +64,20 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 			err := n.server.Serve()
 			n.ready.Store(err == nil)
 			n.meter.Started()
-			n.projectTraffic()
+			n.startZoneMeter()
 			return err
 		},
-		Settled:     func(waited time.Duration) bool { return n.coordinated.Settled(waited, n.cfg.Logger) },
-		Coordinates: &n.coordinates,
+		Settled:     func(waited time.Duration) bool { return n.coordinated.StartupWaitOver(waited, n.cfg.Logger) },
+		Coordinates: &n.coordinatorsReady,
 	})
 	if err != nil {
 		return err
 	}
 	b := n.cfg.Broker
-	n.line.Data = strings.Join(b.LogDirs, ", ")
-	n.line.Tier = ready.Tier(b, n.meta.Image().Topics(), n.location.TierIsOff())
-	n.line.StartMS = time.Since(began).Milliseconds()
-	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
-		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.line.StartMS)
+	n.announcement.Data = strings.Join(b.LogDirs, ", ")
+	n.announcement.Tier = ready.TierLabel(b, n.meta.Image().Topics(), n.location.TierIsOff())
+	n.announcement.StartMS = time.Since(began).Milliseconds()
+	n.cfg.Logger.Info("broker ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID, "listeners", strings.Join(n.announcement.Listeners, ","),
+		"admin", n.announcement.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.announcement.Tier, "replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.announcement.StartMS)
 	return nil
 }

@@ -16,7 +16,7 @@ func (n *Node) newAuthorizer() *authorizer.Authorizer {
 
 // markACLsLoaded runs after registration. The controller lets a broker run only once its
 // image holds that registration, and so every earlier ACL.
-func (n *Node) trustACLs(context.Context) error {
-	n.authorizer.Loaded()
+func (n *Node) markACLsLoaded(context.Context) error {
+	n.authorizer.MarkLoaded()
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 func (n *Node) openBundles(context.Context) error {
 	b := n.cfg.Broker
 	n.bundles = bundlestore.New(bundlestore.Config{
-		Store: objstore.Apart(n.store), Broker: cluster.BrokerID(b.NodeID), Settings: b.Bucket,
+		Store: objstore.WithSeparateLimits(n.store), Broker: cluster.BrokerID(b.NodeID), Settings: b.Bucket,
 		Permit:  func() error { return cmp.Or(n.ownership.MayWrite(), n.location.MayUpload()) },
 		Metrics: bundlestore.NewMetrics(n.registry), Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
@@ -26,12 +26,12 @@ func (n *Node) openBundles(context.Context) error {
 }
 
 // startBundleDeletion begins to delete old bundles. Deletion stops before the claim to the store is released.
-func (n *Node) deleteBundles(context.Context) error {
+func (n *Node) startBundleDeletion(context.Context) error {
 	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
 		Claim: n.ownership, Confirm: n.location.ConfirmSweep,
 		Recovering:  func() bool { return n.guard.Problem() != nil || n.meta.Image().RecoveryPending() },
 		Used:        func() bool { return n.meta.Image().Level() >= image.BucketLevel },
-		Responsible: func() bool { return n.location.TierIsOff() || n.location.Responsible() },
+		Responsible: func() bool { return n.location.TierIsOff() || n.location.IsResponsibleForSweeps() },
 	})
 	n.onClose("deletion of bundles", func(context.Context) error {
 		stop()

@@ -12,13 +12,13 @@ import (
 )
 
 // keyIndexDirName is the folder in metadata.log.dir of the key index.
-const keyIndexName = "keyindex"
+const keyIndexDirName = "keyindex"
 
 // openKeyIndex opens the key index of compaction. It is a view of the logs, so
 // damage to it does not prevent a start.
 func (n *Node) openKeyIndex(context.Context) (err error) {
 	n.keyIndex, err = keyindex.Open(keyindex.Config{
-		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, keyIndexName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
+		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, keyIndexDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
@@ -33,12 +33,12 @@ func (n *Node) startCompactor(context.Context) error {
 	b := n.cfg.Broker
 	n.compactor = tiercompaction.New(tiercompaction.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
-		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
+		Scratch: n.scratch.Create, ScratchRoom: n.scratch.AvailableBytes, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
 		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
 		Replica:  replicaAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }), Due: n.dueReplicas(),
 		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.Pace,
-		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, Urge: n.archiver.Urge, Suspect: n.remote.Suspect,
-		IndexRoom: n.replicas.Compaction.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, ExpediteUpload: n.archiver.ExpediteUpload, ReportBadObject: n.remote.ReportBadObject,
+		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: background.SetCompacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	n.compactor.Start()

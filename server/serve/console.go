@@ -13,38 +13,38 @@ import (
 // stays behind admin.token and admin.principals.
 func (n *Node) withConsole(cfg admin.Config) admin.Config {
 	if n.cfg.Console != nil {
-		n.door = httpauth.New(httpauth.Config{Broker: &n.cfg.Broker, Pages: *n.cfg.Console, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: cfg.Ready})
-		cfg.Console, cfg.GuardConsole = n.door, n.door.Anonymous()
+		n.consoleAuth = httpauth.New(httpauth.Config{Broker: &n.cfg.Broker, Pages: *n.cfg.Console, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: cfg.Ready})
+		cfg.Console, cfg.GuardConsole = n.consoleAuth, n.consoleAuth.Anonymous()
 	}
 	return cfg
 }
 
 func (n *Node) announceConsole() {
 	switch {
-	case n.door == nil:
-	case n.door.Off() != "":
-		n.line.Console = "off (" + n.door.Off() + ")"
-		n.cfg.Logger.Info("the console is off", "reason", n.door.Off())
+	case n.consoleAuth == nil:
+	case n.consoleAuth.Off() != "":
+		n.announcement.Console = "off (" + n.consoleAuth.Off() + ")"
+		n.cfg.Logger.Info("the console is off", "reason", n.consoleAuth.Off())
 	default:
-		n.line.Console = n.door.URL()
+		n.announcement.Console = n.consoleAuth.URL()
 	}
 }
 
 // openConsole connects the console to the brokers. It relays for other nodes' consoles even if this one is off.
 func (n *Node) openConsole(context.Context) error {
 	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Adopt: n.server.Adopt})
-	if n.door == nil {
+	if n.consoleAuth == nil {
 		return nil
 	}
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
 		if len(d.Access) > 0 {
-			n.door.UsersChanged()
+			n.consoleAuth.UsersChanged()
 		}
 	})
-	n.door.Open(brokers)
+	n.consoleAuth.Open(brokers)
 	n.onClose("console", func(context.Context) error {
 		unsubscribe()
-		n.door.Close()
+		n.consoleAuth.Close()
 		return nil
 	})
 	return nil

@@ -10,20 +10,20 @@ import (
 // startController starts a node without the broker role: the metadata plane and the
 // admin listener. Its listeners serve other nodes, but no Kafka client.
 func (n *Node) startController(ctx context.Context, began time.Time) error {
-	for _, part := range []func(context.Context) error{n.openKeys, n.openLogins, n.openMesh, n.openDirectories, n.listen, n.startMetadata, n.followUsers} {
+	for _, part := range []func(context.Context) error{n.openKeyStores, n.openSASL, n.openMesh, n.openDirectories, n.listen, n.startMetadata, n.watchSCRAMUsers} {
 		if err := part(ctx); err != nil {
 			return err
 		}
 	}
-	if err := n.meta.Assemble(ctx); err != nil {
+	if err := n.meta.AllowJoins(ctx); err != nil {
 		return err
 	}
 	n.seedUsersLater()
 	own := n.cfg.Broker.ControllerEndpoint()
-	n.line.Listeners = []string{own.Name + "://" + own.Address()}
-	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()
+	n.announcement.Listeners = []string{own.Name + "://" + own.Address()}
+	n.announcement.Data, n.announcement.Tier, n.announcement.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()
 	n.ready.Store(true)
-	n.cfg.Logger.Info("controller ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", n.line.Listeners[0],
-		"admin", n.line.Admin, "data", n.line.Data, "start_ms", n.line.StartMS)
+	n.cfg.Logger.Info("controller ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID, "listeners", n.announcement.Listeners[0],
+		"admin", n.announcement.Admin, "data", n.announcement.Data, "start_ms", n.announcement.StartMS)
 	return nil
 }

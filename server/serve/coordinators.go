@@ -11,13 +11,13 @@ import (
 )
 
 // viewsDirName is the folder in metadata.log.dir of the coordinators' views.
-const viewsName = "views"
+const viewsDirName = "views"
 
 // openCoordinatorViews opens the coordinators' views. They are a cache, so damage to them
 // does not prevent a start.
-func (n *Node) openViews(context.Context) (err error) {
+func (n *Node) openCoordinatorViews(context.Context) (err error) {
 	n.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{
-		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, viewsName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
+		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, viewsDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
@@ -29,8 +29,8 @@ func (n *Node) openViews(context.Context) (err error) {
 		return ok
 	})
 	if err != nil {
-		n.cfg.Logger.Warn("views of deleted topics stay for now", "err", fmt.Errorf("%s: %w", viewsName, err))
+		n.cfg.Logger.Warn("views of deleted topics stay for now", "err", fmt.Errorf("%s: %w", viewsDirName, err))
 	}
-	n.registry.MustRegister(metrics.Views(n.views, n.coordinated))
+	n.registry.MustRegister(metrics.CoordinatorViews(n.views, n.coordinated))
 	return nil
 }

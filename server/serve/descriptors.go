@@ -8,7 +8,7 @@ import (
 
 // reservePeerDescriptors keeps descriptors free for the connections to each other node. It runs before
 // the logs are opened.
-func (n *Node) followPeers(context.Context) error {
+func (n *Node) reservePeerDescriptors(context.Context) error {
 	count := func() { n.descriptors.SetPeers(max(len(n.meta.Image().Nodes())-1, 0)) }
 	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { count() })
 	count()

@@ -11,7 +11,7 @@ import (
 )
 
 // bundleFlushTimeout is how long a stop waits for the writes that this broker has received.
-const emptyBundleMax = time.Second
+const bundleFlushTimeout = time.Second
 
 func (n *Node) newForwarder() *forward.Forwarder {
 	b := n.cfg.Broker
@@ -24,24 +24,24 @@ func (n *Node) newForwarder() *forward.Forwarder {
 
 // serveForwarded accepts produces that other brokers forward for the partitions led here.
 func (n *Node) serveForwarded() {
-	n.forwarder.Serve(func() forward.Session { return pausedSession{n.handler.NewSession(), &n.writeGate} })
+	n.forwarder.Serve(func() forward.Session { return gatedSession{n.handler.NewSession(), &n.writeGate} })
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 
 // flushBundle finishes pending bucket writes. It precedes the handover, which takes this broker out of every ISR.
-func (n *Node) emptyBundle(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, emptyBundleMax)
+func (n *Node) flushBundle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, bundleFlushTimeout)
 	defer cancel()
-	n.forwarder.Hurry(ctx)
+	n.forwarder.Drain(ctx)
 }
 
 // gatedSession holds forwarded writes back during a handover, like those of clients.
-type pausedSession struct {
+type gatedSession struct {
 	forward.Session
 	writeGate *lifecycle.WriteGate
 }
 
-func (s pausedSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+func (s gatedSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
 	if s.writeGate.Enter(&wire.Request{Key: wire.KeyProduce}) {
 		defer s.writeGate.Leave()
 	}

@@ -18,7 +18,7 @@ func (n *Node) startGroups(context.Context) error {
 		Watch: n.meta, Verifier: n.router, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger,
 	})
 	runtime := coordruntime.New(coordruntime.Config{
-		Topic: groupcoord.Topic, Views: n.views, Schema: groupcoord.Schema{}, NewMachine: n.groups.Machine,
+		Topic: groupcoord.Topic, Views: n.views, Schema: groupcoord.Schema{}, NewMachine: n.groups.NewMachine,
 		Codec: recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec), Now: n.cfg.Now, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.coordinated[groupcoord.Topic] = runtime

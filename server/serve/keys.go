@@ -12,7 +12,7 @@ import (
 )
 
 // openKeyStores loads the key and trust stores of the TLS listeners.
-func (n *Node) openKeys(context.Context) (err error) {
+func (n *Node) openKeyStores(context.Context) (err error) {
 	if n.keys, err = keystore.OpenSet(n.cfg.Broker.TLS, n.cfg.Logger, n.registry); err != nil {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}

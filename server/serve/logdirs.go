@@ -64,7 +64,7 @@ func (n *Node) reportCordons(ctx context.Context) {
 	ctx, shown := context.WithCancel(ctx)
 	defer shown()
 	defer n.meta.Subscribe(func(img *image.Image, _ *image.Delta) {
-		if lifecycle.CordonsSettled(img, n.dirs.IDs(), n.replicas.Cordoned()) {
+		if lifecycle.CordonsUpToDate(img, n.dirs.IDs(), n.replicas.Cordoned()) {
 			shown()
 		}
 	})()

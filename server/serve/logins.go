@@ -8,7 +8,7 @@ import (
 )
 
 // openSASL reads the SASL settings. It precedes the mesh, because nodes log in too.
-func (n *Node) openLogins(context.Context) (err error) {
+func (n *Node) openSASL(context.Context) (err error) {
 	n.sasl, err = sasl.New(sasl.Config{Broker: n.cfg.Broker, Logger: n.cfg.Logger, Registry: n.registry, Audit: n.audit})
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: err}
@@ -21,7 +21,7 @@ func (n *Node) openLogins(context.Context) (err error) {
 }
 
 // watchSCRAMUsers lets the SCRAM users of the metadata log in, for as long as they exist.
-func (n *Node) followUsers(context.Context) error {
+func (n *Node) watchSCRAMUsers(context.Context) error {
 	n.sasl.SetUsers(func() sasl.Users {
 		img := n.meta.Image()
 		return sasl.Users{Tables: img.Access(), DecoySeed: img.DecoySeed(), ClusterID: img.ClusterID()}

@@ -23,7 +23,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	b := n.cfg.Broker
 	var logs node.Logs
 	if b.HasRole(config.RoleBroker) {
-		logs = ownLogs{n}
+		logs = localLogs{n}
 	}
 	n.meta, err = node.Open(node.Config{
 		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
@@ -70,18 +70,18 @@ func (n *Node) openDirectories(context.Context) (err error) {
 }
 
 // localLogs implements node.Logs on the log directories, which open after the metadata directory.
-type ownLogs struct{ n *Node }
+type localLogs struct{ n *Node }
 
-func (l ownLogs) Clustered() bool      { return l.n.dirs.Clustered() }
-func (l ownLogs) MarkClustered() error { return l.n.dirs.MarkClustered() }
+func (l localLogs) Clustered() bool      { return l.n.dirs.Clustered() }
+func (l localLogs) MarkClustered() error { return l.n.dirs.MarkClustered() }
 
-func (l ownLogs) SeenIndex() uint64 {
+func (l localLogs) SeenIndex() uint64 {
 	return recovery.SeenIndex(l.n.cfg.FS, l.n.cfg.Broker.LogDirs, l.n.dirs)
 }
 
-func (l ownLogs) Adopt(ctx context.Context) error {
+func (l localLogs) Adopt(ctx context.Context) error {
 	n := l.n
-	return recovery.Adopt(ctx, recovery.Config{FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, Logger: n.cfg.Logger})
+	return recovery.AdoptClusterMetadata(ctx, recovery.Config{FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, Logger: n.cfg.Logger})
 }
 
 func (n *Node) startMetadata(ctx context.Context) error {
@@ -95,8 +95,8 @@ func (n *Node) startMetadata(ctx context.Context) error {
 	if err := n.meta.Start(ctx, logsID); err != nil {
 		return withExitCode(err)
 	}
-	n.line.NodeID, n.line.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
-	unfollow := n.status.FollowVoters()
+	n.announcement.NodeID, n.announcement.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
+	unfollow := n.status.WatchVoters()
 	n.onClose("voters", func(context.Context) error { unfollow(); return nil })
 	if n.dirs == nil {
 		return nil
@@ -124,7 +124,7 @@ func withDivergedCode(err error) error {
 	return err
 }
 
-func (n *Node) followConfig(ctx context.Context) error {
+func (n *Node) watchConfig(ctx context.Context) error {
 	stop := dynamicconfig.Follow(ctx, dynamicconfig.Config{
 		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits, Stores: n.keyChanges,
 		Fetch: &n.tierLimits.fetch, Copy: &n.tierLimits.copy, Warn: func(w config.Warning) { logWarning(n.cfg.Logger, w) }, Logger: n.cfg.Logger,

@@ -98,56 +98,56 @@ type Node struct {
 	audit    *audit.Log
 	ready    atomic.Bool
 	// coordinatorsReady is set once the coordinators have loaded, or the wait for them has timed out.
-	coordinates atomic.Bool
-	line        ready.Line
+	coordinatorsReady atomic.Bool
+	announcement      ready.Announcement
 	// ballast is the file system of metadata.log.dir, with a file that reserves space for a full disk.
 	ballast *disk.Ballast
 	onDisk  bool // false if the node runs on an in-memory file system
 
 	// The components, in start order. They stop in reverse order.
-	disks      *disk.Watchdog
-	keys       *keystore.Set
-	sasl       *sasl.Service
-	keyChanges *dynamicconfig.Stores
-	nodeAuth   *nodeauth.Auth
-	mesh       *peer.Mesh
-	meta       *node.Node
-	recovery   *recovery.Recovery
-	recoveries *recovery.Service
-	guard      *recovery.Guard
-	views      *coordruntime.Views
-	keyIndex   *keyindex.Index
-	dirs       *logdir.Dirs
-	cache      *rangecache.Cache
-	scratch    rangecache.Scratch
-	server     *server.Server
-	status     *status.Reporter
-	admin      *admin.Server
-	door       *httpauth.Door
-	schemas    schemaRegistry
-	store      objstore.Store
-	meter      billing.Meter
-	traffic    *traffic.Meter // nil without broker.rack
-	location   *location.Gate
-	ownership  *location.Ownership
-	remote     *remotelog.Log
-	repairs    *repair.Repairer
-	bundles    *bundlestore.Store
-	replicas   *replicas.Manager
-	authorizer *authorizer.Authorizer // nil without authorizer.class.name
-	handler    *api.Handler
-	lifecycle  *lifecycle.Lifecycle
-	registered atomic.Pointer[lifecycle.Lifecycle] // n.lifecycle for concurrent readers; nil until it exists
-	archiver   *archive.Archiver
-	offers     atomic.Pointer[archive.Archiver] // n.archiver for the replicas, which start earlier; nil until it runs
-	quotas     *quota.Quotas
-	tierLimits struct{ fetch, copy ratelimit.Limiter } // in bytes per second
-	throttles  *replicaquota.Set
-	sweeper    *sweep.Sweeper
-	backup     *backup.Keeper
-	flushes    *backup.Flushes
-	compactor  *tiercompaction.Compactor
-	metrics    *server.Metrics
+	disks           *disk.Watchdog
+	keys            *keystore.Set
+	sasl            *sasl.Service
+	keyChanges      *dynamicconfig.Stores
+	nodeAuth        *nodeauth.Auth
+	mesh            *peer.Mesh
+	meta            *node.Node
+	recovery        *recovery.Recovery
+	recoveries      *recovery.Service
+	guard           *recovery.Guard
+	views           *coordruntime.Views
+	keyIndex        *keyindex.Index
+	dirs            *logdir.Dirs
+	cache           *rangecache.Cache
+	scratch         rangecache.Scratch
+	server          *server.Server
+	status          *status.Reporter
+	admin           *admin.Server
+	consoleAuth     *httpauth.Handler
+	schemas         schemaRegistry
+	store           objstore.Store
+	meter           billing.Meter
+	traffic         *traffic.Meter // nil without broker.rack
+	location        *location.Gate
+	ownership       *location.Ownership
+	remote          *remotelog.Log
+	repairs         *repair.Repairer
+	bundles         *bundlestore.Store
+	replicas        *replicas.Manager
+	authorizer      *authorizer.Authorizer // nil without authorizer.class.name
+	handler         *api.Handler
+	lifecycle       *lifecycle.Lifecycle
+	registered      atomic.Pointer[lifecycle.Lifecycle] // n.lifecycle for concurrent readers; nil until it exists
+	archiver        *archive.Archiver
+	runningArchiver atomic.Pointer[archive.Archiver] // n.archiver for the replicas, which start earlier; nil until it runs
+	quotas          *quota.Quotas
+	tierLimits      struct{ fetch, copy ratelimit.Limiter } // in bytes per second
+	throttles       *replicaquota.Set
+	sweeper         *sweep.Sweeper
+	backup          *backup.Writer
+	flushes         *backup.Flusher
+	compactor       *tiercompaction.Compactor
+	metrics         *server.Metrics
 
 	replication *replication.Manager
 	router      *txnroute.Router
@@ -195,12 +195,12 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{cfg: cfg, registry: cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)), coordinated: coordruntime.Runtimes{}}
 	defer func() {
 		if err != nil {
-			stop, cancel := context.WithTimeout(context.Background(), closeMax)
+			stop, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 			defer cancel()
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
-	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.ReplicasMax))
+	n.descriptors = descriptors.New(descriptors.ProcessLimit(), int(cfg.Broker.ReplicasMax))
 	if err := n.descriptors.CheckTotal(cfg.Logger); err != nil {
 		return nil, &ExitError{Code: ExitConfig, Err: err}
 	}
@@ -216,40 +216,40 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return n, nil
 	}
 	for _, part := range []func(context.Context) error{
-		n.openKeys,
-		n.openLogins,
+		n.openKeyStores,
+		n.openSASL,
 		n.openMesh,
 		n.openDirectories,
 		n.listen,
-		n.shareStore,
+		n.openStoreBeforeJoin,
 		n.startMetadata,
 		n.inspectMetadata,
-		n.followConfig,
-		n.followUsers,
-		n.openViews,
+		n.watchConfig,
+		n.watchSCRAMUsers,
+		n.openCoordinatorViews,
 		n.openKeyIndex,
 		n.startTier,
 		n.openRepairs,
 		n.openBundles,
-		n.startGuard,
+		n.startRestoreGuard,
 		n.startRouter,
 		n.startGroups,
 		n.startTransactions,
 		n.startReplication,
-		n.followPeers,
+		n.reservePeerDescriptors,
 		n.startReplicas,
-		n.followLogs,
+		n.startMetadataCheckpoints,
 		n.serve,
 		n.register,
-		n.trustACLs,
+		n.markACLsLoaded,
 		n.seedUsers,
 		n.startArchive,
-		n.deleteBundles,
+		n.startBundleDeletion,
 		n.startCompactor,
-		n.offerRecovery,
+		n.startRecoveryService,
 		n.startBackup,
 		func(context.Context) error { return n.startSchemas() },
-		n.reportBroker,
+		n.addBrokerToReporter,
 		n.openConsole,
 	} {
 		if err := part(ctx); err != nil {
@@ -273,7 +273,7 @@ func (n *Node) listen(context.Context) error {
 	n.metrics = server.NewMetrics(n.registry)
 	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
 	n.server = server.New(server.Config{
-		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
+		Handler: lazyHandler{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
 		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
 		MaxSockets: n.descriptors.Total() / 2, Descriptors: n.descriptors, ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
@@ -292,7 +292,7 @@ func (n *Node) listen(context.Context) error {
 		}
 	}
 	for _, a := range n.cfg.Broker.AdvertisedListeners {
-		n.line.Listeners = append(n.line.Listeners, a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
+		n.announcement.Listeners = append(n.announcement.Listeners, a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
 	}
 	if err := n.listenAdmin(); err != nil {
 		return err
@@ -300,8 +300,8 @@ func (n *Node) listen(context.Context) error {
 	return n.listenSchemas()
 }
 
-// failed reports a fatal error to Config.Failed.
-func (n *Node) failed(err error) {
+// reportFatal reports a fatal error to Config.Failed.
+func (n *Node) reportFatal(err error) {
 	if n.cfg.Failed != nil {
 		n.cfg.Failed(err)
 	}
@@ -312,7 +312,7 @@ func (n *Node) failed(err error) {
 func (n *Node) Close(ctx context.Context) error {
 	if n.ready.Swap(false) && n.lifecycle == nil { // only without the broker role: a broker does this when its registration ends
 		n.meta.HandOver(ctx)
-		n.meta.Detach()
+		n.meta.StopForwarding()
 	}
 	var errs []error
 	for i := len(n.closers) - 1; i >= 0; i-- {
@@ -330,10 +330,10 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 // Listeners are the advertised addresses, NAME://host:port.
-func (n *Node) Listeners() []string { return n.line.Listeners }
+func (n *Node) Listeners() []string { return n.announcement.Listeners }
 
 // Admin is the URL of the admin listener.
-func (n *Node) Admin() string { return n.line.Admin }
+func (n *Node) Admin() string { return n.announcement.Admin }
 
 // Image is the cluster as this node sees it.
 func (n *Node) Image() *image.Image { return n.meta.Image() }
@@ -343,5 +343,5 @@ func (n *Node) Metadata() watch.Watch { return n.meta }
 
 // Catalog reads the remote segments of every partition.
 func (n *Node) Catalog() watch.Catalog {
-	return location.Relocated(n.meta.Catalog(), n.store.Location())
+	return location.RelocatedCatalog(n.meta.Catalog(), n.store.Location())
 }

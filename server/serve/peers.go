@@ -18,15 +18,15 @@ import (
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openMesh(context.Context) (err error) {
 	n.nodeAuth, err = nodeauth.New(nodeauth.Config{
-		Broker: &n.cfg.Broker, Keys: n.keys.Of, Logins: n.sasl, Audit: n.audit, Logger: n.cfg.Logger,
+		Broker: &n.cfg.Broker, Keys: n.keys.ForListener, Logins: n.sasl, Audit: n.audit, Logger: n.cfg.Logger,
 		Image: func() *image.Image { return n.meta.ImageIfOpen() },
 	})
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
-	n.mesh.Secure(n.nodeAuth.Security())
-	n.mesh.LimitStrangers(n.descriptors.Arrivals)
+	n.mesh.SetSecurity(n.nodeAuth.Security())
+	n.mesh.LimitPendingConns(n.descriptors.PendingConnsMax)
 	n.mesh.ResolveBrokers(n.brokerEndpoint)
 	n.mesh.AnswerPings()
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
@@ -35,7 +35,7 @@ func (n *Node) openMesh(context.Context) (err error) {
 
 // shareListener makes the controller and inter-broker listeners accept node-to-node connections too.
 func (n *Node) shareListener(name string, l net.Listener) net.Listener {
-	return n.nodeAuth.Share(n.mesh, name, l)
+	return n.nodeAuth.ShareListener(n.mesh, name, l)
 }
 
 // brokerEndpoint returns the inter-broker listener that a broker registered.
@@ -68,7 +68,7 @@ func (n *Node) findOwnHost(ctx context.Context) error {
 	for i := range b.AdvertisedListeners {
 		if a := &b.AdvertisedListeners[i]; unnamed(*a) {
 			a.Host = host
-			n.line.Listeners[i] = a.Name + "://" + a.Address()
+			n.announcement.Listeners[i] = a.Name + "://" + a.Address()
 		}
 	}
 	return nil

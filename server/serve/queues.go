@@ -17,7 +17,7 @@ import (
 func (n *Node) newQueues() *queuecoord.Queues {
 	b := n.cfg.Broker
 	queues := queuecoord.New(queuecoord.Config{
-		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierLimited{n}.Submit,
+		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierCheckingSubmitter{n}.Submit,
 		Replica: func(tp cluster.TopicPartition) (queuecoord.Replica, error) {
 			p, err := n.replicas.Get(tp)
 			if errors.Is(err, replicas.ErrOffline) {
@@ -29,7 +29,7 @@ func (n *Node) newQueues() *queuecoord.Queues {
 		},
 		Leads: func(tp cluster.TopicPartition) bool { return n.leadership == nil || n.leadership.Leads(tp) },
 		TopicSettings: func(img *image.Image, t *image.Topic) config.Topic {
-			return config.EffectiveTopic(api.Layers(&b, img, t))
+			return config.EffectiveTopic(api.ConfigLayers(&b, img, t))
 		},
 		SessionsMax: int(b.Groups.Share.MaxSessions), RemoteLimit: &n.tierLimits.fetch,
 		Mesh: n.mesh, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,

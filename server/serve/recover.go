@@ -9,12 +9,12 @@ import (
 )
 
 // startRecoveryService prepares `tier recover` and `tier resume`.
-func (n *Node) offerRecovery(context.Context) error {
+func (n *Node) startRecoveryService(context.Context) error {
 	coordinators := recovery.Coordinators{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh,
 		CreateTopic: n.handler.CreateGroupsTopic, OffsetsTopic: groupcoord.Topic, Restore: n.groups.Restore, RestoreShare: n.groups.RestoreQueues,
 	}
-	coordinators.Answer()
+	coordinators.RegisterHandler()
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
 		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.ReplicaLimit,

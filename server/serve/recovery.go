@@ -13,7 +13,7 @@ import (
 func (n *Node) inspectMetadata(context.Context) (err error) {
 	var found uint64
 	if !n.meta.Image().Clustered() {
-		found = n.meta.FoundIndex()
+		found = n.meta.IndexBeforeStart()
 	}
 	n.recovery, err = recovery.Inspect(recovery.Config{
 		FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, FoundIndex: found, Logger: n.cfg.Logger,
@@ -27,9 +27,9 @@ func (n *Node) inspectMetadata(context.Context) (err error) {
 // reconcileStore makes sure that metadata, logs and object store belong together.
 func (n *Node) reconcileStore(ctx context.Context) error {
 	files := n.storeFiles()
-	repaired, err := n.recovery.Run(ctx, n.store, recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.TakesOver()})
+	repaired, err := n.recovery.Run(ctx, n.store, recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.ClaimRecordRemoved()})
 	if errors.Is(err, recovery.ErrIncomplete) {
-		return &ExitError{Code: ExitDirectory, Err: files.OrAcceptLoss(err)}
+		return &ExitError{Code: ExitDirectory, Err: files.WithAcceptLossHint(err)}
 	}
 	if err == nil && repaired {
 		err = files.ForgetRestoredClaims()
@@ -42,14 +42,14 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	return files.EndStart()
+	return files.RemoveAcceptLossFile()
 }
 
 // startRestoreGuard blocks writes to restored partitions for which the object store has newer data.
-func (n *Node) startGuard(ctx context.Context) (err error) {
+func (n *Node) startRestoreGuard(ctx context.Context) (err error) {
 	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
 		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		Mesh: n.mesh, Released: n.offer, Logger: n.cfg.Logger,
+		Mesh: n.mesh, Released: n.notifyArchiver, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("recording the pending comparison with the object store: %w", err)}
@@ -68,7 +68,7 @@ func (n *Node) storeFiles() location.Files {
 
 // startMetadataCheckpoints raises the metadata's counters above those in the open logs, and
 // starts to checkpoint the metadata beside them. Other nodes may join from then on.
-func (n *Node) followLogs(ctx context.Context) error {
+func (n *Node) startMetadataCheckpoints(ctx context.Context) error {
 	if err := n.recovery.RaiseCounters(ctx, n.replicas.All()); err != nil {
 		return err
 	}
@@ -77,5 +77,5 @@ func (n *Node) followLogs(ctx context.Context) error {
 		checkpointer.Close()
 		return nil
 	})
-	return n.meta.Assemble(ctx)
+	return n.meta.AllowJoins(ctx)
 }

@@ -20,7 +20,7 @@ func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{
 		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
-		Features: backup.WithConsent(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
+		Features: backup.WithCredentialsFeature(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
 	}
 	reg.Defaults[config.ReplicaLimitDefault] = strconv.Itoa(n.descriptors.ReplicaLimit())
@@ -32,7 +32,7 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Ping: n.mesh.Ping, Failed: n.failed, ReplicaLimit: n.descriptors.ReplicaLimit,
+		Cluster: peers, Ping: n.mesh.Ping, Failed: n.reportFatal, ReplicaLimit: n.descriptors.ReplicaLimit,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
 		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,
@@ -43,13 +43,13 @@ func (n *Node) register(ctx context.Context) error {
 		unfollow = n.leadership.Follow(n.lifecycle)
 	}
 	n.onClose("registration", func(ctx context.Context) error {
-		defer n.meta.Detach()
+		defer n.meta.StopForwarding()
 		unfollow()
 		var err error
 		switch {
 		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
-			n.emptyBundle(ctx)
+			n.flushBundle(ctx)
 			lifecycle.HandOver(ctx, n.handoverConfig(), &n.writeGate, n.lifecycle)
 		default:
 			err = n.lifecycle.Shutdown(ctx)

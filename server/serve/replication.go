@@ -54,7 +54,7 @@ func (n *Node) replicationSource(id cluster.BrokerID) (s replication.Source) {
 	return s
 }
 
-// replicated passes the replicas' roles to replication.
-type replicated struct{ *replication.Manager }
+// roleObserver passes the replicas' roles to replication.
+type roleObserver struct{ *replication.Manager }
 
-func (r replicated) RoleChanged(p *partition.Partition) { r.Manager.RoleChanged(p) }
+func (r roleObserver) RoleChanged(p *partition.Partition) { r.Manager.RoleChanged(p) }

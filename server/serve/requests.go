@@ -25,7 +25,7 @@ import (
 func (n *Node) serve(context.Context) error {
 	var leads api.Leadership
 	submits := topiccreate.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh,
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierCheckingSubmitter{n}, Mesh: n.mesh,
 		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
 	}
 	if n.cfg.Broker.MayCluster() {
@@ -35,13 +35,13 @@ func (n *Node) serve(context.Context) error {
 	n.forwarder = n.newForwarder()
 	n.queues = n.newQueues()
 	n.handler = api.New(api.Config{
-		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
-		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageOrSchemas(), Act: n.act,
-		AskLeader: n.askLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hostedReplicas{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
+		Refusals: api.NewRefusalCounts(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Status: n.statusOrSchemaHandler(), RunAction: n.runAction,
+		AskLeader: n.forwardToLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
-		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
+		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversionCounts(n.registry), Logger: n.cfg.Logger,
 	})
-	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.Forwarded) ([]byte, error) {
+	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.ForwardedRequest) ([]byte, error) {
 		return n.handler.AnswerForwarded(ctx, f)
 	})
 	n.onClose("consumer groups", n.closeGroups) // the coordinator closes before the replicas that it writes to
@@ -59,19 +59,19 @@ func (n *Node) serve(context.Context) error {
 		return n.handler.Close()
 	})
 	n.serveForwarded()
-	n.followQuotas()
+	n.watchQuotas()
 	n.metrics.DeclareLimit(metrics.LimitSeries)
 	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)
 	return nil
 }
 
 // forwardToLeader forwards a client's request to the broker that leads its partitions.
-func (n *Node) askLeader(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
+func (n *Node) forwardToLeader(ctx context.Context, id cluster.BrokerID, f api.ForwardedRequest) ([]byte, error) {
 	return peer.CallBroker[[]byte](ctx, n.mesh, id, api.ForwardMethod, f)
 }
 
 // watchQuotas applies the stored quotas, now and whenever they change.
-func (n *Node) followQuotas() {
+func (n *Node) watchQuotas() {
 	latest := func() access.Tables { return n.meta.Image().Access() }
 	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { n.quotas.Update(latest) })
 	n.quotas.Update(latest)
@@ -91,17 +91,17 @@ type servingCluster struct {
 func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
 
 func (s servingCluster) Quorum() (watch.Quorum, error) {
-	return s.n.meta.LeadersQuorum(context.Background())
+	return s.n.meta.QuorumFromLeader(context.Background())
 }
 
 // hostedReplicas lets the API handlers look up this broker's replicas.
-type hosted struct{ *replicas.Manager }
+type hostedReplicas struct{ *replicas.Manager }
 
-func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
+func (h hostedReplicas) Get(tp cluster.TopicPartition) (api.Partition, error) {
 	p, err := h.Manager.Get(tp)
 	switch {
 	case err == nil:
-		return api.Hosted{Partition: p}, nil
+		return api.HostedPartition{Partition: p}, nil
 	case errors.Is(err, replicas.ErrOffline):
 		return nil, fmt.Errorf("%w: %w", partition.ErrStorage, err)
 	default:
@@ -110,10 +110,10 @@ func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
 }
 
 // lazyHandler looks up the node's API handler for each request, so the server can be created first.
-type handlerOf struct{ n *Node }
+type lazyHandler struct{ n *Node }
 
 // Serve hands a request to the handler.
-func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+func (h lazyHandler) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
 	if h.n.leadership != nil && h.n.writeGate.Enter(q) {
 		defer h.n.writeGate.Leave()
 	}

@@ -17,7 +17,7 @@ import (
 
 // shutdownTimeout bounds a clean shutdown, so that the process exits within 10 s of the
 // signal.
-const closeMax = 8 * time.Second
+const shutdownTimeout = 8 * time.Second
 
 // Process holds the server's process environment.
 type Process struct {
@@ -57,7 +57,7 @@ func Run(src configfile.Sources, p Process) error {
 	}()
 	n, err := Start(ctx, Config{
 		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console,
-		Listening: func() { tellSystemd(logger) }, Failed: func(err error) { cancel(err) },
+		Listening: func() { notifySystemd(logger) }, Failed: func(err error) { cancel(err) },
 	})
 	if err != nil {
 		switch cause := context.Cause(ctx); cause {
@@ -69,7 +69,7 @@ func Run(src configfile.Sources, p Process) error {
 			return withDivergedCode(cause) // err only reports that the start was interrupted
 		}
 	}
-	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.line); err != nil {
+	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement); err != nil {
 		cancel(err)
 	}
 	<-ctx.Done()
@@ -83,7 +83,7 @@ func Run(src configfile.Sources, p Process) error {
 		closeFailed(logger, n)
 		return withDivergedCode(cause)
 	}
-	stop, stopped := context.WithTimeout(context.Background(), closeMax)
+	stop, stopped := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer stopped()
 	if err := n.Close(stop); err != nil {
 		logger.Error("the stop was not orderly; the next start scans the logs", "err", err)
@@ -94,15 +94,15 @@ func Run(src configfile.Sources, p Process) error {
 
 const (
 	// failedHandoverTimeout is how long a failed node tries to tell the others that it is stopping.
-	handOverMax = time.Second
+	failedHandoverTimeout = time.Second
 	// failedCloseTimeout bounds the whole shutdown of a failed node.
-	failedCloseMax = 5 * time.Second
+	failedCloseTimeout = 5 * time.Second
 )
 
 // closeFailed closes a failed node under a time limit. A part that waits for the
 // failed one may never stop, and must not delay a restart.
 func closeFailed(logger *slog.Logger, n *Node) {
-	stop, stopped := context.WithTimeout(context.Background(), handOverMax)
+	stop, stopped := context.WithTimeout(context.Background(), failedHandoverTimeout)
 	defer stopped()
 	ended := make(chan struct{})
 	go func() {
@@ -111,14 +111,14 @@ func closeFailed(logger *slog.Logger, n *Node) {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(failedCloseMax):
+	case <-time.After(failedCloseTimeout):
 		logger.Warn("some parts have not ended; the process does")
 	}
 }
 
 // notifySystemd ends `systemctl start`, and does nothing without systemd. It comes before
 // readiness, which may need nodes that are started only after that command returns.
-func tellSystemd(logger *slog.Logger) {
+func notifySystemd(logger *slog.Logger) {
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 		logger.Warn("cannot report the start to systemd; check NOTIFY_SOCKET", "err", err)
 	}

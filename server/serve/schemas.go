@@ -28,7 +28,7 @@ import (
 // schemaRegistry holds the parts of the schema registry. Every broker has the log and the
 // API, because any may lead the topic or be asked by a command.
 type schemaRegistry struct {
-	door *httpauth.Registry // nil without schema.registry.listeners
+	auth *httpauth.Registry // nil without schema.registry.listeners
 	log  *registrycoord.Registry
 	api  atomic.Pointer[rest.API]
 }
@@ -38,11 +38,11 @@ func (n *Node) listenSchemas() (err error) {
 	if len(b.SchemaRegistry.Listeners) == 0 {
 		return nil
 	}
-	n.schemas.door, err = httpauth.NewRegistry(httpauth.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
+	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
 	}
-	server := admin.New(admin.Config{Only: n.schemas.door, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSockets, Keys: n.keys.Of(b.SchemaRegistry.TLS)})
+	server := admin.New(admin.Config{Only: n.schemas.auth, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSocketsMax, Keys: n.keys.ForListener(b.SchemaRegistry.TLS)})
 	n.onClose("schema registry's listener", server.Close)
 	for _, address := range b.SchemaRegistry.Listeners {
 		bound, err := server.Listen(address)
@@ -53,7 +53,7 @@ func (n *Node) listenSchemas() (err error) {
 		case err != nil:
 			return &ExitError{Code: ExitListen, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
 		}
-		n.line.Schemas = cmp.Or(n.line.Schemas, bound)
+		n.announcement.Schemas = cmp.Or(n.announcement.Schemas, bound)
 	}
 	server.Serve()
 	return nil
@@ -62,11 +62,11 @@ func (n *Node) listenSchemas() (err error) {
 func (n *Node) startSchemas() error {
 	b := n.cfg.Broker
 	n.schemas.log = registrycoord.New(registrycoord.Config{
-		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
+		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierCheckingSubmitter{n}.Submit,
 		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
 		Mesh:     n.mesh, Replica: n.replicas.Get, Now: n.cfg.Now,
 		HasStore: func(ctx context.Context) (has bool, err error) {
-			if has = n.backup.Wanted(); has && n.ownership.MayWrite() != nil {
+			if has = n.backup.StoreInUse(); has && n.ownership.MayWrite() != nil {
 				_, err = n.ownership.Check(ctx)
 			}
 			return has, err
@@ -76,13 +76,13 @@ func (n *Node) startSchemas() error {
 			return sum.RemoteEnd
 		},
 		Upload: func(ctx context.Context, tp cluster.TopicPartition) string {
-			return n.backup.Advance(ctx, []backup.Item{{Partition: tp}})[0].Why
+			return n.backup.AdvanceFlush(ctx, []backup.FlushItem{{Partition: tp}})[0].Why
 		},
 	})
 	if b.Static["remote.store.url"] != "" {
 		ctx, cancel := context.WithCancel(context.Background())
 		var tiering sync.WaitGroup
-		tiering.Go(func() { n.schemas.log.TierTopic(ctx) })
+		tiering.Go(func() { n.schemas.log.EnsureTopicTiered(ctx) })
 		n.onClose("schema registry's tier", func(context.Context) error {
 			cancel()
 			tiering.Wait()
@@ -91,7 +91,7 @@ func (n *Node) startSchemas() error {
 	}
 	routes := rest.New(n.schemas.log, n.audit, n.registry)
 	n.schemas.api.Store(routes)
-	if d := n.schemas.door; d != nil {
+	if d := n.schemas.auth; d != nil {
 		d.Open(routes.Serve)
 		n.onClose("schema registry", func(context.Context) error {
 			d.Close()
@@ -102,20 +102,20 @@ func (n *Node) startSchemas() error {
 }
 
 // statusOrSchemaHandler serves the status and schema registry requests that commands send over Kafka connections.
-func (n *Node) pageOrSchemas() func(context.Context, authorizer.Rights, string) []byte {
+func (n *Node) statusOrSchemaHandler() func(context.Context, authorizer.Rights, string) []byte {
 	return func(ctx context.Context, caller authorizer.Rights, path string) []byte {
 		text, found := strings.CutPrefix(path, report.SchemasPath)
 		if !found {
-			return n.status.PageForClient(ctx, caller, path)
+			return n.status.ResponseForClient(ctx, caller, path)
 		}
 		var r rest.Request
-		page := report.Page{Status: http.StatusNotImplemented}
+		response := report.StatusResponse{Status: http.StatusNotImplemented}
 		routes := n.schemas.api.Load()
-		if routes != nil && (n.schemas.door != nil || n.schemas.log.InUse()) && json.Unmarshal([]byte(text), &r) == nil {
-			page.Status = http.StatusOK
-			page.Body, _ = json.Marshal(routes.Serve(ctx, caller, r))
+		if routes != nil && (n.schemas.auth != nil || n.schemas.log.InUse()) && json.Unmarshal([]byte(text), &r) == nil {
+			response.Status = http.StatusOK
+			response.Body, _ = json.Marshal(routes.Serve(ctx, caller, r))
 		}
-		data, _ := json.Marshal(page) // cannot fail: the response body is valid JSON
+		data, _ := json.Marshal(response) // cannot fail: the response body is valid JSON
 		return data
 	}
 }

@@ -17,7 +17,7 @@ func (n *Node) clustered() bool { return n.meta.Image().Clustered() }
 
 // openStoreBeforeJoin opens the store of a cluster's broker before it joins, so that the
 // controller can compare the stores first.
-func (n *Node) shareStore(ctx context.Context) error {
+func (n *Node) openStoreBeforeJoin(ctx context.Context) error {
 	if !n.cfg.Broker.MayCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
 		return nil
 	}
@@ -31,15 +31,15 @@ func (n *Node) checkJoinersStore(ctx context.Context, joiner request.Node) error
 		return nil
 	}
 	err := n.location.CheckJoin(ctx, peer.Endpoint{Node: joiner.ID, Address: joiner.Address})
-	if errors.Is(err, location.ErrUnproved) {
-		return fmt.Errorf("%w: %w", node.ErrNotYet, err)
+	if errors.Is(err, location.ErrSharingUnproved) {
+		return fmt.Errorf("%w: %w", node.ErrCannotJoinYet, err)
 	}
 	return err
 }
 
 // tierCheckingSubmitter submits clients' requests to the controller, with what it needs to check tier changes.
-type tierLimited struct{ n *Node }
+type tierCheckingSubmitter struct{ n *Node }
 
-func (t tierLimited) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	return t.n.meta.Submit(ctx, t.n.status.WithLocalStarts(ctx, t.n.location.LimitTier(ctx, req)))
+func (t tierCheckingSubmitter) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	return t.n.meta.Submit(ctx, t.n.status.WithLocalStarts(ctx, t.n.location.RestrictTiering(ctx, req)))
 }

@@ -32,5 +32,5 @@ func (n *Node) keepBallast(onDisk bool) {
 		wg.Wait()
 		return nil
 	})
-	wg.Go(func() { n.ballast.Keep(ctx, n.cfg.Broker.DiskReservedBytes, n.ready.Load) })
+	wg.Go(func() { n.ballast.KeepReserved(ctx, n.cfg.Broker.DiskReservedBytes, n.ready.Load) })
 }

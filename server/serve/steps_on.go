@@ -50,25 +50,25 @@ func stepHook() func(step string) {
 	}
 }
 
-// plant wraps the remote log with a bug that the tests must see:
+// withPlantedBug wraps the remote log with a bug that the tests must see:
 // STRANDLINE_PLANT=seam-shift reads from the offset after the one that was asked
 // for; seam-drop leaves a batch at a seam out.
-func plant(r partition.RemoteLog) partition.RemoteLog {
+func withPlantedBug(r partition.RemoteLog) partition.RemoteLog {
 	if r == nil {
 		return nil
 	}
 	switch os.Getenv("STRANDLINE_PLANT") {
 	case "seam-shift":
-		return shifted{r}
+		return offsetShiftingLog{r}
 	case "seam-drop":
-		return dropping{r, &sync.Mutex{}, map[cluster.TopicPartition]cluster.Offset{}}
+		return batchDroppingLog{r, &sync.Mutex{}, map[cluster.TopicPartition]cluster.Offset{}}
 	}
 	return r
 }
 
-type shifted struct{ partition.RemoteLog }
+type offsetShiftingLog struct{ partition.RemoteLog }
 
-func (s shifted) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
+func (s offsetShiftingLog) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
 	if end, ok := s.RemoteEndOffset(tp); ok && read.Offset+1 < end {
 		read.Offset++
 	}
@@ -77,13 +77,13 @@ func (s shifted) Read(ctx context.Context, tp cluster.TopicPartition, read parti
 
 // batchDroppingLog is a test bug: once per partition, it omits the first batch of a read
 // that continues the previous read.
-type dropping struct {
+type batchDroppingLog struct {
 	partition.RemoteLog
 	mu   *sync.Mutex
 	next map[cluster.TopicPartition]cluster.Offset // where the next read should start; NoOffset once a batch was dropped
 }
 
-func (d dropping) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
+func (d batchDroppingLog) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
 	slice, err := d.RemoteLog.Read(ctx, tp, read)
 	if err != nil || len(slice.Regions) == 0 {
 		return slice, err

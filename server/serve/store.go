@@ -47,7 +47,7 @@ func (n *Node) startTier(ctx context.Context) error {
 		return err
 	}
 	b := n.cfg.Broker
-	n.ownership = n.location.Own(n.meta.ClusterID())
+	n.ownership = n.location.InitOwnership(n.meta.ClusterID())
 	if err := n.reconcileStore(ctx); err != nil {
 		return err
 	}

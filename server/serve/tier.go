@@ -21,14 +21,14 @@ func (n *Node) startArchive(context.Context) error {
 		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),
 		Replica:  replicaAs(n, func(p *partition.Partition) archive.Replica { return p }), Due: n.dueReplicas(),
 		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
-		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
+		AllowsOverlap:  func() bool { return n.meta.Image().UploadsMayOverlap() },
 		ReadFailures:   n.remote.StateFailures,
 		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch.Create, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.registry.MustRegister(metrics.TierLimits(&n.tierLimits.fetch, &n.tierLimits.copy)...)
 	n.archiver.Start()
-	n.offers.Store(n.archiver)
+	n.runningArchiver.Store(n.archiver)
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
@@ -36,7 +36,7 @@ func (n *Node) startArchive(context.Context) error {
 		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
 		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
-		Suspect: n.remote.Suspect, RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		ReportBadObject: n.remote.ReportBadObject, RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.sweeper.Collectors()...)
 	n.sweeper.Start()
@@ -44,9 +44,9 @@ func (n *Node) startArchive(context.Context) error {
 	return nil
 }
 
-// offer tells the archiver, once it runs, that a partition may have segments to upload.
-func (n *Node) offer(tp cluster.TopicPartition) {
-	if a := n.offers.Load(); a != nil {
+// notifyArchiver tells the archiver, once it runs, that a partition may have segments to upload.
+func (n *Node) notifyArchiver(tp cluster.TopicPartition) {
+	if a := n.runningArchiver.Load(); a != nil {
 		a.Wake(tp)
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // startZoneMeter starts measuring the traffic between zones, to project its monthly cost.
-func (n *Node) projectTraffic() {
+func (n *Node) startZoneMeter() {
 	if n.traffic == nil {
 		return
 	}

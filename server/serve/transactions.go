@@ -19,7 +19,7 @@ func (n *Node) startTransactions(context.Context) error {
 		Now:           n.cfg.Now, Hook: n.cfg.Hook, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.coordinated[txn.Topic] = n.transactions.Runtime()
-	n.router.Serve(n.transactions)
+	n.router.SetCoordinator(n.transactions)
 	n.onClose("transactions", n.closeTransactions)
 	n.registry.MustRegister(metrics.Transactions(n.transactions))
 	return nil

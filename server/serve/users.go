@@ -9,7 +9,7 @@ import (
 )
 
 func (n *Node) seedUsers(ctx context.Context) error {
-	return initialusers.Offer(ctx, n.meta, initialusers.File{Name: n.cfg.Broker.InitialUsersFile(), Read: func(name string) (map[string]string, error) {
+	return initialusers.SubmitOnce(ctx, n.meta, initialusers.File{Name: n.cfg.Broker.InitialUsersFile(), Read: func(name string) (map[string]string, error) {
 		passwords, _, err := configfile.ReadClient(name)
 		return passwords, err
 	}}, n.cfg.Logger)

@@ -12,7 +12,7 @@ import (
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
 		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
-		Remote: n.remote, Save: n.repairs.Save, Self: n.status.Self, Mesh: n.mesh,
+		Remote: n.remote, Save: n.repairs.SaveFindings, Self: n.status.Self, Mesh: n.mesh,
 	})
 	n.onClose("verify", func(context.Context) error {
 		v.Close()

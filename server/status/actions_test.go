@@ -28,7 +28,7 @@ func TestActionsSubmitOnlyValidRequests(t *testing.T) {
 			"/unknown":                 nil,
 		} {
 			k.meta.submitted = nil
-			assert.Equal(k, want != nil, act(k.Context(), k.caller, actions, path).Status == http.StatusOK, path)
+			assert.Equal(k, want != nil, runAction(k.Context(), k.caller, actions, path).Status == http.StatusOK, path)
 			assert.Equal(k, want, k.meta.submitted, path)
 		}
 	})
@@ -44,7 +44,7 @@ func TestOnlyARefusalOfTheControllerIsFinal(t *testing.T) {
 			context.DeadlineExceeded:                           http.StatusServiceUnavailable,
 		} {
 			k.meta.err = err
-			assert.Equal(k, status, act(k.Context(), k.caller, map[string]Action{"/": k.r.CancelRebalance}, "/").Status, err)
+			assert.Equal(k, status, runAction(k.Context(), k.caller, map[string]Action{"/": k.r.CancelRebalance}, "/").Status, err)
 		}
 	})
 }
@@ -52,8 +52,8 @@ func TestOnlyARefusalOfTheControllerIsFinal(t *testing.T) {
 func TestTheLogLevelChangesOnTheNamedNodesWithoutAController(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.meta.err = request.ErrNotController
-		k.reporter(1, k.brokers[1]).Offer()
-		k.reporter(2, k.brokers[2]).Offer()
+		k.reporter(1, k.brokers[1]).RegisterPeerHandlers()
+		k.reporter(2, k.brokers[2]).RegisterPeerHandlers()
 		_, err := k.r.LogLevels(k.Context(), url.Values{"node": {"2"}, "level": {"DEBUG"}})
 		require.NoError(k, err)
 		levels, err := k.r.LogLevels(k.Context(), nil)

@@ -10,23 +10,23 @@ import (
 )
 
 // backupStatus sums up the data that is not yet backed up in the object store.
-func (r *Reporter) backupOf(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
+func (r *Reporter) backupStatus(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
 	b := &report.Backup{NotCovered: []report.UncoveredTopic{}}
 	for _, row := range rows {
 		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)
-		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) && standIn(t.Partitions[row.Partition], row.ReportedBy) != "" {
+		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) && nonLeaderNote(t.Partitions[row.Partition], row.ReportedBy) != "" {
 			b.UnknownPartitions++
 		}
 	}
 	for t := range q.img.Topics() {
-		if cluster.CoordinatorTopic(t.Name) || !q.wants(t) {
+		if cluster.IsCoordinatorTopic(t.Name) || !q.includesTopic(t) {
 			continue
 		}
-		if why := backup.Unbounded(r.topicConfig(t)); why != "" {
+		if why := backup.WhyLagUnbounded(r.topicConfig(t)); why != "" {
 			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
 		}
 	}
-	var failures byBroker
+	var failures brokerErrors
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
 		if one := answers[id].Backup; one != nil && one.MetadataError != "" {
 			failures.add(id, one.MetadataError)

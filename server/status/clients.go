@@ -12,7 +12,7 @@ import (
 // clientsMax is how many clients a broker reports for each measure.
 const clientsMax = 200
 
-var clientsShare = share[[]report.Client]{"status.clients", (*Reporter).localClients}
+var clientsCall = brokerCall[[]report.Client]{"status.clients", (*Reporter).localClients}
 
 func (r *Reporter) localClients(cluster.TopicID) []report.Client {
 	var clients []report.Client
@@ -34,7 +34,7 @@ func (r *Reporter) localClients(cluster.TopicID) []report.Client {
 
 // Clients sums the use of each client over the brokers.
 func (r *Reporter) Clients(ctx context.Context, q Query) (report.Clients, error) {
-	shares, unanswered := clientsShare.gather(ctx, r, q)
+	shares, unanswered := clientsCall.gather(ctx, r, q)
 	sums := map[[2]string]report.Client{}
 	for _, clients := range shares {
 		for _, c := range clients {
@@ -50,7 +50,7 @@ func (r *Reporter) Clients(ctx context.Context, q Query) (report.Clients, error)
 			sums[key] = c
 		}
 	}
-	page := report.Clients{Clients: slices.AppendSeq([]report.Client{}, maps.Values(sums)), Unanswered: unanswered}
-	report.RankClients(page.Clients, "produced")
-	return page, nil
+	response := report.Clients{Clients: slices.AppendSeq([]report.Client{}, maps.Values(sums)), Unanswered: unanswered}
+	report.RankClients(response.Clients, "produced")
+	return response, nil
 }

@@ -27,20 +27,20 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		return report.Cluster{}, err
 	}
 	c := r.PartitionHealth(q.img)
-	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hides(p.Topic) })
+	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hidesTopic(p.Topic) })
 	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), r.Self, listNodes(q.img, quorum)
 	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()
 	}
 	c.MissingVoters = r.missingVoters(q.img, c.Nodes)
 	r.addMoves(ctx, q, &c)
-	offline := map[cluster.BrokerID]*offlineCopies{}
+	offline := map[cluster.BrokerID]*offlineReplicaProbe{}
 	for _, node := range c.Nodes {
-		offline[node.ID] = &offlineCopies{}
+		offline[node.ID] = &offlineReplicaProbe{}
 	}
 	for i := range c.Partitions {
 		if p := &c.Partitions[i]; p.Offline() {
-			r.listCopies(q.img, p, offline)
+			r.listOfflineReplicas(q.img, p, offline)
 		}
 	}
 	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) { r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]) })
@@ -131,18 +131,18 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 }
 
 // offlineReplicaProbe asks one broker about its replicas of offline partitions. copies receive the answers.
-type offlineCopies struct {
-	probe  report.Probe
-	copies []*report.Copy
+type offlineReplicaProbe struct {
+	probe  report.ProbeRequest
+	copies []*report.SurvivingReplica
 }
 
 // listOfflineReplicas adds a row to an offline partition for each replica on a registered broker.
-func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
+func (r *Reporter) listOfflineReplicas(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineReplicaProbe) {
 	t, _ := img.Topic(p.Topic)
 	p.RemoteEndOffset = r.catalogRow(t, p.Partition).RemoteEndOffset
 	for _, id := range p.Replicas {
 		if b, ok := img.Broker(id); ok {
-			p.Copies = append(p.Copies, report.Copy{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
+			p.Copies = append(p.Copies, report.SurvivingReplica{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
 		}
 	}
 	for i, c := range p.Copies {
@@ -153,18 +153,18 @@ func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map
 }
 
 // probeNode asks a node for its state, and fills in its row and those of its offline replicas.
-func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineCopies) {
-	var answer report.Probed
+func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineReplicaProbe) {
+	var answer report.ProbeResult
 	var err error
 	if node.ID == r.Self {
-		answer = r.probed(offline.probe)
+		answer = r.answerProbe(offline.probe)
 		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
 	} else {
-		answer, err = askNode[report.Probed](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
+		answer, err = askNode[report.ProbeResult](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
 	}
-	answer = hideInProbed(q.filter, answer)
+	answer = redactProbeResult(q.filter, answer)
 	now, registered := r.Meta.Image().Broker(node.ID)
-	node.Admin, node.State = adminOnHost(node.Admin, node.Host), stateOf(node.State, registered && !now.Fenced, answer, err)
+	node.Admin, node.State = adminOnHost(node.Admin, node.Host), nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
 	node.Answers, node.Full, node.BadObjects, node.Unopened = err == nil, answer.Full, answer.BadObjects, answer.Unopened
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
@@ -174,7 +174,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 		note("bundle-deletion-fails", "it cannot delete old bundles")
 	}
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
-		note("link-is-broken", report.BrokenLinks(node.Unreached))
+		note("link-is-broken", report.UnreachableBrokersText(node.Unreached))
 	}
 	if node.Findings = append(node.Findings, answer.Findings...); err != nil {
 		note("no-answer", err.Error())
@@ -198,11 +198,11 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 
 // nodeStateAfterProbe corrects a node's state as listed in the metadata, by the outcome of its
 // probe. unfenced is what the metadata says after the probe.
-func stateOf(listed string, unfenced bool, answer report.Probed, err error) string {
+func nodeStateAfterProbe(listed string, unfenced bool, answer report.ProbeResult, err error) string {
 	switch {
 	case listed == report.Stopping && !answer.Serving:
 		return listed
-	case errors.Is(err, errUnserved), err == nil && !answer.Serving, listed == report.Fenced && unfenced:
+	case errors.Is(err, errMethodNotServed), err == nil && !answer.Serving, listed == report.Fenced && unfenced:
 		return report.Starting
 	case listed == report.Fenced:
 		return listed
@@ -227,25 +227,25 @@ func adminOnHost(admin, address string) string {
 	return scheme + "://" + net.JoinHostPort(host, port)
 }
 
-// probed is this node's answer to a probe.
-func (r *Reporter) probed(probe report.Probe) report.Probed {
-	answer := report.Probed{Node: r.Self, Serving: r.Serving()}
+// answerProbe is this node's answer to a probe.
+func (r *Reporter) answerProbe(probe report.ProbeRequest) report.ProbeResult {
+	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving()}
 	_, answer.Findings = r.readiness()
 	answer.Reasons = finding.Texts(answer.Findings)
 	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}
-	answer.Hung = len(r.Disks.Hung()) > 0
+	answer.Hung = len(r.Disks.HungDirs()) > 0
 	if !answer.Serving || r.Replicas == nil {
 		return answer
 	}
-	if err := cmp.Or(r.Parts.Withheld(), r.Parts.Ownership.Foreign()); err != nil {
+	if err := cmp.Or(r.Parts.Withheld(), r.Parts.Ownership.ForeignOwnerError()); err != nil {
 		answer.Recovery = err.Error()
-	} else if img := r.Meta.Image(); img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
-		answer.Recovery = holdWarnings(img, everyTopic)[0]
+	} else if img := r.Meta.Image(); img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
+		answer.Recovery = recoveryWarnings(img, everyTopic)[0]
 	}
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		answer.StoreError = store.LastError
 	}
-	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
+	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.countUnrepairableObjects()
 	answer.BundleDeletionFails = r.Parts.Bundles.DeletionError() != nil
 	if !answer.Hung {
 		_, unopened, starved := r.Replicas.Servable()
@@ -255,7 +255,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		answer.Full = reasons
 	}
 	for _, tp := range probe.Partitions {
-		c := report.Copy{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}
+		c := report.SurvivingReplica{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}
 		p, err := r.Replicas.Get(tp)
 		if err == nil {
 			c.LastEpoch, c.EndOffset, err = p.LogTail()

@@ -43,8 +43,8 @@ func TestTheClusterIsDescribedWithOrWithoutAController(t *testing.T) {
 		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{3}, Cordoned: append(images.Dirs(2), images.Dirs(1)[0])}})
 		k.meta.quorum.Replicas = []watch.QuorumReplica{{Node: 1, Voter: true}, {Node: 3, Voter: true}, {Node: 9, Voter: true}}
 		k.meta.moves.Drains = []request.DrainStatus{{Broker: 3, Replicas: 1}}
-		k.answer(1, report.ProbeMethod, report.Probed{Serving: true, Directory: "new", Copies: []report.Copy{{EndOffset: 70}}})
-		k.answer(2, report.ProbeMethod, report.Probed{Serving: true, Hung: true, Copies: []report.Copy{{EndOffset: 80}}})
+		k.answer(1, report.ProbeMethod, report.ProbeResult{Serving: true, Directory: "new", Copies: []report.SurvivingReplica{{EndOffset: 70}}})
+		k.answer(2, report.ProbeMethod, report.ProbeResult{Serving: true, Hung: true, Copies: []report.SurvivingReplica{{EndOffset: 80}}})
 		k.net.Host("b3").Kill()
 		type node struct {
 			state              string
@@ -61,8 +61,8 @@ func TestTheClusterIsDescribedWithOrWithoutAController(t *testing.T) {
 			}, column(c.Nodes, func(n report.Node) node { return node{n.State, n.Replicas, n.Leaders, n.VoteLost, n.Cordoned} }))
 			require.Equal(k, ids{3}, c.Moves.Draining)
 			copies := c.Partitions[0].Copies
-			require.Equal(k, []cluster.Offset{70, 80, -1}, column(copies, func(c report.Copy) cluster.Offset { return c.EndOffset }))
-			require.Equal(k, []bool{true, false, false}, column(copies, func(c report.Copy) bool { return c.Error == "" }), "only an active broker can be elected")
+			require.Equal(k, []cluster.Offset{70, 80, -1}, column(copies, func(c report.SurvivingReplica) cluster.Offset { return c.EndOffset }))
+			require.Equal(k, []bool{true, false, false}, column(copies, func(c report.SurvivingReplica) bool { return c.Error == "" }), "only an active broker can be elected")
 		}
 	})
 }

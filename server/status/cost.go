@@ -48,7 +48,7 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 		if prices == nil {
 			prices, first = usage.Prices, b.ID
 		} else if !maps.Equal(prices, usage.Prices) {
-			warnOfPrices(status, b.ID, first)
+			warnOfPriceMismatch(status, b.ID, first)
 		}
 	}
 	if status.Usage = nil; prices != nil {
@@ -56,7 +56,7 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 	}
 }
 
-func warnOfPrices(status *report.Tier, id, first cluster.BrokerID) {
+func warnOfPriceMismatch(status *report.Tier, id, first cluster.BrokerID) {
 	status.Store.Warnings = appendMissing(status.Store.Warnings, []string{
 		fmt.Sprintf("broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys", id, first),
 	})

@@ -11,7 +11,7 @@ import (
 
 // localDamage sums up this broker's bad objects by partition, in the order of their keys.
 // A zero topic id means all topics, and the objects that belong to none.
-func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.Damage) {
+func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.DamagedObjects) {
 	img, index := r.Meta.Image(), map[cluster.TopicPartition]int{}
 	for _, o := range r.Parts.Remote.BadObjects() {
 		tp, name := cluster.TopicPartition{Partition: -1}, ""
@@ -23,7 +23,7 @@ func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.Damage) {
 		}
 		if _, ok := index[tp]; !ok {
 			index[tp] = len(all)
-			all = append(all, report.Damage{Topic: name, Partition: tp.Partition, Key: o.Key, Error: o.Err.Error() + "; " + o.Remedy()})
+			all = append(all, report.DamagedObjects{Topic: name, Partition: tp.Partition, Key: o.Key, Error: o.Err.Error() + "; " + o.Remedy()})
 		}
 		all[index[tp]].Objects++
 	}
@@ -31,24 +31,24 @@ func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.Damage) {
 }
 
 // countUnrepairableObjects counts the bad objects that need an operator.
-func (r *Reporter) lastingDamage() (objects int) {
+func (r *Reporter) countUnrepairableObjects() (objects int) {
 	for _, o := range r.Parts.Remote.BadObjects() {
-		if o.Lasting() {
+		if o.IsPersistent() {
 			objects++
 		}
 	}
 	return objects
 }
 
-func damageText(d report.Damage) string {
+func damageText(d report.DamagedObjects) string {
 	if d.Objects > 1 {
 		return fmt.Sprintf("%s (and %d more objects)", d.Error, d.Objects-1)
 	}
 	return d.Error
 }
 
-// place names a partition in reports.
-type place struct {
+// partitionKey names a partition in reports.
+type partitionKey struct {
 	topic     string
 	partition int32
 }
@@ -57,11 +57,11 @@ type place struct {
 // findings. Other findings go into the partition's row, or into a warning if there is no row.
 func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
 	status.Damage = nil
-	index, shown := map[place]int{}, map[place]bool{}
+	index, shown := map[partitionKey]int{}, map[partitionKey]bool{}
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		own := map[place]bool{}
+		own := map[partitionKey]bool{}
 		for _, d := range answers[id].Damage {
-			at := place{d.Topic, d.Partition}
+			at := partitionKey{d.Topic, d.Partition}
 			own[at] = true
 			if i, ok := index[at]; ok && d.Objects > status.Damage[i].Objects {
 				status.Damage[i] = d
@@ -70,20 +70,20 @@ func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, 
 			}
 		}
 		for _, row := range answers[id].Partitions {
-			if at := (place{row.Topic, row.Partition}); own[at] {
+			if at := (partitionKey{row.Topic, row.Partition}); own[at] {
 				shown[at] = true
 			}
 		}
 	}
 	for i := range status.Partitions {
 		row := &status.Partitions[i]
-		at := place{row.Topic, row.Partition}
+		at := partitionKey{row.Topic, row.Partition}
 		if j, ok := index[at]; ok && !shown[at] {
-			row.LastError, shown[at] = join(row.LastError, damageText(status.Damage[j])), true
+			row.LastError, shown[at] = joinMessages(row.LastError, damageText(status.Damage[j])), true
 		}
 	}
 	for _, d := range status.Damage {
-		if !shown[place{d.Topic, d.Partition}] {
+		if !shown[partitionKey{d.Topic, d.Partition}] {
 			status.Store.Warnings = append(status.Store.Warnings, damageText(d))
 		}
 	}

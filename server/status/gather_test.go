@@ -21,21 +21,21 @@ func TestSilentBrokersAreNamedAndShareOneTimeout(t *testing.T) {
 	bubble(t, func(k *kit) {
 		id := k.topic("shop", images.Healthy(1, 2, 3), images.Healthy(1)).Topic.String()
 		for broker := range k.brokers {
-			k.answer(broker, sizesShare.method, map[string]int64{id: 10})
+			k.answer(broker, sizesCall.method, map[string]int64{id: 10})
 		}
 		requireSizes := func(local int64, wait time.Duration, silent ...cluster.BrokerID) {
 			began := time.Now()
-			sizes := fetch[report.Sizes](k, report.SizesPath)
+			sizes := fetch[report.TopicSizes](k, report.SizesPath)
 			require.Equal(k, wait, time.Since(began))
 			require.Equal(k, []int64{local, 2000}, []int64{sizes.Local[id], sizes.Remote[id]})
-			require.Equal(k, silent, column(sizes.Unanswered, func(u report.Unanswered) cluster.BrokerID { return u.Broker }))
+			require.Equal(k, silent, column(sizes.Unanswered, func(u report.UnansweredBroker) cluster.BrokerID { return u.Broker }))
 		}
 		requireSizes(30, 0)
 		k.SetBroker(command.BrokerState{ID: 3, Fenced: true})
 		k.net.Host("b3").Freeze()
-		requireSizes(20, fencedAnswerMax, 3)
+		requireSizes(20, fencedAnswerTimeout, 3)
 		k.net.Host("b2").Freeze()
-		requireSizes(10, answerMax, 2, 3)
+		requireSizes(10, answerTimeout, 2, 3)
 	})
 }
 
@@ -50,8 +50,8 @@ func TestFiguresComeFromTheLeaderThenAFollowerThenTheCatalog(t *testing.T) {
 				tier.Partitions = append(tier.Partitions, report.TierPartition{Topic: "shop", Partition: p, ReportedBy: id, LogEndOffset: end})
 				states[p] = report.PartitionState{Partition: p, LogEndOffset: end}
 			}
-			k.answer(id, tierShare.method, tier)
-			k.answer(id, topicShare.method, states)
+			k.answer(id, tierCall.method, tier)
+			k.answer(id, topicCall.method, states)
 		}
 		type row struct {
 			end, remoteEnd cluster.Offset
@@ -71,8 +71,8 @@ func TestClientsAreSummedByUserAndClientID(t *testing.T) {
 		one := report.Client{User: "b", ClientID: "c", PeriodMs: 9, Connections: 1, ProducedBytes: 2, FetchedBytes: 3, Requests: 4, RequestMicros: 5, Throttled: 6}
 		sum := report.Client{User: "b", ClientID: "c", PeriodMs: 9, Connections: 2, ProducedBytes: 4, FetchedBytes: 6, Requests: 8, RequestMicros: 10, Throttled: 12}
 		other := report.Client{User: "a", ClientID: "c", PeriodMs: 9, ProducedBytes: 3}
-		k.answer(1, clientsShare.method, []report.Client{other, one})
-		k.answer(2, clientsShare.method, []report.Client{one})
+		k.answer(1, clientsCall.method, []report.Client{other, one})
+		k.answer(2, clientsCall.method, []report.Client{one})
 		require.Equal(k, []report.Client{sum, other}, fetch[report.Clients](k, report.ClientsPath).Clients)
 	})
 }
@@ -85,7 +85,7 @@ func TestAQueueHasALagOnlyIfItsLeaderAnswers(t *testing.T) {
 			stored[i].Topic, stored[i].Partition, stored[i].Start = tp.Topic, int32(i), 10
 		}
 		loaded := &queuecoord.Status{Summary: queue.Summary{Start: 20, Finished: 5}}
-		k.answer(1, queuesMethod, []ledQueue{{Leading: true, End: 100, Loaded: loaded}, {Leading: true, LogStart: 40, End: 100}, {}})
+		k.answer(1, queuesMethod, []leaderQueueState{{Leading: true, End: 100, Loaded: loaded}, {Leading: true, LogStart: 40, End: 100}, {}})
 		require.Equal(k, []*int64{new(int64(75)), nil, new(int64(60)), nil, nil},
 			column(k.r.QueueStates(k.Context(), k.Image(), stored), func(q report.Queue) *int64 { return q.Lag }))
 	})
@@ -94,8 +94,8 @@ func TestAQueueHasALagOnlyIfItsLeaderAnswers(t *testing.T) {
 func TestSwitchingTheTierOffCountsOnlyInSyncReplicasThatAnswer(t *testing.T) {
 	bubble(t, func(k *kit) {
 		tp := k.topic("shop", image.Partition{Leader: 1, Replicas: ids{1, 2, 3}, ISR: ids{1, 3}})
-		k.answer(1, localStartsShare.method, map[int32]cluster.Offset{0: 40})
-		k.answer(2, localStartsShare.method, map[int32]cluster.Offset{0: 0})
+		k.answer(1, localStartsCall.method, map[int32]cluster.Offset{0: 40})
+		k.answer(2, localStartsCall.method, map[int32]cluster.Offset{0: 0})
 		for key, want := range map[string]map[request.Replica]cluster.Offset{image.TierKey: {{Partition: tp, Broker: 1}: 40}, "retention.ms": nil} {
 			req := request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: "shop", Ops: []request.ConfigOp{{Key: key}}}}}
 			require.Equal(k, want, k.r.WithLocalStarts(k.Context(), req).(request.AlterConfigs).Resources[0].LocalStarts)

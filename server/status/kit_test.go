@@ -130,13 +130,13 @@ func (k *kit) mayDescribe(resources map[access.ResourceType]string) {
 	tables, err := access.Tables{}.Apply(rows)
 	require.NoError(k, err)
 	k.r.Authorizer = authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return tables.ACLs }, nil)
-	k.r.Authorizer.Loaded()
+	k.r.Authorizer.MarkLoaded()
 	k.caller.Authorizer, k.caller.Principal = k.r.Authorizer, "User:u"
 }
 
 // get makes a status request as a client on a Kafka listener.
-func (k *kit) get(path string) (p report.Page) {
-	require.NoError(k, json.Unmarshal(k.r.PageForClient(k.Context(), k.caller, path), &p))
+func (k *kit) get(path string) (p report.StatusResponse) {
+	require.NoError(k, json.Unmarshal(k.r.ResponseForClient(k.Context(), k.caller, path), &p))
 	return p
 }
 

@@ -12,7 +12,7 @@ import (
 
 // localStartsCall asks for local log start offsets. Older releases lack it, and their leaders delete
 // records once the tier is off. So tiering cannot be switched off while a replica runs such a release.
-var localStartsShare = share[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
+var localStartsCall = brokerCall[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
 
 // localStarts returns the local log start offsets of a topic's replicas on this broker.
 func (r *Reporter) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
@@ -67,7 +67,7 @@ func (r *Reporter) hasObjects(t *image.Topic) bool {
 // gatherLocalStarts leaves out replicas that were not in sync before they were asked. An
 // empty log would otherwise seem to hold every record.
 func (r *Reporter) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
-	answers, _ := localStartsShare.gather(ctx, r, Query{img: img, topic: t})
+	answers, _ := localStartsCall.gather(ctx, r, Query{img: img, topic: t})
 	starts := map[request.Replica]cluster.Offset{}
 	for i, p := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}

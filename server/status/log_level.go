@@ -19,7 +19,7 @@ type logLevelRequest struct {
 	Level string `json:"level"`
 }
 
-func (r *Reporter) ownLogLevel(_ context.Context, _ peer.Identity, req logLevelRequest) (string, error) {
+func (r *Reporter) serveLogLevel(_ context.Context, _ peer.Identity, req logLevelRequest) (string, error) {
 	if req.Level != "" {
 		level, err := loglevel.Parse(req.Level)
 		if err != nil {
@@ -50,7 +50,7 @@ func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error)
 	peer.AskAll(slices.All(ids), func(i int, id cluster.BrokerID) {
 		var err error
 		if levels[i].Node = id; id == r.Self {
-			levels[i].Level, err = r.ownLogLevel(ctx, peer.Identity{}, req)
+			levels[i].Level, err = r.serveLogLevel(ctx, peer.Identity{}, req)
 		} else {
 			levels[i].Level, err = askNode[string](ctx, r, img, id, logLevelMethod, req)
 		}

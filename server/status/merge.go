@@ -16,19 +16,19 @@ import (
 
 // Tier merges the brokers' views of the tier, with one row per partition.
 func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
-	answers, unanswered := tierShare.gather(ctx, r, q)
-	holds := holdWarnings(q.img, q.hides)
+	answers, unanswered := tierCall.gather(ctx, r, q)
+	holds := recoveryWarnings(q.img, q.hidesTopic)
 	for id, answer := range answers {
-		answer = hideInTier(q.filter, answer)
+		answer = redactTier(q.filter, answer)
 		answer.Undeleted, answer.Store.Warnings = nil, appendMissing(answer.Store.Warnings, holds)
 		answers[id] = answer
 	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
 		q.addZones(&own, answers)
-		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
-		own.Backup = r.backupOf(q, own.Partitions, answers)
-		mergeDamage(&own, answers, q.hides)
+		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hidesTopic(p.Topic) })
+		own.Backup = r.backupStatus(q, own.Partitions, answers)
+		mergeDamage(&own, answers, q.hidesTopic)
 		return own, nil
 	}
 	status := mergeStores(answers)
@@ -47,12 +47,12 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 		}
 	}
 	for t := range q.img.Topics() {
-		if !q.wants(t) || !t.Tiered {
+		if !q.includesTopic(t) || !t.Tiered {
 			continue
 		}
 		for i, p := range t.Partitions {
 			var copies []report.TierPartition
-			for _, id := range byAuthority(p) {
+			for _, id := range replicasLeaderFirst(p) {
 				if row, ok := rows[key{t.Name, int32(i), id}]; ok {
 					copies = append(copies, row)
 				}
@@ -63,8 +63,8 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
 		}
 	}
-	status.Backup = r.backupOf(q, status.Partitions, answers)
-	mergeDamage(&status, answers, q.hides)
+	status.Backup = r.backupStatus(q, status.Partitions, answers)
+	mergeDamage(&status, answers, q.hidesTopic)
 	return status, nil
 }
 
@@ -80,15 +80,15 @@ func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition 
 // mergeTierRows merges the replicas' rows of a partition: the first row's figures, and every row's errors.
 func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
 	row := rows[0]
-	var others byBroker
+	var others brokerErrors
 	for _, other := range rows[1:] {
 		if other.LastError != "" && other.LastError != rows[0].LastError {
 			others.add(other.ReportedBy, other.LastError)
 		}
 	}
-	row.LastError = join(row.LastError, others.String())
-	if note := standIn(p, row.ReportedBy); note != "" {
-		row.LastError, row.Upload, row.LeaderMissing = join(note, row.LastError), report.Upload{}, true
+	row.LastError = joinMessages(row.LastError, others.String())
+	if note := nonLeaderNote(p, row.ReportedBy); note != "" {
+		row.LastError, row.Upload, row.LeaderMissing = joinMessages(note, row.LastError), report.Upload{}, true
 	}
 	return row
 }
@@ -96,7 +96,7 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 // mergeStores sums the brokers' cache figures. The store counts as healthy only if every broker says so.
 func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	all := report.Tier{Partitions: []report.TierPartition{}}
-	var failures byBroker
+	var failures brokerErrors
 	for i, id := range slices.Sorted(maps.Keys(answers)) {
 		one := answers[id]
 		if i == 0 {
@@ -118,25 +118,25 @@ func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 }
 
 // brokerErrors collects the errors of brokers, so that each cause is printed once.
-type byBroker struct {
+type brokerErrors struct {
 	causes  []string
 	brokers map[string][]string
 }
 
-func (b *byBroker) add(id cluster.BrokerID, cause string) {
+func (b *brokerErrors) add(id cluster.BrokerID, cause string) {
 	if b.brokers == nil {
 		b.brokers = map[string][]string{}
 	}
 	b.causes, b.brokers[cause] = appendMissing(b.causes, []string{cause}), append(b.brokers[cause], fmt.Sprint(id))
 }
 
-func (b *byBroker) String() (text string) {
+func (b *brokerErrors) String() (text string) {
 	for _, cause := range b.causes {
 		noun := "broker "
 		if len(b.brokers[cause]) > 1 {
 			noun = "brokers "
 		}
-		text = join(text, noun+strings.Join(b.brokers[cause], ",")+": "+cause)
+		text = joinMessages(text, noun+strings.Join(b.brokers[cause], ",")+": "+cause)
 	}
 	return text
 }
@@ -151,7 +151,7 @@ func appendMissing[T comparable](list, more []T) []T {
 }
 
 // replicasLeaderFirst orders the replicas: the leader, the rest of the ISR, the others.
-func byAuthority(p *image.Partition) []cluster.BrokerID {
+func replicasLeaderFirst(p *image.Partition) []cluster.BrokerID {
 	ids := appendMissing([]cluster.BrokerID{p.Leader}, slices.Concat(p.ISR, p.Replicas))
 	if p.Leader == cluster.NoBroker {
 		return ids[1:]
@@ -160,7 +160,7 @@ func byAuthority(p *image.Partition) []cluster.BrokerID {
 }
 
 // nonLeaderNote returns a note that a partition's figures are not from its leader, or "" if they are.
-func standIn(p *image.Partition, source cluster.BrokerID) string {
+func nonLeaderNote(p *image.Partition, source cluster.BrokerID) string {
 	why := fmt.Sprintf("its leader, broker %d, did not report it", p.Leader)
 	switch p.Leader {
 	case cluster.NoBroker:
@@ -180,9 +180,9 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	if t == nil {
 		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
 	}
-	answers, unanswered := topicShare.gather(ctx, r, q)
+	answers, unanswered := topicCall.gather(ctx, r, q)
 	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Unanswered: unanswered}
-	if q.caller.Shows(access.DescribeConfigs, access.Topic, t.Name) {
+	if q.caller.MayList(access.DescribeConfigs, access.Topic, t.Name) {
 		status.Retention, status.Overrides = r.retention(t), r.overrides(t)
 	}
 	for i := range t.Partitions {
@@ -198,33 +198,33 @@ func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.Brok
 		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
 	}
 	source, copies := cluster.NoBroker, []report.ReplicaState{}
-	for _, id := range byAuthority(p) {
+	for _, id := range replicasLeaderFirst(p) {
 		one, ok := answers[id][index]
 		if !ok {
 			continue
 		}
-		one = hideInPartition(q.filter, one)
+		one = redactPartition(q.filter, one)
 		copies = append(copies, report.ReplicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
 		if source == cluster.NoBroker {
 			row, source = one, id
 		}
 	}
 	row.Leader, row.LeaderEpoch, row.Replicas, row.ISR, row.Copies = p.Leader, p.LeaderEpoch, p.Replicas, append([]cluster.BrokerID{}, p.ISR...), copies
-	row.Offline = cmp.Or(row.Offline, standIn(p, source))
+	row.Offline = cmp.Or(row.Offline, nonLeaderNote(p, source))
 	return row
 }
 
 // Sizes sums the bytes of each topic over the cluster.
-func (r *Reporter) Sizes(ctx context.Context, q Query) (report.Sizes, error) {
-	answers, unanswered := sizesShare.gather(ctx, r, q)
-	sizes := report.Sizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: r.deletedTopics(), Unanswered: unanswered}
+func (r *Reporter) Sizes(ctx context.Context, q Query) (report.TopicSizes, error) {
+	answers, unanswered := sizesCall.gather(ctx, r, q)
+	sizes := report.TopicSizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: r.deletedTopics(), Unanswered: unanswered}
 	for _, answer := range answers {
 		for id, bytes := range answer {
 			sizes.Local[id] += bytes
 		}
 	}
 	for t := range q.img.Topics() {
-		if !q.wants(t) {
+		if !q.includesTopic(t) {
 			delete(sizes.Local, t.ID.String())
 			continue
 		}

@@ -14,9 +14,9 @@ type ids = []cluster.BrokerID
 
 func TestTheLeaderIsBelievedFirst(t *testing.T) {
 	p := &image.Partition{Leader: 3, Replicas: ids{1, 2, 3}, ISR: ids{2, 3}}
-	require.Equal(t, ids{3, 2, 1}, byAuthority(p))
+	require.Equal(t, ids{3, 2, 1}, replicasLeaderFirst(p))
 	p.Leader = cluster.NoBroker
-	require.Equal(t, ids{2, 3, 1}, byAuthority(p))
+	require.Equal(t, ids{2, 3, 1}, replicasLeaderFirst(p))
 }
 
 func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {

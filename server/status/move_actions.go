@@ -13,11 +13,11 @@ import (
 )
 
 // submitTimeout is how long an action waits for the controller. The command then tries again.
-const submitMax = 10 * time.Second
+const submitTimeout = 10 * time.Second
 
 // Rebalance is the action at report.RebalancePath.
 func (r *Reporter) Rebalance(ctx context.Context, query url.Values) (any, error) {
-	rate, err := rateIn(query)
+	rate, err := parseRate(query)
 	if err != nil {
 		return nil, err
 	}
@@ -31,8 +31,8 @@ func (r *Reporter) CancelRebalance(ctx context.Context, _ url.Values) (any, erro
 
 // Drain is the action at report.DrainPath.
 func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
-	id, idErr := brokerIn(query)
-	rate, err := rateIn(query)
+	id, idErr := parseBrokerID(query)
+	rate, err := parseRate(query)
 	if err = errors.Join(idErr, err); err != nil {
 		return nil, err
 	}
@@ -41,14 +41,14 @@ func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 
 // CancelDrain is the action at report.CancelDrainPath.
 func (r *Reporter) CancelDrain(ctx context.Context, query url.Values) (any, error) {
-	id, err := brokerIn(query)
+	id, err := parseBrokerID(query)
 	if err != nil {
 		return nil, err
 	}
 	return r.submit(ctx, request.Drain{Broker: id, Cancel: true})
 }
 
-func brokerIn(query url.Values) (cluster.BrokerID, error) {
+func parseBrokerID(query url.Values) (cluster.BrokerID, error) {
 	id, err := strconv.ParseUint(query.Get("broker"), 10, 31)
 	if err != nil {
 		return 0, fmt.Errorf("broker %q: want a node id", query.Get("broker"))
@@ -57,7 +57,7 @@ func brokerIn(query url.Values) (cluster.BrokerID, error) {
 }
 
 // parseRate reads an action's throttle rate. If none is given, running moves keep their rate.
-func rateIn(query url.Values) (int64, error) {
+func parseRate(query url.Values) (int64, error) {
 	if !query.Has("rate") {
 		return 0, nil
 	}
@@ -73,7 +73,7 @@ func rateIn(query url.Values) (int64, error) {
 
 // submit sends an idempotent request to the controller. The command may retry any error but a refusal.
 func (r *Reporter) submit(ctx context.Context, req request.Request) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, submitMax)
+	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
 	defer cancel()
 	_, err := r.Meta.Submit(ctx, req)
 	refused := errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown)

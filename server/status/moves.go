@@ -22,7 +22,7 @@ type replicaSizes map[string]map[int32]int64
 
 func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.String()][tp.Partition] }
 
-var replicaSizesShare = share[replicaSizes]{"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
+var replicaSizesCall = brokerCall[replicaSizes]{"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
 	sizes := replicaSizes{}
 	for p := range r.Replicas.All() {
 		if bytes, topic := p.CopyBytes(), p.TopicPartition().Topic.String(); bytes > 0 {
@@ -50,9 +50,9 @@ func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) requ
 }
 
 // askSizes returns copySizes, and the brokers that may lead and have not answered.
-func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.Unanswered) {
-	answers, unanswered := replicaSizesShare.gather(ctx, r, Query{img: img})
-	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.Unanswered) bool {
+func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.UnansweredBroker) {
+	answers, unanswered := replicaSizesCall.gather(ctx, r, Query{img: img})
+	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.UnansweredBroker) bool {
 		b, _ := img.Broker(u.Broker)
 		return b.Fenced
 	})
@@ -68,7 +68,7 @@ func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
 	return sizes
 }
 
-var reasons = map[placement.Reason]report.Reason{
+var moveReasons = map[placement.Reason]report.MoveReason{
 	placement.BrokerLeaves: report.BrokerLeaves, placement.RackSpread: report.RackSpread, placement.TopicBalance: report.TopicBalance,
 	placement.BrokerBalance: report.BrokerBalance, placement.LeaderBalance: report.LeaderBalance,
 }
@@ -80,9 +80,9 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		return report.RebalancePlan{}, errNoController
 	}
 	sizes, unanswered := r.askSizes(ctx, q.img)
-	planned := moves.Rebalance(q.img, sizes, r.ownLimit())
+	planned := moves.Rebalance(q.img, sizes, r.localReplicaLimit())
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
-	var before, change tally
+	var before, change replicaCounts
 	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {
 		if before.add(p.Replicas, 1); p.Pinned {
 			plan.Skipped++
@@ -93,10 +93,10 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		change.add(m.Target, 1)
 		bytes := m.Bytes * int64(len(m.Added()))
 		plan.Bytes += bytes
-		plan.Moves = append(plan.Moves, report.Move{Topic: q.shown(m.Topic), Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: reasons[m.Reason]})
+		plan.Moves = append(plan.Moves, report.Move{Topic: q.visibleName(m.Topic), Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: moveReasons[m.Reason]})
 	}
 	for _, m := range moves.Members(q.img, q.img.Movement().Drained) {
-		b := report.BrokerShare{ID: m.ID, Rack: m.Rack, Replicas: before.replicas[m.ID], Leaders: before.leaders[m.ID]}
+		b := report.BrokerLoad{ID: m.ID, Rack: m.Rack, Replicas: before.replicas[m.ID], Leaders: before.leaders[m.ID]}
 		b.ReplicasAfter, b.LeadersAfter = b.Replicas+change.replicas[m.ID], b.Leaders+change.leaders[m.ID]
 		switch {
 		case m.Leaving:
@@ -112,12 +112,14 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 }
 
 // localReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
-func (r *Reporter) ownLimit() moves.Limits { return moves.Limits{r.Self: r.ReplicaLimit} }
+func (r *Reporter) localReplicaLimit() moves.ReplicaLimits {
+	return moves.ReplicaLimits{r.Self: r.ReplicaLimit}
+}
 
-// tally counts replicas and preferred leaders by broker.
-type tally struct{ replicas, leaders map[cluster.BrokerID]int }
+// replicaCounts counts replicas and preferred leaders by broker.
+type replicaCounts struct{ replicas, leaders map[cluster.BrokerID]int }
 
-func (t *tally) add(replicas []cluster.BrokerID, n int) {
+func (t *replicaCounts) add(replicas []cluster.BrokerID, n int) {
 	if t.replicas == nil {
 		t.replicas, t.leaders = map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
 	}
@@ -128,9 +130,9 @@ func (t *tally) add(replicas []cluster.BrokerID, n int) {
 	}
 }
 
-// shown returns a topic's name, or "" if the caller may not learn of it.
-func (q Query) shown(topic string) string {
-	if q.hides(topic) {
+// visibleName returns a topic's name, or "" if the caller may not learn of it.
+func (q Query) visibleName(topic string) string {
+	if q.hidesTopic(topic) {
 		return ""
 	}
 	return topic
@@ -141,7 +143,7 @@ func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, 
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmMax)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	result, err := r.Meta.Submit(ctx, request.DescribeMoves{})
 	if err != nil {
@@ -152,10 +154,10 @@ func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, 
 	return s, nil
 }
 
-func describeMoves(q Query, s request.MovesStatus) report.Moves {
-	m := report.Moves{Rebalancing: s.Rebalancing, Draining: []cluster.BrokerID{}, Left: len(s.Moving) + len(s.Pending), Rate: max(s.Rate, 0)}
+func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
+	m := report.MoveProgress{Rebalancing: s.Rebalancing, Draining: []cluster.BrokerID{}, Left: len(s.Moving) + len(s.Pending), Rate: max(s.Rate, 0)}
 	for _, d := range s.Drains {
-		m.Drains = append(m.Drains, report.Drain{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
+		m.Drains = append(m.Drains, report.DrainProgress{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
 		if !d.Done() {
 			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some replicas of a draining broker may be unable to move
 		}
@@ -163,27 +165,27 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 	for _, move := range s.Moving {
 		row := report.Move{Partition: move.Partition.Partition, From: move.From, To: move.To}
 		if t, _, ok := q.img.Partition(move.Partition); ok {
-			row.Topic = q.shown(t.Name)
+			row.Topic = q.visibleName(t.Name)
 		}
 		m.Running = append(m.Running, row)
 	}
 	for _, w := range s.Waits {
 		if w.Cause != waitStore {
-			w.Message = q.filter.Text(finding.Code(w.Cause), w.Message)
+			w.Message = q.filter.RedactText(finding.Code(w.Cause), w.Message)
 		}
-		m.Waiting = join(strings.TrimSuffix(m.Waiting, "."), w.Message)
+		m.Waiting = joinMessages(strings.TrimSuffix(m.Waiting, "."), w.Message)
 	}
 	return m
 }
 
 // moveProgress reports the replica moves with their sizes in bytes, at report.MovesPath.
-func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, error) {
+func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgress, error) {
 	s, err := r.askMoves(ctx, q)
 	m := describeMoves(q, s)
 	if err != nil || m.Left == 0 {
 		return m, err
 	}
-	answers, _ := replicaSizesShare.gather(ctx, r, Query{img: q.img})
+	answers, _ := replicaSizesCall.gather(ctx, r, Query{img: q.img})
 	sizes := copySizes(q.img, answers)
 	for _, tp := range s.Pending {
 		m.BytesLeft += sizes[tp]
@@ -202,7 +204,7 @@ func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, err
 // addMoves marks the drained and cordoned nodes in the cluster status, and adds their limits and
 // the moves that run. Without a controller, it has only what the metadata says.
 func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
-	movement, room := q.img.Movement(), moves.Room(q.img, r.ownLimit())
+	movement, room := q.img.Movement(), moves.Capacity(q.img, r.localReplicaLimit())
 	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
@@ -217,15 +219,15 @@ func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
 			}
 		}
 	}
-	if c.Moves = unlessIdle(describeMoves(q, known)); c.Moves == nil {
+	if c.Moves = nilIfIdle(describeMoves(q, known)); c.Moves == nil {
 		return
 	}
 	if s, err := r.askMoves(ctx, q); err == nil {
-		c.Moves = unlessIdle(describeMoves(q, s))
+		c.Moves = nilIfIdle(describeMoves(q, s))
 	}
 }
 
-func unlessIdle(m report.Moves) *report.Moves {
+func nilIfIdle(m report.MoveProgress) *report.MoveProgress {
 	if !m.Rebalancing && len(m.Draining)+m.Left == 0 {
 		return nil
 	}

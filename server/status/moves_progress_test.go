@@ -18,12 +18,12 @@ func TestADryRunCountsReplicasAndBytes(t *testing.T) {
 	bubble(t, func(k *kit) {
 		id := k.topic("shop", images.Healthy(1, 2), leaderless(2)).Topic.String()
 		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1}}})
-		k.answer(1, replicaSizesShare.method, replicaSizes{id: {0: 100}})
-		k.answer(2, replicaSizesShare.method, replicaSizes{id: {0: 90}})
+		k.answer(1, replicaSizesCall.method, replicaSizes{id: {0: 100}})
+		k.answer(2, replicaSizesCall.method, replicaSizes{id: {0: 90}})
 		plan := fetch[report.RebalancePlan](k, report.RebalancePlanPath)
 		require.EqualValues(k, 100, plan.Bytes, "the leader's size counts")
 		require.Equal(k, 1, plan.Skipped)
-		require.Equal(k, []report.BrokerShare{
+		require.Equal(k, []report.BrokerLoad{
 			{ID: 1, Replicas: 1, Leaders: 1, Excluded: report.ExcludedDrained},
 			{ID: 2, Replicas: 2, Leaders: 1, ReplicasAfter: 2, LeadersAfter: 1},
 			{ID: 3, ReplicasAfter: 1, LeadersAfter: 1},
@@ -40,7 +40,7 @@ func TestTheProgressOfMoves(t *testing.T) {
 		k.meta.moves = request.MovesStatus{
 			Moving: []request.Move{{Partition: tp, From: ids{1}, To: ids{3}}}, Pending: []cluster.TopicPartition{{Topic: tp.Topic, Partition: 1}},
 		}
-		k.answer(1, replicaSizesShare.method, replicaSizes{tp.Topic.String(): {0: 100, 1: 7}})
+		k.answer(1, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: 100, 1: 7}})
 		for name, c := range map[string]struct {
 			copied, left int64
 			epoch        cluster.LeaderEpoch
@@ -52,9 +52,9 @@ func TestTheProgressOfMoves(t *testing.T) {
 			"begun, store fails":     {30, 77, 0, "down", false},
 			"larger than the leader": {120, 7, 0, "", false},
 		} {
-			k.answer(3, replicaSizesShare.method, replicaSizes{tp.Topic.String(): {0: c.copied}})
-			k.answer(3, report.ProbeMethod, report.Probed{StoreError: c.storeError, Copies: []report.Copy{{LastEpoch: c.epoch}}})
-			m := fetch[report.Moves](k, report.MovesPath)
+			k.answer(3, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: c.copied}})
+			k.answer(3, report.ProbeMethod, report.ProbeResult{StoreError: c.storeError, Copies: []report.SurvivingReplica{{LastEpoch: c.epoch}}})
+			m := fetch[report.MoveProgress](k, report.MovesPath)
 			assert.Equal(k, []any{2, c.copied, c.left, c.waits}, []any{m.Left, m.BytesCopied, m.BytesLeft, m.Waiting != ""}, name)
 		}
 	})

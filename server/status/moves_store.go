@@ -31,12 +31,12 @@ func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []req
 		}
 	}
 	receivers := slices.Sorted(maps.Keys(probes))
-	answers := make([]report.Probed, len(receivers))
+	answers := make([]report.ProbeResult, len(receivers))
 	peer.AskAll(slices.All(receivers), func(i int, id cluster.BrokerID) {
-		if probe := (report.Probe{Partitions: probes[id]}); id == r.Self {
-			answers[i] = r.probed(probe)
+		if probe := (report.ProbeRequest{Partitions: probes[id]}); id == r.Self {
+			answers[i] = r.answerProbe(probe)
 		} else { // the controller reports a broker that is down
-			answers[i], _ = askNode[report.Probed](ctx, r, img, id, report.ProbeMethod, probe)
+			answers[i], _ = askNode[report.ProbeResult](ctx, r, img, id, report.ProbeMethod, probe)
 		}
 	})
 	var cutOff []string

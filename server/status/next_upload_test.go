@@ -13,7 +13,7 @@ import (
 
 func TestNextUpload(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	o := replicas.Outlook{SealBytes: 900 << 20}
+	o := replicas.ReplicaReport{SealBytes: 900 << 20}
 	o.Status.Segments = []locallog.SegmentInfo{{}}
 	says := func(failing bool) string { return predictUpload(o, failing, false, now).NextUpload }
 	require.Equal(t, "after new records arrive", says(false))

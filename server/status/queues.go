@@ -23,20 +23,20 @@ const (
 	// queuesMethod is the RPC that takes queueRequests and returns a leaderQueueState for each.
 	queuesMethod = "status.queues"
 	// The timeout and the concurrency with which a leader reads record timestamps.
-	timestampsPatience = 700 * time.Millisecond
-	timestampsAtOnce   = 16
+	timestampsTimeout = 700 * time.Millisecond
+	timestampsAtOnce  = 16
 	// timestampsMax is how many timestamps a leader remembers.
 	timestampsMax = 1 << 14
 )
 
 // queueRequest names a share partition, with the start offset that its coordinator has.
-type queueQuestion struct {
+type queueRequest struct {
 	Key   group.QueueKey `json:"key"`
 	Start cluster.Offset `json:"start"`
 }
 
 // leaderQueueState is what a partition's leader knows of a share partition.
-type ledQueue struct {
+type leaderQueueState struct {
 	Leading  bool               `json:"leading"`
 	LogStart cluster.Offset     `json:"logStart"`
 	End      cluster.Offset     `json:"end"`
@@ -47,22 +47,22 @@ type ledQueue struct {
 // QueueStates completes stored queues with what their leaders know. Each must have a start
 // offset, and its topic in img. The result is in the order of stored. A queue that no leader has loaded is described by its stored form.
 func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []group.StoredQueue) []report.Queue {
-	led, byLeader := make([]ledQueue, len(stored)), map[cluster.BrokerID][]int{}
+	led, byLeader := make([]leaderQueueState, len(stored)), map[cluster.BrokerID][]int{}
 	for i, s := range stored {
 		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}); ok && p.Leader != cluster.NoBroker {
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
 		}
 	}
 	peer.AskAll(maps.All(byLeader), func(leader cluster.BrokerID, indexes []int) {
-		var asked []queueQuestion
+		var asked []queueRequest
 		for _, i := range indexes {
-			asked = append(asked, queueQuestion{stored[i].QueueKey, stored[i].Start})
+			asked = append(asked, queueRequest{stored[i].QueueKey, stored[i].Start})
 		}
-		var answers []ledQueue // stays empty if the leader does not answer; the lag is then unknown
+		var answers []leaderQueueState // stays empty if the leader does not answer; the lag is then unknown
 		if leader == r.Self {
-			answers, _ = r.ledQueues(ctx, peer.Identity{}, asked)
+			answers, _ = r.serveQueueStates(ctx, peer.Identity{}, asked)
 		} else {
-			answers, _ = askNode[[]ledQueue](ctx, r, img, leader, queuesMethod, asked)
+			answers, _ = askNode[[]leaderQueueState](ctx, r, img, leader, queuesMethod, asked)
 		}
 		for n, i := range indexes[:min(len(indexes), len(answers))] {
 			led[i] = answers[n]
@@ -76,10 +76,10 @@ func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []g
 	return states
 }
 
-func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Queue {
+func queueState(topic string, stored group.StoredQueue, led leaderQueueState) report.Queue {
 	s := led.Loaded
 	if s == nil {
-		s = &queuecoord.Status{Summary: queue.Trimmed(stored.Queue, led.LogStart).Summary()}
+		s = &queuecoord.Status{Summary: queue.NewTrimmed(stored.Queue, led.LogStart).Summary()}
 	}
 	q := report.Queue{Topic: topic, Partition: stored.Partition, Start: int64(s.Start), QueueWork: report.QueueWork{
 		OldestAgeMs: led.AgeMs, Held: map[string]int64{}, AwaitingRetry: s.Retrying, AwaitingDeadLetter: s.Dying,
@@ -95,7 +95,7 @@ func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Que
 }
 
 // serveQueueStates tells another node the state of the share partitions that this broker leads.
-func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queueQuestion) ([]ledQueue, error) {
+func (r *Reporter) serveQueueStates(ctx context.Context, _ peer.Identity, asked []queueRequest) ([]leaderQueueState, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
 	}
@@ -103,11 +103,11 @@ func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queue
 	for _, s := range r.Parts.Queues.Snapshot("") {
 		loaded[s.QueueKey] = &s
 	}
-	ctx, cancel := context.WithTimeout(ctx, timestampsPatience)
+	ctx, cancel := context.WithTimeout(ctx, timestampsTimeout)
 	defer cancel()
 	var reading errgroup.Group
 	reading.SetLimit(timestampsAtOnce)
-	answers := make([]ledQueue, len(asked))
+	answers := make([]leaderQueueState, len(asked))
 	for i, q := range asked {
 		tp := cluster.TopicPartition{Topic: q.Key.Topic, Partition: q.Key.Partition}
 		p, err := r.Replicas.Get(tp)
@@ -115,10 +115,10 @@ func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queue
 			continue
 		}
 		a := &answers[i]
-		if *a = (ledQueue{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
+		if *a = (leaderQueueState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
-		if oldest := (recordPlace{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
+		if oldest := (recordPosition{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
 			a.AgeMs = new(int64)
 		} else {
 			reading.Go(func() error { a.AgeMs = r.ageMs(ctx, oldest); return nil })
@@ -127,19 +127,19 @@ func (r *Reporter) ledQueues(ctx context.Context, _ peer.Identity, asked []queue
 	return answers, reading.Wait()
 }
 
-type recordPlace struct {
+type recordPosition struct {
 	partition cluster.TopicPartition
 	offset    cluster.Offset
 }
 
 // timestampCache holds record timestamps, so that scrapes do not reread the store for a stalled share group.
-type timestamps struct {
+type timestampCache struct {
 	mu sync.Mutex
-	of map[recordPlace]time.Time
+	of map[recordPosition]time.Time
 }
 
 // ageMs returns the age of a record, or nil if it cannot be read in time.
-func (r *Reporter) ageMs(ctx context.Context, at recordPlace) *int64 {
+func (r *Reporter) ageMs(ctx context.Context, at recordPosition) *int64 {
 	t := &r.timestamps
 	t.mu.Lock()
 	written, ok := t.of[at]
@@ -153,7 +153,7 @@ func (r *Reporter) ageMs(ctx context.Context, at recordPlace) *int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.of == nil || len(t.of) >= timestampsMax {
-		t.of = map[recordPlace]time.Time{}
+		t.of = map[recordPosition]time.Time{}
 	}
 	t.of[at] = written
 	return new(max(r.Now().Sub(written).Milliseconds(), 1))
@@ -170,25 +170,25 @@ func (r *Reporter) queues(ctx context.Context, q Query) ([]report.Queues, error)
 		indexes []int // positions of the groups in names
 	)
 	for i, name := range names {
-		if !q.caller.Shows(access.Describe, access.Group, name) {
+		if !q.caller.MayList(access.Describe, access.Group, name) {
 			continue
 		}
 		all, err := r.Parts.Groups.Queues(ctx, name)
 		if err != nil {
-			return nil, errors.New(q.filter.Text("coordinator-cannot-read-the-group", err.Error()))
+			return nil, errors.New(q.filter.RedactText("coordinator-cannot-read-the-group", err.Error()))
 		}
 		for _, s := range all {
-			if t, ok := q.img.TopicByID(s.Topic); ok && s.Start >= 0 && !q.hides(t.Name) {
+			if t, ok := q.img.TopicByID(s.Topic); ok && s.Start >= 0 && !q.hidesTopic(t.Name) {
 				stored, indexes = append(stored, s), append(indexes, i)
 			}
 		}
 	}
-	page := make([]report.Queues, len(names))
+	response := make([]report.Queues, len(names))
 	for n, state := range r.QueueStates(ctx, q.img, stored) {
-		if name := r.Parts.Queues.Settings(stored[n].Group).DeadLetterTopic; name != "" && !q.hides(name) {
+		if name := r.Parts.Queues.Settings(stored[n].Group).DeadLetterTopic; name != "" && !q.hidesTopic(name) {
 			state.DeadLetterTopic = name
 		}
-		page[indexes[n]] = append(page[indexes[n]], hideInQueue(q.filter, state))
+		response[indexes[n]] = append(response[indexes[n]], redactQueue(q.filter, state))
 	}
-	return page, nil
+	return response, nil
 }

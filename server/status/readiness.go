@@ -19,8 +19,8 @@ const (
 	tierDegraded = "degraded"
 )
 
-// Check reports whether a part is ready, and why not.
-type Check func() (ok bool, reasons []string)
+// ReadinessCheck reports whether a part is ready, and why not.
+type ReadinessCheck func() (ok bool, reasons []string)
 
 // Codes of a node's findings that also have a field of their own.
 const (
@@ -41,8 +41,8 @@ func everyTopic(string) bool { return true }
 // once the broker serves its topics.
 func (r *Reporter) Readiness() admin.Readiness {
 	state, found := r.readiness()
-	if r.enforcement() == report.Enforced {
-		found = finding.Filter(everyTopic).ShowAll(found)
+	if r.aclEnforcement() == report.Enforced {
+		found = finding.Filter(everyTopic).RedactAll(found)
 	}
 	state.Reasons = finding.Texts(found)
 	return state
@@ -56,12 +56,12 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 	if !r.Serving() {
 		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "starting-or-stopping", Text: "the broker is starting or stopping", Fixed: true}}
 	}
-	state = admin.Readiness{Ready: true, Tier: r.tierWord()}
-	note := func(code finding.Code, check Check) {
+	state = admin.Readiness{Ready: true, Tier: r.tierState()}
+	note := func(code finding.Code, check ReadinessCheck) {
 		ok, reasons := check()
 		state.Ready, found = state.Ready && ok, append(found, findingsOf(code, reasons...)...)
 	}
-	switch hung := r.Disks.Hung(); {
+	switch hung := r.Disks.HungDirs(); {
 	case len(hung) > 0: // the checks below might wait for that disk
 		state.Ready, found = false, findingsOf("disk-hangs", "disk: calls to "+strings.Join(hung, " and ")+" do not return; check the volume and the kernel's log")
 	case r.Parts == nil:
@@ -81,7 +81,7 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 	return state, found
 }
 
-func (r *Reporter) tierWord() string {
+func (r *Reporter) tierState() string {
 	switch p := r.Parts; {
 	case p == nil || p.Gate.TierIsOff():
 		return tierOff

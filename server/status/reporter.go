@@ -70,15 +70,15 @@ type Reporter struct {
 
 	// Replicas and Parts are set later in the start, and stay nil without the broker role.
 	Replicas *replicas.Manager
-	Parts    *Parts
+	Parts    *BrokerParts
 
 	joined     sync.Map // ids of the configured voters that have been members since this process started
 	traffic    trafficMeter
-	timestamps timestamps
+	timestamps timestampCache
 }
 
-// Parts are the parts of a broker that are read only while it is serving.
-type Parts struct {
+// BrokerParts are the parts of a broker that are read only while it is serving.
+type BrokerParts struct {
 	PlanRecovery func(context.Context, url.Values) (any, error)
 	Lifecycle    *lifecycle.Lifecycle
 	Store        objstore.Location
@@ -90,7 +90,7 @@ type Parts struct {
 	Cache        *rangecache.Cache
 	Remote       *remotelog.Log
 	Archiver     *archive.Archiver
-	Backup       *backup.Keeper
+	Backup       *backup.Writer
 	Sweeper      *sweep.Sweeper
 	Verifier     *verify.Service
 	Compactor    *tiercompaction.Compactor
@@ -102,6 +102,6 @@ type Parts struct {
 	// Withheld says why some partitions take no writes after a restore, or returns nil.
 	Withheld func() error
 
-	CoordinatorsReady Check
-	LeadershipReady   Check // nil for a lone broker
+	CoordinatorsReady ReadinessCheck
+	LeadershipReady   ReadinessCheck // nil for a lone broker
 }

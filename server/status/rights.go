@@ -18,20 +18,20 @@ import (
 // endpointRights holds the cluster operation that each status path needs on a Kafka listener.
 // Under an authorizer, a path that is not listed is denied. A response that names topics
 // must also leave out those for which Query.hidesTopic is true, and pass free text through Query.filter.
-var pageRights = map[string]access.Operation{
-	report.TierPath:         access.Describe,
-	report.SegmentsPath:     access.Describe,
-	report.TopicPath:        access.Describe,
-	report.SizesPath:        access.Describe,
-	report.TrafficPath:      access.Describe,
-	report.ClusterPath:      access.Describe,
-	report.RecoveryPlanPath: access.Describe,
-	report.ExplainPath:      access.Describe, // as DescribeAcls
-	report.MissingPath:      access.Describe,
-	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
-	verify.Path:             access.Describe,
-	report.WhoamiPath:       everyCaller,
-	report.QueuesPath:       everyCaller, // the handler checks Describe on each group
+var endpointRights = map[string]access.Operation{
+	report.TierPath:          access.Describe,
+	report.SegmentsPath:      access.Describe,
+	report.TopicPath:         access.Describe,
+	report.SizesPath:         access.Describe,
+	report.TrafficPath:       access.Describe,
+	report.ClusterPath:       access.Describe,
+	report.RecoveryPlanPath:  access.Describe,
+	report.ExplainPath:       access.Describe, // as DescribeAcls
+	report.MissingRightsPath: access.Describe,
+	report.ClientsPath:       access.DescribeConfigs, // as DescribeClientQuotas
+	verify.Path:              access.Describe,
+	report.WhoamiPath:        everyCaller,
+	report.QueuesPath:        everyCaller, // the handler checks Describe on each group
 
 	report.MovesPath:         access.Describe, // as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
@@ -40,23 +40,23 @@ var pageRights = map[string]access.Operation{
 const everyCaller = access.AnyOperation
 
 // kafkaOnlyEndpoints are the status paths whose responses depend on the caller's rights.
-var kafkaPages = map[string]page{
-	report.RecoveryPlanPath: encoded((*Reporter).recoveryPlan),
-	report.WhoamiPath:       encoded((*Reporter).whoami),
-	report.QueuesPath:       encoded((*Reporter).queues),
-	report.ExplainPath:      encoded((*Reporter).explain),
-	report.MissingPath:      encoded((*Reporter).missingRights),
-	verify.Path:             encoded((*Reporter).verifyStore),
+var kafkaOnlyEndpoints = map[string]responseBuilder{
+	report.RecoveryPlanPath:  jsonBuilder((*Reporter).recoveryPlan),
+	report.WhoamiPath:        jsonBuilder((*Reporter).whoami),
+	report.QueuesPath:        jsonBuilder((*Reporter).queues),
+	report.ExplainPath:       jsonBuilder((*Reporter).explainAccess),
+	report.MissingRightsPath: jsonBuilder((*Reporter).missingRights),
+	verify.Path:              jsonBuilder((*Reporter).verifyStore),
 
-	report.MovesPath:         encoded((*Reporter).movesInBytes),
-	report.RebalancePlanPath: encoded((*Reporter).rebalancePlan),
+	report.MovesPath:         jsonBuilder((*Reporter).moveProgress),
+	report.RebalancePlanPath: jsonBuilder((*Reporter).rebalancePlan),
 }
 
 var errDenied = errors.New("not authorized")
 
 // authorizeEndpoint checks the caller's rights to a status path, and to the topic that it names.
-func checkPage(caller authorizer.Rights, u *url.URL) error {
-	switch op, topic := pageRights[u.Path], u.Query().Get("topic"); {
+func authorizeEndpoint(caller authorizer.Rights, u *url.URL) error {
+	switch op, topic := endpointRights[u.Path], u.Query().Get("topic"); {
 	case caller.Authorizer == nil:
 	case op == 0:
 		return fmt.Errorf("%w: the page declares no right", errDenied)
@@ -69,9 +69,11 @@ func checkPage(caller authorizer.Rights, u *url.URL) error {
 }
 
 // hidesTopic reports whether the caller lacks the right to describe a topic.
-func (q Query) hides(topic string) bool { return !q.caller.Shows(access.Describe, access.Topic, topic) }
+func (q Query) hidesTopic(topic string) bool {
+	return !q.caller.MayList(access.Describe, access.Topic, topic)
+}
 
-func (r *Reporter) enforcement() report.Enforcement {
+func (r *Reporter) aclEnforcement() report.Enforcement {
 	switch {
 	case r.Authorizer == nil:
 		return report.NoAuthorizer
@@ -84,39 +86,39 @@ func (r *Reporter) enforcement() report.Enforcement {
 func (r *Reporter) whoami(_ context.Context, q Query) (report.Whoami, error) {
 	c := q.caller
 	return report.Whoami{
-		Principal: c.Principal, Host: c.Host().String(), Listener: c.Listener, ACLs: r.enforcement(),
+		Principal: c.Principal, Host: c.Host().String(), Listener: c.Listener, ACLs: r.aclEnforcement(),
 		SuperUser: slices.Contains(r.Broker.SuperUsers, c.Principal),
 	}, nil
 }
 
-func (r *Reporter) explain(_ context.Context, q Query) (report.Explanation, error) {
+func (r *Reporter) explainAccess(_ context.Context, q Query) (report.ACLDecision, error) {
 	var question authorizer.Question
 	if err := json.Unmarshal([]byte(q.url.Query().Get("question")), &question); err != nil {
-		return report.Explanation{}, fmt.Errorf("reading the question: %w", err)
+		return report.ACLDecision{}, fmt.Errorf("reading the question: %w", err)
 	}
 	if r.Authorizer == nil {
-		return report.Explanation{Allowed: true, Reason: "authorizer.class.name is not set", ACLs: report.NoAuthorizer}, nil
+		return report.ACLDecision{Allowed: true, Reason: "authorizer.class.name is not set", ACLs: report.NoAuthorizer}, nil
 	}
 	d := r.Authorizer.Decide(question)
-	e := report.Explanation{Allowed: d.Allowed, Ground: d.Ground, Reason: d.Reason(), ACLs: r.enforcement()}
+	e := report.ACLDecision{Allowed: d.Allowed, Ground: d.Ground, Reason: d.Reason(), ACLs: r.aclEnforcement()}
 	if d.Ground == authorizer.ByACL {
 		e.ACL = &d.ACL
 	}
 	return e, nil
 }
 
-var missingShare = share[authorizer.Missing]{"status.missing-rights", func(r *Reporter, _ cluster.TopicID) authorizer.Missing {
-	return r.Authorizer.Missing()
+var missingRightsCall = brokerCall[authorizer.MissingRights]{"status.missing-rights", func(r *Reporter, _ cluster.TopicID) authorizer.MissingRights {
+	return r.Authorizer.MissingRights()
 }}
 
 func (r *Reporter) missingRights(ctx context.Context, q Query) (report.MissingRights, error) {
-	answers, unanswered := missingShare.gather(ctx, r, q)
-	all := report.MissingRights{ACLs: r.enforcement(), Unanswered: unanswered}
+	answers, unanswered := missingRightsCall.gather(ctx, r, q)
+	all := report.MissingRights{ACLs: r.aclEnforcement(), Unanswered: unanswered}
 	for _, one := range answers {
 		all.Dropped += one.Dropped
 		for _, right := range one.Rights {
 			// A caller that may change ACLs can grant itself every right anyway.
-			if q.caller.Shows(access.Describe, right.Resource, right.Name) || q.caller.Shows(access.Alter, access.Cluster, access.ClusterName) {
+			if q.caller.MayList(access.Describe, right.Resource, right.Name) || q.caller.MayList(access.Alter, access.Cluster, access.ClusterName) {
 				all.Rights = append(all.Rights, right)
 			}
 		}

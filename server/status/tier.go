@@ -17,7 +17,7 @@ import (
 	"strandline/tiering/manifest"
 )
 
-const deletionFails finding.Code = "deletion-fails"
+const codeDeletionFails finding.Code = "deletion-fails"
 
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
@@ -34,11 +34,11 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
 		if !store.OK {
-			status.Store.LastError = join(store.LastError, err.Error())
+			status.Store.LastError = joinMessages(store.LastError, err.Error())
 		}
 	}
 	if err := r.Parts.Withheld(); err != nil {
-		status.Store.OK, status.Store.LastError = false, join(err.Error(), status.Store.LastError)
+		status.Store.OK, status.Store.LastError = false, joinMessages(err.Error(), status.Store.LastError)
 	}
 	cache := r.Parts.Cache.Stats()
 	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
@@ -48,12 +48,12 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 		uploads[u.Partition] = u
 	}
 	now := r.Now()
-	bad := map[place]string{}
+	bad := map[partitionKey]string{}
 	status.Damage = r.localDamage(topic)
 	for _, d := range status.Damage {
-		bad[place{d.Topic, d.Partition}] = damageText(d)
+		bad[partitionKey{d.Topic, d.Partition}] = damageText(d)
 	}
-	if _, err := r.Parts.Backup.Behind(); err != nil {
+	if _, err := r.Parts.Backup.FailingFor(); err != nil {
 		status.Backup = &report.Backup{MetadataError: err.Error()}
 	}
 	for p := range r.Replicas.All() {
@@ -68,7 +68,7 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
 			OpenTransaction: openTransaction(&s, now), TierCompaction: r.tierCompaction(s.Partition, p.Settings()),
 		}
-		if e := r.Parts.Backup.Exposure(&s); e.Records > 0 {
+		if e := r.Parts.Backup.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
 		}
 		if u, ok := uploads[s.Partition]; ok {
@@ -77,18 +77,18 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
 			}
 		}
-		if err := p.Withheld(); err != nil {
+		if err := p.CheckWritable(); err != nil {
 			t.LastError = err.Error()
 		}
-		if o, err := r.Replicas.Outlook(s.Partition); err == nil {
+		if o, err := r.Replicas.DescribeReplica(s.Partition); err == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
-			if by := r.Parts.Backup.SealsBy(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
+			if by := r.Parts.Backup.SealDeadline(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
 				o.SealsBy = by
 			}
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}
-		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[place{t.Topic, t.Partition}])
+		t.LastError = joinMessages(joinMessages(t.LastError, sweeping[s.Partition]), bad[partitionKey{t.Topic, t.Partition}])
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
@@ -97,15 +97,15 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		if why := sweeping[deletion]; why != "" {
-			status.Undeleted = append(status.Undeleted, finding.Finding{Code: deletionFails, Topics: []string{d.Name}, Text: d.Name + ": " + why})
+			status.Undeleted = append(status.Undeleted, finding.Finding{Code: codeDeletionFails, Topics: []string{d.Name}, Text: d.Name + ": " + why})
 		}
 	}
 	status.DeletionErrors = finding.Texts(status.Undeleted)
 	return status
 }
 
-// join combines two messages. Either may be empty.
-func join(a, b string) string {
+// joinMessages combines two messages. Either may be empty.
+func joinMessages(a, b string) string {
 	if a == "" || b == "" || a == b {
 		return a + strings.TrimPrefix(b, a)
 	}
@@ -119,12 +119,12 @@ func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, e
 	}
 	segments := []report.TierSegment{}
 	for t := range q.img.Topics() {
-		if !q.wants(t) {
+		if !q.includesTopic(t) {
 			continue
 		}
 		for p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
-			for s, err := range location.Relocated(r.Meta.Catalog(), r.Parts.Store).Segments(tp, 0) {
+			for s, err := range location.RelocatedCatalog(r.Meta.Catalog(), r.Parts.Store).Segments(tp, 0) {
 				if err != nil {
 					return nil, err
 				}
@@ -141,7 +141,7 @@ func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment)
 		base = s.Base
 	}
 	return report.TierSegment{
-		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLast(base),
+		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLastOffset(base),
 		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
 	}
 }

@@ -25,7 +25,7 @@ func (r *Reporter) tierCompaction(tp cluster.TopicPartition, settings config.Top
 	case sum.Importing():
 		s.Activity, s.Detail = tiercompaction.Importing, "the log was compacted before, so local segments stay until all of it is uploaded"
 	case settings.CleanupPolicy.Compact():
-		s.Activity = report.NotRequested
+		s.Activity = report.CompactionNotRequested
 		s.Detail = "off: a broker default does not compact a tiered topic; set cleanup.policy on the topic itself"
 	default:
 		return nil

@@ -11,14 +11,14 @@ import (
 )
 
 // recoveryWarnings says what a recovery still waits for.
-func holdWarnings(img *image.Image, hides func(topic string) bool) (warnings []string) {
-	if offline := img.Held(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
+func recoveryWarnings(img *image.Image, hides func(topic string) bool) (warnings []string) {
+	if offline := img.TopicsWithHold(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
 	}
-	if img.RestWaits() {
+	if img.HasUnrecoveredState() {
 		warnings = append(warnings, "only chosen topics of the lost cluster are recovered; `strandline tier recover` plans the rest, and --leave-rest gives it up")
 	}
-	if paused, example := img.Held(cluster.HoldDeletion), ""; len(paused) > 0 {
+	if paused, example := img.TopicsWithHold(cluster.HoldDeletion), ""; len(paused) > 0 {
 		if at := slices.IndexFunc(paused, func(topic string) bool { return !hides(topic) }); at >= 0 {
 			example = ", such as " + paused[at]
 		}
@@ -30,9 +30,9 @@ func holdWarnings(img *image.Image, hides func(topic string) bool) (warnings []s
 // recoveryPlan reads the whole store, so it is only for callers with rights to all of it. A
 // Deny may still hide single topics from them.
 func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
-	if q.hides(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
+	if q.hidesTopic(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
 		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)
 	}
 	progress, err := r.Parts.PlanRecovery(ctx, q.url.Query())
-	return hideIn(q.filter, progress), err
+	return redact(q.filter, progress), err
 }

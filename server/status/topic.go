@@ -31,7 +31,7 @@ func (r *Reporter) localPartitions(topic cluster.TopicID) map[int32]report.Parti
 	return states
 }
 
-func (r *Reporter) layers(t *image.Topic) config.Layers {
+func (r *Reporter) configLayers(t *image.Topic) config.Layers {
 	img := r.Meta.Image()
 	return config.Layers{
 		Topic: t.Configs, Broker: img.BrokerConfig(r.Self), Cluster: img.BrokerConfig(cluster.NoBroker),
@@ -40,7 +40,7 @@ func (r *Reporter) layers(t *image.Topic) config.Layers {
 }
 
 func (r *Reporter) topicConfig(t *image.Topic) config.Topic {
-	return config.EffectiveTopic(r.layers(t))
+	return config.EffectiveTopic(r.configLayers(t))
 }
 
 // retention lists the settings that limit a topic's size, with their sources. It
@@ -49,7 +49,7 @@ func (r *Reporter) retention(t *image.Topic) []report.ConfigSource {
 	var list []report.ConfigSource
 	settings := r.topicConfig(t)
 	compacted, deletes := settings.CleanupPolicy.Compact(), settings.CleanupPolicy.Delete()
-	for _, v := range config.DescribeTopic(r.layers(t)) {
+	for _, v := range config.DescribeTopic(r.configLayers(t)) {
 		shown := false
 		switch v.Name {
 		case "segment.bytes", "segment.ms", "cleanup.policy":
@@ -64,7 +64,7 @@ func (r *Reporter) retention(t *image.Topic) []report.ConfigSource {
 			shown = compacted
 		}
 		if shown {
-			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Description()})
 		}
 	}
 	return list
@@ -72,9 +72,9 @@ func (r *Reporter) retention(t *image.Topic) []report.ConfigSource {
 
 // overrides lists the settings that are set on the topic itself.
 func (r *Reporter) overrides(t *image.Topic) (list []report.ConfigSource) {
-	for _, v := range config.DescribeTopic(r.layers(t)) {
+	for _, v := range config.DescribeTopic(r.configLayers(t)) {
 		if v.Source == config.SourceTopic {
-			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Description()})
 		}
 	}
 	return list
@@ -83,7 +83,7 @@ func (r *Reporter) overrides(t *image.Topic) (list []report.ConfigSource) {
 func (r *Reporter) describePartition(t *image.Topic, index int32) report.PartitionState {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
 	p := report.PartitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
-	o, err := r.Replicas.Outlook(tp)
+	o, err := r.Replicas.DescribeReplica(tp)
 	if err != nil {
 		p.Offline = err.Error()
 		return p
@@ -92,7 +92,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	summary, _ := r.Meta.Catalog().Summary(tp)
 	p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset = s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset
 	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
-	p.Seals, p.NextRetention = seals(o, r.Now()), nextRetention(o)
+	p.Seals, p.NextRetention = nextSealText(o, r.Now()), nextRetentionText(o)
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)
 	}
@@ -100,7 +100,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
 	} else if c := o.Compaction; c != nil {
-		p.Compaction = compaction(c, o.Settings)
+		p.Compaction = compactionText(c, o.Settings)
 		if c.Seen {
 			d := c.Dirt
 			p.DirtyRatio = &d.Ratio
@@ -110,8 +110,8 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	return p
 }
 
-// compaction describes the state of a partition's compaction and its next step.
-func compaction(c *replicas.CompactionOutlook, settings config.Topic) string {
+// compactionText describes the state of a partition's compaction and its next step.
+func compactionText(c *replicas.CompactionStatus, settings config.Topic) string {
 	bytes := c.Dirt.DirtyBytes + c.Dirt.CleanBytes
 	switch {
 	case c.Failed != nil:
@@ -132,7 +132,7 @@ func compaction(c *replicas.CompactionOutlook, settings config.Topic) string {
 	return what + fmt.Sprintf("; due above %.0f%% (min.cleanable.dirty.ratio)", 100*settings.MinCleanableDirtyRatio)
 }
 
-func nextRetention(o replicas.Outlook) string {
+func nextRetentionText(o replicas.ReplicaReport) string {
 	if len(o.Plan.Removals) == 0 {
 		return "removes nothing"
 	}

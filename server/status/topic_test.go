@@ -13,9 +13,9 @@ import (
 
 func TestWhatIsSaidOfCompaction(t *testing.T) {
 	settings := config.Topic{MinCleanableDirtyRatio: 0.5}
-	dirty := cleaner.Dirt{DirtyBytes: 30, CleanBytes: 70, Ratio: 0.3}
-	due := cleaner.Dirt{DirtyBytes: 60, CleanBytes: 40, Ratio: 0.6, Due: cleaner.DueDirty}
-	for want, o := range map[string]replicas.CompactionOutlook{
+	dirty := cleaner.Backlog{DirtyBytes: 30, CleanBytes: 70, Ratio: 0.3}
+	due := cleaner.Backlog{DirtyBytes: 60, CleanBytes: 40, Ratio: 0.6, Due: cleaner.DueDirty}
+	for want, o := range map[string]replicas.CompactionStatus{
 		"30% of 100 B in sealed segments is dirty; due above 50% (min.cleanable.dirty.ratio)":  {Threads: 1, Seen: true, Dirt: dirty},
 		"60% of 100 B in sealed segments is dirty; due: min.cleanable.dirty.ratio is exceeded": {Threads: 1, Seen: true, Dirt: due},
 		"no segment is sealed yet": {Threads: 1, Seen: true},
@@ -24,6 +24,6 @@ func TestWhatIsSaidOfCompaction(t *testing.T) {
 		"off: log.cleaner.enable or log.cleaner.threads says so":                             {Seen: true, Dirt: due},
 		"stopped until the topic's configuration changes or the broker starts again: damage": {Threads: 1, Failed: errors.New("damage")},
 	} {
-		require.Equal(t, want, compaction(&o, settings))
+		require.Equal(t, want, compactionText(&o, settings))
 	}
 }

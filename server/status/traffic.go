@@ -17,7 +17,7 @@ const (
 	trafficSpanMax = 30 * time.Second
 )
 
-var trafficShare = share[map[string]report.Rate]{"status.traffic", (*Reporter).localTraffic}
+var trafficCall = brokerCall[map[string]report.Rate]{"status.traffic", (*Reporter).localTraffic}
 
 // trafficCount is a reading of one replica's counters.
 type trafficCount struct {
@@ -72,11 +72,11 @@ func (r *Reporter) localTraffic(cluster.TopicID) map[string]report.Rate {
 
 // Traffic sums the rates of the topics that the caller may see.
 func (r *Reporter) Traffic(ctx context.Context, q Query) (report.Traffic, error) {
-	answers, unanswered := trafficShare.gather(ctx, r, q)
+	answers, unanswered := trafficCall.gather(ctx, r, q)
 	all := report.Traffic{Brokers: map[cluster.BrokerID]report.Rate{}, Topics: map[string]report.Rate{}, Unanswered: unanswered}
 	shown := map[string]bool{}
 	for t := range q.img.Topics() {
-		shown[t.ID.String()] = q.wants(t)
+		shown[t.ID.String()] = q.includesTopic(t)
 	}
 	for broker, topics := range answers {
 		var sum report.Rate

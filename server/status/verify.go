@@ -22,15 +22,15 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 	}
 	req := verify.Request{ID: asked.Get("run") + " " + q.caller.Principal, WholeStore: q.topic == nil, BytesPerSecond: rate, Seen: seen}
 	for t := range q.img.Topics() {
-		if q.wants(t) {
+		if q.includesTopic(t) {
 			req.Topics = append(req.Topics, t)
 		} else {
 			req.WholeStore = false
 		}
 	}
 	// Reading the store costs money and bandwidth, which Describe alone must not use up.
-	req.Capped = !q.caller.Shows(access.Alter, access.Cluster, access.ClusterName)
-	req.Began = func() { r.Audit.Verify(q.caller.Caller, asked.Get("topic"), req.Rate()) }
-	progress, err := r.Parts.Verifier.Follow(ctx, req)
-	return hideInVerification(q.filter, progress), err
+	req.Capped = !q.caller.MayList(access.Alter, access.Cluster, access.ClusterName)
+	req.Began = func() { r.Audit.TierVerify(q.caller.Caller, asked.Get("topic"), req.Rate()) }
+	progress, err := r.Parts.Verifier.StartOrPoll(ctx, req)
+	return redactVerification(q.filter, progress), err
 }

@@ -10,7 +10,7 @@ import (
 
 // WatchVoters notes which configured voters have been members while this process
 // runs. The metadata keeps no trace of a node after `cluster forget`.
-func (r *Reporter) FollowVoters() (unfollow func()) {
+func (r *Reporter) WatchVoters() (unfollow func()) {
 	voters := r.Broker.Voters
 	if len(voters) < 2 {
 		return func() {}

@@ -14,7 +14,7 @@ import (
 
 const (
 	// watermarksTimeout bounds how long a scrape waits for other brokers.
-	watermarksPatience = time.Second
+	watermarksTimeout = time.Second
 	// watermarksMethod takes partitions and returns a high watermark for each.
 	watermarksMethod = "status.watermarks"
 )
@@ -37,7 +37,7 @@ func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartit
 			elsewhere[p.Leader] = append(elsewhere[p.Leader], tp)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), watermarksPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), watermarksTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	peer.AskAll(maps.All(elsewhere), func(leader cluster.BrokerID, asked []cluster.TopicPartition) {
@@ -57,7 +57,7 @@ func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartit
 }
 
 // serveWatermarks serves watermarksMethod. A partition that this broker does not lead gets -1.
-func (r *Reporter) ledWatermarks(_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition) ([]cluster.Offset, error) {
+func (r *Reporter) serveWatermarks(_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition) ([]cluster.Offset, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
 	}

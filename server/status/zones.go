@@ -34,7 +34,7 @@ func (q Query) addZones(status *report.Tier, answers map[cluster.BrokerID]report
 		if first == nil {
 			first, firstID = usage, b.ID
 		} else if usage.Prices[billing.Zone] != first.Prices[billing.Zone] {
-			warnOfPrices(status, b.ID, firstID)
+			warnOfPriceMismatch(status, b.ID, firstID)
 		}
 		if usage.PutsFail {
 			zones.PutsFail = append(zones.PutsFail, b.ID)
@@ -46,8 +46,8 @@ func (q Query) addZones(status *report.Tier, answers map[cluster.BrokerID]report
 	if status.ZoneUsage = nil; first == nil {
 		return
 	}
-	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.wants, readings, first.Bucket, first.Prices)
-	if !q.caller.Shows(pageRights[report.ClientsPath], access.Cluster, access.ClusterName) {
+	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.includesTopic, readings, first.Bucket, first.Prices)
+	if !q.caller.MayList(endpointRights[report.ClientsPath], access.Cluster, access.ClusterName) {
 		zones.Clients, zones.HeldBack, zones.ClientsHidden = nil, nil, true
 	}
 	status.Zones = &zones

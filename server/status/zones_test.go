@@ -26,7 +26,7 @@ func TestTrafficBetweenZonesShowsOnlyWhatTheCallerMaySee(t *testing.T) {
 	usage := &report.ZoneUsage{PutsFail: true}
 	usage.Clients = []billing.ZoneClient{{Identity: traffic.Identity{ClientID: "pay-day"}}}
 	for topic := range img.Topics() {
-		usage.Flows = append(usage.Flows, billing.FlowBytes{Flow: traffic.Flow{Topic: topic.ID, Reach: traffic.Unknown}, Bytes: billing.Bytes{SinceStart: 7}})
+		usage.Flows = append(usage.Flows, billing.FlowBytes{Flow: traffic.Flow{Topic: topic.ID, Reach: traffic.UnknownZone}, Bytes: billing.Bytes{SinceStart: 7}})
 	}
 	acl := func(principal string, resource access.ResourceType, name string, op access.Operation) access.Row {
 		return access.ACL{Resource: resource, Pattern: access.Literal, Name: name, Principal: principal, Host: "*", Operation: op, Permission: access.Allow}.Row()
@@ -36,24 +36,24 @@ func TestTrafficBetweenZonesShowsOnlyWhatTheCallerMaySee(t *testing.T) {
 	})
 	require.NoError(t, err)
 	a := authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return tables.ACLs }, nil)
-	a.Loaded()
+	a.MarkLoaded()
 	pageFor := func(principal string) report.Tier {
-		q, page := Query{img: img, caller: authorizer.Rights{Authorizer: a}}, report.Tier{ZoneUsage: usage}
+		q, response := Query{img: img, caller: authorizer.Rights{Authorizer: a}}, report.Tier{ZoneUsage: usage}
 		q.caller.Principal = principal
-		q.addZones(&page, map[cluster.BrokerID]report.Tier{1: page})
-		return page
+		q.addZones(&response, map[cluster.BrokerID]report.Tier{1: response})
+		return response
 	}
 
-	page := pageFor("User:shop")
-	text, err := json.Marshal(page)
+	response := pageFor("User:shop")
+	text, err := json.Marshal(response)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "pay-")
-	require.Nil(t, page.ZoneUsage)
-	require.True(t, page.Zones.ClientsHidden)
-	require.Equal(t, 7.0, page.Zones.Causes[billing.Unknown].SinceStart)
-	require.Equal(t, []cluster.BrokerID{1}, page.Zones.PutsFail)
+	require.Nil(t, response.ZoneUsage)
+	require.True(t, response.Zones.ClientsHidden)
+	require.Equal(t, 7.0, response.Zones.Causes[billing.UnknownCause].SinceStart)
+	require.Equal(t, []cluster.BrokerID{1}, response.Zones.PutsFail)
 
-	page = pageFor("User:ops")
-	require.Empty(t, page.Zones.Topics)
-	require.Equal(t, "pay-day", page.Zones.Clients[0].ClientID)
+	response = pageFor("User:ops")
+	require.Empty(t, response.Zones.Topics)
+	require.Equal(t, "pay-day", response.Zones.Clients[0].ClientID)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // avroShape returns the shape of an Avro schema.
-func ofAvro(schema *avro.Schema) *Shape {
+func avroShape(schema *avro.Schema) *Shape {
 	names := &avroNames{map[string]*node{}, shapeBudget()}
 	root := names.node(schema.Root(), "")
 	shape := &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
@@ -25,9 +25,9 @@ func ofAvro(schema *avro.Schema) *Shape {
 		if _, err := schema.Decode(payload, &decoded, avro.TaggedUnions()); err != nil {
 			return value{}, err
 		}
-		return d.avro(root, decoded)
+		return d.avroValue(root, decoded)
 	}}
-	return shape.within(&names.budget)
+	return shape.rejectIfOverBudget(&names.budget)
 }
 
 var avroKinds = map[string]kind{
@@ -111,74 +111,74 @@ func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
 }
 
 // avroValue converts a value that the Avro library has decoded.
-func (d *decoding) avro(t *node, decoded any) (value, error) {
+func (d *decoding) avroValue(t *node, decoded any) (value, error) {
 	switch x := decoded.(type) {
 	case nil:
 		return value{}, nil
 	case map[string]any:
 		return d.avroMap(t, x)
 	case []any:
-		v, err := d.nested(len(x))
+		v, err := d.newNested(len(x))
 		for i := 0; err == nil && i < len(x); i++ {
-			v.kids[i], err = d.avro(t.fields[0].node, x[i])
+			v.children[i], err = d.avroValue(t.fields[0].node, x[i])
 		}
 		return v, err
 	}
-	return d.orNull(scalar(t, decoded))
+	return d.orNull(scalarValue(t, decoded))
 }
 
 func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
 	switch t.kind {
 	case kindStruct:
-		v, err = d.nested(len(t.fields))
+		v, err = d.newNested(len(t.fields))
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			f := t.fields[i]
-			v.kids[i], err = d.avro(f.node, x[f.name])
-			err = d.in(f.name, err)
+			v.children[i], err = d.avroValue(f.node, x[f.name])
+			err = d.attributeToField(f.name, err)
 		}
 		return v, err
 	case kindMap:
-		v, err = d.nested(2 * len(x))
+		v, err = d.newNested(2 * len(x))
 		for i, key := range slices.Sorted(maps.Keys(x)) {
 			if err == nil {
-				v.kids[2*i], err = checkedText(key)
+				v.children[2*i], err = checkedText(key)
 			}
 			if err == nil {
-				v.kids[2*i+1], err = d.avro(t.fields[1].node, x[key])
+				v.children[2*i+1], err = d.avroValue(t.fields[1].node, x[key])
 			}
 		}
 		return v, err
 	default:
 		for name, inner := range x {
 			if i, known := t.index[name]; known {
-				if v, err = d.avro(t.fields[i].node, inner); err != nil || t.optional != nil {
+				if v, err = d.avroValue(t.fields[i].node, inner); err != nil || t.optional != nil {
 					return v, err
 				}
-				return d.branch(i, v)
+				return d.unionValue(i, v)
 			}
 		}
 		return value{}, errors.New("the value fits no branch of its union")
 	}
 }
 
-// branch wraps the value of a union's branch.
-func (d *decoding) branch(i int, inner value) (value, error) {
-	v, err := d.nested(1)
+// unionValue wraps the value of a union's branch.
+func (d *decoding) unionValue(i int, inner value) (value, error) {
+	v, err := d.newNested(1)
 	if err == nil {
-		v.n, v.kids[0] = int64(i), inner
+		v.n, v.children[0] = int64(i), inner
 	}
 	return v, err
 }
 
-// scalar converts a Go value, as the libraries for Avro and Protobuf return it.
-func scalar(t *node, decoded any) (value, error) {
+// scalarValue converts a Go value, as the libraries for Avro and Protobuf return it.
+func scalarValue(t *node, decoded any) (value, error) {
 	switch x := decoded.(type) {
 	case bool:
-		return boolean(x), nil
+		return boolValue(x), nil
 	case int32:
-		return integer(int64(x)), nil
+		return intValue(int64(x)), nil
 	case int64:
-		return integer(x), nil
+		return intValue(x), nil
 	case float32:
 		return value{set: true, f: float64(x)}, nil
 	case float64:
@@ -188,20 +188,20 @@ func scalar(t *node, decoded any) (value, error) {
 	case []byte:
 		return value{set: true, bytes: x}, nil
 	case [16]byte:
-		return text(uuid.UUID(x).String()), nil
+		return textValue(uuid.UUID(x).String()), nil
 	case avro.Duration:
 		bytes := x.Bytes()
-		return blob(bytes[:]), nil
+		return bytesValue(bytes[:]), nil
 	case time.Time:
 		if t.kind == kindDate {
-			return integer(x.Unix() / daySeconds), nil
+			return intValue(x.Unix() / daySeconds), nil
 		}
-		return instant(x)
+		return timestampValue(x)
 	case time.Duration:
 		if x < 0 || x >= 24*time.Hour {
 			return value{}, errors.New("the time of day is outside a day")
 		}
-		return integer(x.Microseconds()), nil
+		return intValue(x.Microseconds()), nil
 	case *big.Rat:
 		return avroDecimal(t, x)
 	}
@@ -211,7 +211,7 @@ func scalar(t *node, decoded any) (value, error) {
 func avroDecimal(t *node, x *big.Rat) (value, error) {
 	if t.kind == kindString {
 		digits, _ := x.FloatPrec()
-		return text(x.FloatString(digits)), nil
+		return textValue(x.FloatString(digits)), nil
 	}
 	if v, ok := decimalOf(x, t.precision, t.scale); ok {
 		return v, nil

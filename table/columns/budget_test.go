@@ -76,14 +76,14 @@ func TestASmallInputMakesASmallRow(t *testing.T) {
 				payload, table := []byte(w.value[1:]), newStored()
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				reading := Shapes{}.Read(1, schema, payload)
+				reading := ShapeCache{}.Read(1, schema, payload)
 				if reading.Shape != nil {
 					table.extend(reading.Shape)
 				}
 				rows, err := NewRows(table.open())
 				require.NoError(t, err)
 				bad := rows.Add(&kgo.Record{Value: payload}, reading)
-				estimate, output := rows.Bytes, int(util.TotalRecordSize(rows.Take()))
+				estimate, output := rows.Bytes, int(util.TotalRecordSize(rows.TakeBatch()))
 				runtime.ReadMemStats(&after)
 
 				input, allocated := len(w.source.Text)+len(payload), int(after.TotalAlloc-before.TotalAlloc)

@@ -96,7 +96,7 @@ func TestRowsNameTheirType(t *testing.T) {
 func unlabelled(t *testing.T, columns string) *stored {
 	var more []iceberg.NestedField
 	require.NoError(t, json.Unmarshal([]byte(columns), &more))
-	fields := Initial().Fields()
+	fields := InitialSchema().Fields()
 	fields[0].Name = formerPartition
 	return &stored{schemas: []*iceberg.Schema{iceberg.NewSchema(0, append(fields, more...)...)}}
 }
@@ -142,8 +142,8 @@ func TestARecordOfUnknownNameIsNotGuessed(t *testing.T) {
 func TestMessagesIncludeNestedOnes(t *testing.T) {
 	schema, err := format.Parse(protobuf(`message M { message Inner {} map<string, int32> x = 1; } message N {}`, `{}`).source)
 	require.NoError(t, err)
-	shapes := Messages(schema, 9)
+	shapes := MessageShapes(schema, 9)
 	require.Len(t, shapes, 3)
 	require.Contains(t, shapes[2].Name, "M.Inner")
-	require.Len(t, Messages(schema, 2), 2)
+	require.Len(t, MessageShapes(schema, 2), 2)
 }

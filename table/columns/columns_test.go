@@ -40,7 +40,7 @@ func field1(value string) string {
 	return `{"x": ` + value + `}`
 }
 
-func (w written) reading(t testing.TB) Reading {
+func (w written) reading(t testing.TB) EncodedValue {
 	schema, err := format.Parse(w.source)
 	require.NoError(t, err)
 	text, raw := strings.CutPrefix(w.value, "!")
@@ -49,7 +49,7 @@ func (w written) reading(t testing.TB) Reading {
 		payload, err = schema.Encode(payload, "")
 		require.NoError(t, err)
 	}
-	reading := Shapes{}.Read(1, schema, payload)
+	reading := ShapeCache{}.Read(1, schema, payload)
 	require.NoError(t, reading.Err)
 	return reading
 }
@@ -60,7 +60,7 @@ type stored struct {
 	labels  string
 }
 
-func newStored() *stored { return &stored{schemas: []*iceberg.Schema{Initial()}} }
+func newStored() *stored { return &stored{schemas: []*iceberg.Schema{InitialSchema()}} }
 
 func (s *stored) schema() *iceberg.Schema { return s.schemas[len(s.schemas)-1] }
 
@@ -86,7 +86,7 @@ func (s *stored) row(t testing.TB, w written) map[string]json.RawMessage {
 	rows, err := NewRows(s.open())
 	require.NoError(t, err)
 	rows.Add(&kgo.Record{Value: reading.Payload, Timestamp: time.UnixMilli(0)}, reading)
-	text, err := rows.Take().MarshalJSON()
+	text, err := rows.TakeBatch().MarshalJSON()
 	require.NoError(t, err)
 	var decoded []map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(text, &decoded))
@@ -198,8 +198,8 @@ func TestASmallSchemaCannotMakeMillionsOfColumns(t *testing.T) {
 }
 
 func TestMillis(t *testing.T) {
-	for millis, want := range map[int64]int64{-1: -1, 1700000000123: 1700000000123, 1e14: 1e14, 1700000000123456: latest, -1e15: earliest} {
-		require.Equal(t, want, Millis(&kgo.Record{Timestamp: time.Unix(0, millis*1e6)}), "as the client library converts %d", millis)
+	for millis, want := range map[int64]int64{-1: -1, 1700000000123: 1700000000123, 1e14: 1e14, 1700000000123456: millisMax, -1e15: millisMin} {
+		require.Equal(t, want, TimestampMillis(&kgo.Record{Timestamp: time.Unix(0, millis*1e6)}), "as the client library converts %d", millis)
 	}
 }
 

@@ -20,17 +20,17 @@ var errNoColumn = fmt.Errorf("no column holds the value: %w", errTooWide)
 // that happens before anything is written. A converted struct has only the children that are not null.
 type conversion struct {
 	decoding
-	routes  map[route][][]*column // the columns to try for each field of a struct, or for a branch
+	routes  map[routeKey][][]*column // the columns to try for each field of a struct, or for a branch
 	readers map[*column]*node
 }
 
-type route struct {
+type routeKey struct {
 	*column
 	*node
 }
 
-// first converts a value for the first of the columns that holds it.
-func (x *conversion) first(columns []*column, t, among *node, v *value) (value, bool) {
+// convertFirstFit converts a value for the first of the columns that holds it.
+func (x *conversion) convertFirstFit(columns []*column, t, among *node, v *value) (value, bool) {
 	for _, c := range columns {
 		if out, ok := x.convert(c, t, among, v); ok || x.budget.Spend(0, cellBytes) != nil {
 			out.at = c.at
@@ -42,102 +42,102 @@ func (x *conversion) first(columns []*column, t, among *node, v *value) (value, 
 
 // convert reports false if the column cannot hold the value exactly, or the budget has run out.
 func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) {
-	switch t = t.plain(); {
+	switch t = t.unwrapOptional(); {
 	case !v.set:
 		return value{}, true
 	case t.kind == kindUnion && !slices.Contains(c.Avro, anyName):
-		return x.convert(c, t.fields[v.n].node, t, &v.kids[0])
-	case !c.admits(t, among):
+		return x.convert(c, t.fields[v.n].node, t, &v.children[0])
+	case !c.acceptsAvroName(t, among):
 		return value{}, false
 	case c.holdsAll(t):
 		return *v, true
 	case c.kind == kindJSON:
-		return blob(x.appendJSON(nil, t, v)), true
+		return bytesValue(x.appendJSON(nil, t, v)), true
 	case c.kind == kindUnion:
-		if x.routes[route{c, t}] == nil {
-			x.routes[route{c, t}] = [][]*column{candidates(c.kids, t)}
+		if x.routes[routeKey{c, t}] == nil {
+			x.routes[routeKey{c, t}] = [][]*column{candidateColumns(c.children, t)}
 		}
-		out, ok := x.converted(1)
+		out, ok := x.newConverted(1)
 		if ok {
-			out.kids[0], ok = x.first(x.routes[route{c, t}][0], t, among, v)
+			out.children[0], ok = x.convertFirstFit(x.routes[routeKey{c, t}][0], t, among, v)
 		}
 		return out, ok
 	case c.kind != t.kind && t.keepsText():
-		return x.reread(c, v.bytes)
+		return x.decodeJSONAs(c, v.bytes)
 	case c.kind != t.kind || c.kind < kindStruct:
 		return convertScalar(c, t, v)
 	case c.kind == kindStruct:
-		return x.record(c, t, v)
+		return x.convertRecord(c, t, v)
 	}
-	return x.repeated(c, t, v)
+	return x.convertListOrMap(c, t, v)
 }
 
-func (x *conversion) converted(n int) (value, bool) {
+func (x *conversion) newConverted(n int) (value, bool) {
 	if x.budget.Spend(0, n*convertedBytes) != nil {
 		return value{}, false
 	}
-	return x.room(n), true
+	return x.allocNested(n), true
 }
 
 // convertRecord converts a struct. It omits a field that has no column, and records the loss.
-func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
-	holders, known := x.routes[route{c, t}]
+func (x *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
+	holders, known := x.routes[routeKey{c, t}]
 	if !known {
 		for _, f := range t.fields {
-			holders = append(holders, c.holdersOf(source{Field: f.name}, t))
+			holders = append(holders, c.columnsOf(source{Field: f.name}, t))
 		}
-		x.routes[route{c, t}] = holders
+		x.routes[routeKey{c, t}] = holders
 	}
-	out, ok := x.converted(len(t.fields))
-	out.kids = out.kids[:0]
+	out, ok := x.newConverted(len(t.fields))
+	out.children = out.children[:0]
 	for i, f := range t.fields {
-		if !ok || !v.kids[i].set {
+		if !ok || !v.children[i].set {
 			continue
 		}
-		if h, of := holders[i], f.plain(); h != nil && h[0].holdsAll(of) && h[0].admits(of, of) { // the fast path, which most fields take
-			v.kids[i].at = h[0].at
-			out.kids = append(out.kids, v.kids[i])
-		} else if kid, held := x.first(holders[i], f.node, f.node, &v.kids[i]); held {
-			out.kids = append(out.kids, kid)
+		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAll(of) && h[0].acceptsAvroName(of, of) { // the fast path, which most fields take
+			v.children[i].at = h[0].at
+			out.children = append(out.children, v.children[i])
+		} else if child, held := x.convertFirstFit(holders[i], f.node, f.node, &v.children[i]); held {
+			out.children = append(out.children, child)
 		} else if x.lost == nil {
 			x.lost = inField(f.name, errNoColumn)
 		}
 	}
-	if v.more && t.json && len(x.reader(c).index) > len(t.fields) {
+	if v.more && t.json && len(x.jsonTypeFor(c).index) > len(t.fields) {
 		// Properties that this schema lacks may have columns from other versions of the schema.
-		all, _ := x.reread(c, v.bytes)
-		for _, kid := range all.kids {
-			if _, known := t.index[c.kids[kid.at].Field]; !known {
-				out.kids = append(out.kids, kid)
+		all, _ := x.decodeJSONAs(c, v.bytes)
+		for _, child := range all.children {
+			if _, known := t.index[c.children[child.at].Field]; !known {
+				out.children = append(out.children, child)
 			}
 		}
 	}
 	return out, ok
 }
 
-// repeated converts a list or a map.
-func (x *conversion) repeated(c *column, t *node, v *value) (value, bool) {
-	if x.spend(0, len(v.kids)/len(c.kids)*c.cells*cellBytes) != nil {
+// convertListOrMap converts a list or a map.
+func (x *conversion) convertListOrMap(c *column, t *node, v *value) (value, bool) {
+	if x.spend(0, len(v.children)/len(c.children)*c.cells*cellBytes) != nil {
 		return value{}, false
 	}
-	if element := t.fields[0].plain(); c.kind == kindList && c.kids[0].holdsAll(element) && c.kids[0].admits(element, element) {
+	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAll(element) && c.children[0].acceptsAvroName(element, element) {
 		return *v, true
 	}
-	out, ok := x.converted(len(v.kids))
-	for i := 0; ok && i < len(v.kids); i++ {
-		of := t.fields[i%len(c.kids)].node
-		out.kids[i], ok = x.convert(c.kids[i%len(c.kids)], of, of, &v.kids[i])
+	out, ok := x.newConverted(len(v.children))
+	for i := 0; ok && i < len(v.children); i++ {
+		of := t.fields[i%len(c.children)].node
+		out.children[i], ok = x.convert(c.children[i%len(c.children)], of, of, &v.children[i])
 	}
 	return out, ok
 }
 
-// reread decodes JSON text as the column's type, so a value stays in its column when its schema
+// decodeJSONAs decodes JSON text as the column's type, so a value stays in its column when its schema
 // becomes less strict. With false, it still returns the fields of an object that fit.
-func (x *conversion) reread(c *column, text []byte) (value, bool) {
+func (x *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
 	lost, partial := x.lost, x.partial
 	defer func() { x.lost, x.partial = lost, partial }()
 	x.lost, x.partial = nil, false
-	t := x.reader(c)
+	t := x.jsonTypeFor(c)
 	if x.budget.Spend(0, len(text)) != nil {
 		return value{}, false
 	}
@@ -149,8 +149,8 @@ func (x *conversion) reread(c *column, text []byte) (value, bool) {
 	return out, ok && x.lost == nil && !x.partial
 }
 
-// reader returns a type that decodes one level of JSON for a column.
-func (x *conversion) reader(c *column) *node {
+// jsonTypeFor returns a type that decodes one level of JSON for a column.
+func (x *conversion) jsonTypeFor(c *column) *node {
 	if x.readers[c] != nil {
 		return x.readers[c]
 	}
@@ -166,9 +166,9 @@ func (x *conversion) reader(c *column) *node {
 		t.fields = []field{{node: leaf(kindString)}, {node: leaf(kindJSON)}}
 	case kindStruct:
 		t.index = map[string]int{}
-		for _, kid := range c.kids {
-			if !kid.Own {
-				t.index[kid.Field], t.fields = len(t.fields), append(t.fields, field{kid.Field, leaf(kindJSON)})
+		for _, child := range c.children {
+			if !child.Own {
+				t.index[child.Field], t.fields = len(t.fields), append(t.fields, field{child.Field, leaf(kindJSON)})
 			}
 		}
 	}
@@ -182,7 +182,7 @@ func convertScalar(c *column, t *node, v *value) (value, bool) {
 	switch {
 	case c.kind == kindTime && t.kind == kindTime:
 		s, _ := scalarText(t, v)
-		return text(s), true
+		return textValue(s), true
 	case !c.kind.numeric() || !t.kind.numeric():
 		return *v, c.kind == kindString && t.kind == kindBinary && utf8.Valid(v.bytes)
 	case c.kind == kindFloat && t.kind == kindDouble:
@@ -202,7 +202,7 @@ func convertScalar(c *column, t *node, v *value) (value, bool) {
 		return value{set: true, f: f}, ok && (c.kind == kindDouble || float64(float32(f)) == f)
 	}
 	n := exact.Num().Int64()
-	return integer(n), exact.IsInt() && exact.Num().IsInt64() && (c.kind == kindLong || n == int64(int32(n)))
+	return intValue(n), exact.IsInt() && exact.Num().IsInt64() && (c.kind == kindLong || n == int64(int32(n)))
 }
 
 func decimalOf(x *big.Rat, precision, scale int) (value, bool) {

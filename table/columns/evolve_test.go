@@ -24,18 +24,18 @@ func seeds(short, long uint64) uint64 {
 
 // model is a type that changes from version to version, and that each format can spell.
 type model struct {
-	kind  string
-	id    int // names a record, and the field that has this type
-	kids  []*model
-	other *model // the record that shares a union with this type
-	loose bool   // a JSON Schema gives it no type
+	kind     string
+	id       int // names a record, and the field that has this type
+	children []*model
+	other    *model // the record that shares a union with this type
+	loose    bool   // a JSON Schema gives it no type
 }
 
 // sample is a value of a model. Its scalars occur nowhere else.
 type sample struct {
-	of     *model
-	scalar any
-	kids   []sample
+	of       *model
+	scalar   any
+	children []sample
 }
 
 type evolution struct {
@@ -51,10 +51,10 @@ func (e *evolution) model(kind string, depth int) *model {
 	switch kind {
 	case "record":
 		for range 1 + e.IntN(3) {
-			m.kids = append(m.kids, e.random(depth+1, true))
+			m.children = append(m.children, e.random(depth+1, true))
 		}
 	case "array", "map":
-		m.kids = []*model{e.random(depth+1, e.language != format.Protobuf)}
+		m.children = []*model{e.random(depth+1, e.language != format.Protobuf)}
 	}
 	return m
 }
@@ -78,7 +78,7 @@ func (e *evolution) change() {
 	case e.IntN(4) == 0 && e.language == format.JSON:
 		m.loose = !m.loose
 	case m.kind == "record":
-		m.kids = slices.Insert(m.kids, e.IntN(len(m.kids)), e.random(2, true))
+		m.children = slices.Insert(m.children, e.IntN(len(m.children)), e.random(2, true))
 	case wider != nil:
 		m.kind = wider[e.IntN(len(wider))]
 	}
@@ -97,13 +97,13 @@ func (m *model) avro() string {
 	text := `"` + m.kind + `"`
 	switch m.kind {
 	case "record":
-		text = fmt.Sprintf(`{"type": "record", "name": "R%d", "fields": [%s]}`, m.id, joined(m.kids, ",", func(k *model) string {
+		text = fmt.Sprintf(`{"type": "record", "name": "R%d", "fields": [%s]}`, m.id, joined(m.children, ",", func(k *model) string {
 			return fmt.Sprintf(`{"name": "f%d", "default": null, "type": ["null", %s]}`, k.id, k.avro())
 		}))
 	case "array":
-		text = arrayOf(`[` + m.kids[0].avro() + `]`)
+		text = arrayOf(`[` + m.children[0].avro() + `]`)
 	case "map":
-		text = `{"type": "map", "values": [` + m.kids[0].avro() + `]}`
+		text = `{"type": "map", "values": [` + m.children[0].avro() + `]}`
 	}
 	if m.other != nil {
 		return m.other.avro() + "," + text
@@ -117,11 +117,11 @@ func (m *model) jsonSchema() string {
 	case m.loose:
 		return `{}`
 	case m.kind == "record":
-		text = `{"properties": {` + joined(m.kids, ",", func(k *model) string { return fmt.Sprintf(`"f%d": %s`, k.id, k.jsonSchema()) }) + `}}`
+		text = `{"properties": {` + joined(m.children, ",", func(k *model) string { return fmt.Sprintf(`"f%d": %s`, k.id, k.jsonSchema()) }) + `}}`
 	case m.kind == "array":
-		text = arrayOf(m.kids[0].jsonSchema())
+		text = arrayOf(m.children[0].jsonSchema())
 	case m.kind == "map":
-		text = `{"type": "object", "additionalProperties": ` + m.kids[0].jsonSchema() + `}`
+		text = `{"type": "object", "additionalProperties": ` + m.children[0].jsonSchema() + `}`
 	}
 	if m.other != nil {
 		return `{"anyOf": [` + m.other.jsonSchema() + "," + text + `]}`
@@ -134,15 +134,15 @@ func (m *model) protoType(label string) string {
 	case "record":
 		return fmt.Sprint("R", m.id)
 	case "array":
-		return "repeated " + m.kids[0].protoType("")
+		return "repeated " + m.children[0].protoType("")
 	case "map":
-		return "map<string, " + m.kids[0].protoType("") + ">"
+		return "map<string, " + m.children[0].protoType("") + ">"
 	}
 	return label + strings.NewReplacer("int", "int32", "long", "uint64").Replace(m.kind)
 }
 
 func (m *model) protoMessage() string {
-	return fmt.Sprintf("message R%d { %s }", m.id, joined(m.kids, " ", func(k *model) string { return fmt.Sprintf("%s f%d = %[2]d;", k.protoType("optional "), k.id) }))
+	return fmt.Sprintf("message R%d { %s }", m.id, joined(m.children, " ", func(k *model) string { return fmt.Sprintf("%s f%d = %[2]d;", k.protoType("optional "), k.id) }))
 }
 
 func (e *evolution) sample(m *model) sample {
@@ -153,12 +153,12 @@ func (e *evolution) sample(m *model) sample {
 	s, n, odd := sample{of: m}, float64(e.count), float64(e.IntN(2))
 	switch m.kind {
 	case "record":
-		for _, k := range m.kids {
-			s.kids = append(s.kids, sample{of: k, kids: []sample{e.sample(k)}})
+		for _, k := range m.children {
+			s.children = append(s.children, sample{of: k, children: []sample{e.sample(k)}})
 		}
 	case "array", "map":
 		for range e.IntN(3) {
-			s.kids = append(s.kids, e.sample(m.kids[0]))
+			s.children = append(s.children, e.sample(m.children[0]))
 		}
 	case "string", "bytes":
 		s.scalar = fmt.Sprint("s", n)
@@ -173,13 +173,13 @@ func (e *evolution) value(s sample, path string, paths map[any]string) any {
 	v, tag, members, items := s.scalar, s.of.kind, map[string]any{}, []any{}
 	switch s.of.kind {
 	case "record":
-		for _, k := range s.kids {
+		for _, k := range s.children {
 			name := fmt.Sprint("f", k.of.id)
-			members[name] = e.value(k.kids[0], path+"/"+name, paths)
+			members[name] = e.value(k.children[0], path+"/"+name, paths)
 		}
 		v, tag = members, fmt.Sprint("R", s.of.id)
 	case "array", "map":
-		for i, k := range s.kids {
+		for i, k := range s.children {
 			items = append(items, e.value(k, path, paths))
 			members[fmt.Sprint("k", i)] = items[i]
 		}
@@ -217,17 +217,17 @@ func (f findings) search(v any, path, place string) {
 		if key, isEntry := v["key"].(string); isEntry {
 			v = map[string]any{key: v["value"]}
 		}
-		for name, kid := range v {
+		for name, child := range v {
 			var id int
 			if _, err := fmt.Sscanf(strings.Split(name, "_")[0], "f%d", &id); err == nil {
-				f.search(kid, fmt.Sprint(path, "/f", id), place+"/"+name)
+				f.search(child, fmt.Sprint(path, "/f", id), place+"/"+name)
 			} else {
-				f.search(kid, path, place+"/"+name)
+				f.search(child, path, place+"/"+name)
 			}
 		}
 	case []any:
-		for i, kid := range v {
-			f.search(kid, path, fmt.Sprint(place, "/", i))
+		for i, child := range v {
+			f.search(child, path, fmt.Sprint(place, "/", i))
 		}
 	case string:
 		var inner any

@@ -28,9 +28,9 @@ const (
 var errTooWide = errors.New("the schema needs too many columns, or their names are too long")
 
 // InitialSchema returns the schema of a new table. It has no column labels, because a catalog chooses new field ids.
-func Initial() *iceberg.Schema {
+func InitialSchema() *iceberg.Schema {
 	l := Open(iceberg.NewSchema(0), 0, "", nil)
-	l.extension(math.MaxInt).fields(l.root, firstOwn, true)
+	l.newExtender(math.MaxInt).addFields(l.root, originalBuiltins, true)
 	schema, _ := l.Save()
 	return schema
 }
@@ -39,24 +39,24 @@ func Initial() *iceberg.Schema {
 // widens columns as Iceberg allows, and never drops or narrows one. A shape that exceeds its
 // budget changes nothing, so it leaves room for others.
 func (l *Layout) Extend(shapes ...*Shape) {
-	l.extension(math.MaxInt).fields(l.root, own, true)
+	l.newExtender(math.MaxInt).addFields(l.root, builtinColumns, true)
 	for _, shape := range shapes {
-		e, lastID := l.extension(schemaBytes), l.lastID
-		if e.top(shape.root.plain()); e.spend(0, 0) && l.lastID <= max(lastID, tableColumnsMax) {
+		e, lastID := l.newExtender(schemaBytes), l.lastID
+		if e.addRoot(shape.root.unwrapOptional()); e.spend(0, 0) && l.lastID <= max(lastID, tableColumnsMax) {
 			continue
 		}
 		l.lastID = lastID
 		for c, before := range e.before {
 			*c = column{NestedField: before.NestedField, label: before.label, kind: before.kind, at: before.at}
-			for _, kid := range before.kids {
-				c.adopt(kid)
+			for _, child := range before.children {
+				c.addChild(child)
 			}
 		}
 	}
 }
 
-// extension adds the columns of one shape.
-type extension struct {
+// layoutExtender adds the columns of one shape.
+type layoutExtender struct {
 	*Layout
 	budget    format.Budget
 	before    map[*column]column // the earlier state of each column that may have changed
@@ -64,23 +64,23 @@ type extension struct {
 	pathBytes int
 }
 
-func (l *Layout) extension(bytes int) *extension {
-	return &extension{Layout: l, budget: format.NewBudget(schemaSteps, bytes, errTooWide), before: map[*column]column{l.root: *l.root}}
+func (l *Layout) newExtender(bytes int) *layoutExtender {
+	return &layoutExtender{Layout: l, budget: format.NewBudget(schemaSteps, bytes, errTooWide), before: map[*column]column{l.root: *l.root}}
 }
 
-func (e *extension) spend(steps, bytes int) bool { return e.budget.Spend(steps, bytes) == nil }
+func (e *layoutExtender) spend(steps, bytes int) bool { return e.budget.Spend(steps, bytes) == nil }
 
-func (e *extension) enter(c *column, t *node) (leave func()) {
+func (e *layoutExtender) enter(c *column, t *node) (leave func()) {
 	e.path, e.pathBytes = append(e.path, t), e.pathBytes+len(c.Name)
 	return func() { e.path, e.pathBytes = e.path[:len(e.path)-1], e.pathBytes-len(c.Name) }
 }
 
-func (e *extension) top(root *node) {
+func (e *layoutExtender) addRoot(root *node) {
 	var rest []field
 	for _, b := range root.branches() {
-		if e.spreads(b.node, root) {
+		if e.flattens(b.node, root) {
 			e.root.Spread = true
-			e.fields(e.root, b.node, false)
+			e.addFields(e.root, b.node, false)
 		} else {
 			rest = append(rest, b)
 		}
@@ -89,78 +89,80 @@ func (e *extension) top(root *node) {
 		root = &node{kind: kindUnion, fields: rest, index: root.index}
 	}
 	if rest != nil {
-		e.fields(e.root, wrap(root), false)
+		e.addFields(e.root, wrapInRecord(root), false)
 	}
 }
 
-// wrap makes a value the only field of a record.
-func wrap(t *node) *node { return &node{kind: kindStruct, fields: []field{{whole.Field, t}}} }
+// wrapInRecord makes a value the only field of a record.
+func wrapInRecord(t *node) *node {
+	return &node{kind: kindStruct, fields: []field{{wholeValueField.Field, t}}}
+}
 
-func (e *extension) fields(parent *column, record *node, isOwn bool) {
+func (e *layoutExtender) addFields(parent *column, record *node, isOwn bool) {
 	defer e.enter(parent, record)()
 	for _, f := range record.fields {
-		s, t := source{f.name, isOwn}, f.plain()
+		s, t := source{f.name, isOwn}, f.unwrapOptional()
 		if !e.spend(1+len(t.fields), 0) {
 			return
 		}
-		holders := parent.holdersOf(s, record)
+		holders := parent.columnsOf(s, record)
 		if holders == nil || parent.kind == kindUnion {
-			e.add(parent, label{source: s}, t)
+			e.addColumn(parent, label{source: s}, t)
 			continue
 		}
 		for _, b := range t.branches() {
-			if s := holders[0].source; !e.cover(parent.holders[s], b.node, t) {
-				e.add(parent, label{source: s, Further: true}, b.node)
+			if s := holders[0].source; !e.adaptUntilCovered(parent.byField[s], b.node, t) {
+				e.addColumn(parent, label{source: s, Further: true}, b.node)
 			}
 		}
 	}
 }
 
-// cover adapts columns to t until one holds all its values, and reports whether one does.
-func (e *extension) cover(columns []*column, t, among *node) bool {
+// adaptUntilCovered adapts columns to t until one holds all its values, and reports whether one does.
+func (e *layoutExtender) adaptUntilCovered(columns []*column, t, among *node) bool {
 	if !e.spend(len(columns), 0) {
 		return false
 	}
-	columns = candidates(columns, t)
+	columns = candidateColumns(columns, t)
 	for i, c := range columns {
 		// A column must not begin to take values that a later column of its field has taken so far.
 		fixed := (c.kind.numeric() || c.kind >= kindList) && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], func(later *column) bool {
 			return later.Further && (later.kind == c.kind || later.kind.numeric() && c.kind.numeric())
 		})
-		if e.adapt(c, t, among, fixed) {
+		if e.adaptColumn(c, t, among, fixed) {
 			return true
 		}
 	}
 	return false
 }
 
-// adapt makes a column hold as many values of t as it can, and reports whether that is all of them.
-func (e *extension) adapt(c *column, t, among *node, fixed bool) bool {
+// adaptColumn makes a column hold as many values of t as it can, and reports whether that is all of them.
+func (e *layoutExtender) adaptColumn(c *column, t, among *node, fixed bool) bool {
 	if _, saved := e.before[c]; !saved {
 		e.before[c] = *c
 	}
-	e.learn(c, t, among, fixed)
+	e.completeLabel(c, t, among, fixed)
 	switch {
-	case !e.spend(1+len(c.Avro), 0) || !c.admits(t, among):
+	case !e.spend(1+len(c.Avro), 0) || !c.acceptsAvroName(t, among):
 		return false
 	case c.kind == kindUnion:
 		defer e.enter(c, leaf(kindUnion))()
-		if !e.cover(c.kids, t, among) {
-			e.add(c, label{source: source{Field: t.name}, Further: true}, t)
+		if !e.adaptUntilCovered(c.children, t, among) {
+			e.addColumn(c, label{source: source{Field: t.name}, Further: true}, t)
 		}
 	case c.widensTo(t) && !fixed:
-		e.define(c, t)
+		e.setColumnType(c, t)
 	case c.kind != t.kind || c.kind == kindDecimal:
 		return c.kind == kindJSON || c.holdsAll(t) || c.kind == kindDouble && t.kind == kindInt
 	case c.kind == kindStruct:
-		e.fields(c, t, false)
+		e.addFields(c, t, false)
 	case c.kind >= kindList:
 		defer e.enter(c, t)()
 		all := true
 		for i, f := range t.fields {
-			for _, b := range f.plain().branches() {
+			for _, b := range f.unwrapOptional().branches() {
 				isKey := i+1 < len(t.fields)
-				all = e.adapt(c.kids[i], b.node, f.plain(), fixed || isKey) && all
+				all = e.adaptColumn(c.children[i], b.node, f.unwrapOptional(), fixed || isKey) && all
 			}
 		}
 		return all
@@ -170,18 +172,18 @@ func (e *extension) adapt(c *column, t, among *node, fixed bool) bool {
 
 // completeLabel fills in the Avro type name or kind of text that an older label lacks. If several
 // branches of a union may be the column's type, it records none of them.
-func (e *extension) learn(c *column, t, among *node, fixed bool) {
+func (e *layoutExtender) completeLabel(c *column, t, among *node, fixed bool) {
 	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.asJSON(c, t)) {
 		if t.kind != kindString {
 			c.kind = kindJSON
 		}
 		c.Text = c.kind.String()
 	}
-	if fixed || !t.named() || c.admits(t, among) || slices.Contains(c.Avro, t.name) || c.kind != t.kind && c.kind != kindJSON || c.Avro != nil && !c.resembles(t) {
+	if fixed || !t.named() || c.acceptsAvroName(t, among) || slices.Contains(c.Avro, t.name) || c.kind != t.kind && c.kind != kindJSON || c.Avro != nil && !c.mayBeRenamedTo(t) {
 		return
 	}
 	for _, b := range among.branches() {
-		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || b.node != t && b.kind == t.kind && (c.resembles(b.node) || !c.resembles(t)) {
+		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || b.node != t && b.kind == t.kind && (c.mayBeRenamedTo(b.node) || !c.mayBeRenamedTo(t)) {
 			return
 		}
 	}
@@ -189,8 +191,8 @@ func (e *extension) learn(c *column, t, among *node, fixed bool) {
 	c.Avro = append(c.Avro, t.name)
 }
 
-// add gives a struct or a union a column, with a name that engines can tell from the others. Most of them ignore case.
-func (e *extension) add(parent *column, l label, t *node) {
+// addColumn gives a struct or a union a column, with a name that engines can tell from the others. Most of them ignore case.
+func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 	if !e.spend(1, len(l.Field)) {
 		return
 	}
@@ -201,14 +203,14 @@ func (e *extension) add(parent *column, l label, t *node) {
 	if l.Branch = parent.kind == kindUnion; l.Branch {
 		noun, name = "branch", shortName(name)
 	}
-	if l.Further && parent.holders[l.source] != nil {
+	if l.Further && parent.byField[l.source] != nil {
 		name += "_" + as
 	}
-	name = printable(name)
-	for (parent.taken[strings.ToLower(name)] != nil || parent == e.root && isReserved(name)) && e.spend(len(name), 0) {
+	name = sanitizeName(name)
+	for (parent.byLowerName[strings.ToLower(name)] != nil || parent == e.root && isReserved(name)) && e.spend(len(name), 0) {
 		name += "_"
 	}
-	c := e.create(parent, name, l, t)
+	c := e.newColumn(parent, name, l, t)
 	if name != l.Field || l.Branch {
 		c.Doc = fmt.Sprintf(commentFormat, noun, l.Field)
 	}
@@ -217,11 +219,11 @@ func (e *extension) add(parent *column, l label, t *node) {
 	}
 }
 
-func (e *extension) create(parent *column, name string, l label, t *node) *column {
+func (e *layoutExtender) newColumn(parent *column, name string, l label, t *node) *column {
 	e.lastID++
 	c := &column{NestedField: iceberg.NestedField{ID: e.lastID, Name: name}, label: l}
-	if parent.adopt(c); e.spend(1, columnBytes+e.pathBytes+len(t.avro)) {
-		e.define(c, t)
+	if parent.addChild(c); e.spend(1, columnBytes+e.pathBytes+len(t.avro)) {
+		e.setColumnType(c, t)
 	}
 	if c.kind == kindJSON && !t.named() {
 		c.Avro = []string{anyName}
@@ -232,12 +234,12 @@ func (e *extension) create(parent *column, name string, l label, t *node) *colum
 }
 
 // asJSON reports whether a new column would hold the values of t as JSON text.
-func (e *extension) asJSON(c *column, t *node) bool {
+func (e *layoutExtender) asJSON(c *column, t *node) bool {
 	return t.kind == kindJSON || t.kind >= kindStruct && (len(t.fields) == 0 || slices.Contains(e.path, t) || len(e.path) >= depthMax || c.ID >= columnsMax)
 }
 
-// define gives a column the type for t.
-func (e *extension) define(c *column, t *node) {
+// setColumnType gives a column the type for t.
+func (e *layoutExtender) setColumnType(c *column, t *node) {
 	if c.kind = t.kind; e.asJSON(c, t) {
 		c.kind = kindJSON
 	}
@@ -247,11 +249,11 @@ func (e *extension) define(c *column, t *node) {
 	case kindDecimal:
 		c.Type = iceberg.DecimalTypeOf(t.precision, t.scale)
 	case kindStruct, kindUnion:
-		e.fields(c, t, false)
+		e.addFields(c, t, false)
 	case kindList, kindMap:
 		defer e.enter(c, t)()
 		for _, f := range t.fields {
-			e.create(c, "", label{}, f.plain())
+			e.newColumn(c, "", label{}, f.unwrapOptional())
 		}
 	default:
 		c.Type = primitives[t.kind]

@@ -20,8 +20,8 @@ import (
 
 // jsonShape returns the shape of a JSON Schema. Its compact text gives the order of the properties.
 // The decoder checks types and additionalProperties, and no other constraint.
-func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
-	j := &jsonNodes{places(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
+func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
+	j := &jsonNodes{namePositions(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
 	root := j.node(schema)
 	shape := &Shape{Name: schema.Title, root: root, decode: func(d *decoding, payload []byte) (value, error) {
 		v, err := d.jsonDocument(root, payload)
@@ -39,11 +39,11 @@ func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
 		}
 		return v, err
 	}}
-	return shape.within(&j.budget)
+	return shape.rejectIfOverBudget(&j.budget)
 }
 
 // namePositions returns the position in the JSON text at which each key first has an object as its value.
-func places(compactText string) map[string]int {
+func namePositions(compactText string) map[string]int {
 	first, in := map[string]int{}, jsontext.NewDecoder(strings.NewReader(compactText), jsontext.AllowDuplicateNames(true))
 	for token, err := in.ReadToken(); err == nil; token, err = in.ReadToken() {
 		if at := int(in.InputOffset()); strings.HasPrefix(compactText[at:], ":{") {
@@ -59,8 +59,8 @@ type jsonNodes struct {
 	budget format.Budget
 }
 
-// parts returns the schemas that all apply to a value: s, and those of its $ref and allOf.
-func (j *jsonNodes) parts(s *jsonschema.Schema) []*jsonschema.Schema {
+// applicableSchemas returns the schemas that all apply to a value: s, and those of its $ref and allOf.
+func (j *jsonNodes) applicableSchemas(s *jsonschema.Schema) []*jsonschema.Schema {
 	all, seen := []*jsonschema.Schema{s}, map[*jsonschema.Schema]bool{s: true}
 	for i := 0; i < len(all); i++ {
 		if p := all[i]; j.budget.Spend(1+len(p.AllOf)+len(p.AnyOf)+len(p.OneOf), len(cmp.Or(p.Enum, new(jsonschema.Enum)).Values)) != nil {
@@ -106,7 +106,7 @@ func typesOf(s *jsonschema.Schema) []string {
 }
 
 func (j *jsonNodes) node(s *jsonschema.Schema) *node {
-	all := slices.DeleteFunc(j.parts(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
+	all := slices.DeleteFunc(j.applicableSchemas(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
 	if len(all) == 0 {
 		return leaf(kindJSON)
 	}
@@ -241,7 +241,7 @@ func (d *decoding) jsonValue(t *node) (value, error) {
 			if err != nil {
 				return v, err
 			}
-			return d.branch(i, v)
+			return d.unionValue(i, v)
 		}
 	}
 	if next == jsonKinds[t.kind] {
@@ -259,11 +259,11 @@ func (d *decoding) jsonValue(t *node) (value, error) {
 	case err != nil, next == 'n':
 		return value{}, err
 	case t.kind == kindJSON:
-		return blob(raw), nil
+		return bytesValue(raw), nil
 	case next != jsonKinds[t.kind]:
 		return value{}, fmt.Errorf("the schema has the type %s, but the value is %.40s", t.name, raw)
 	case t.kind == kindBool:
-		v := boolean(raw[0] == 't')
+		v := boolValue(raw[0] == 't')
 		v.bytes = raw
 		return v, nil
 	}
@@ -298,12 +298,12 @@ func (d *decoding) jsonNested(t *node) (v value, err error) {
 	}
 	start := d.json.InputOffset() - 1
 	if v.set = true; t.kind == kindStruct {
-		v, err = d.nested(len(t.fields))
+		v, err = d.newNested(len(t.fields))
 	}
 	for err == nil {
 		if next := d.json.PeekKind(); next == '}' || next == ']' {
 			if t.kind == kindMap {
-				v.kids = lastOfEachKey(v.kids)
+				v.children = lastOfEachKey(v.children)
 			}
 			_, err = d.json.ReadToken()
 			v.bytes = d.json.payload[start:d.json.InputOffset()]
@@ -323,17 +323,17 @@ func (d *decoding) jsonMember(t *node, v *value) (err error) {
 		}
 	}
 	if t.kind == kindMap {
-		v.kids = append(v.kids, value{set: true, bytes: name})
+		v.children = append(v.children, value{set: true, bytes: name})
 	}
 	if t.kind != kindStruct {
-		kid, err := d.jsonValue(t.fields[len(t.fields)-1].node)
-		v.kids = append(v.kids, kid)
+		child, err := d.jsonValue(t.fields[len(t.fields)-1].node)
+		v.children = append(v.children, child)
 		return cmp.Or(err, d.spend(len(t.fields), cellBytes))
 	}
 	switch i, known := t.index[string(name)]; {
 	case known:
-		v.kids[i], err = d.jsonValue(t.fields[i].node)
-		return d.in(t.fields[i].name, err)
+		v.children[i], err = d.jsonValue(t.fields[i].node)
+		return d.attributeToField(t.fields[i].name, err)
 	case t.closed:
 		return fmt.Errorf("the schema allows no property %.100q", name)
 	}

@@ -38,24 +38,24 @@ const unnamed, anyName = "-", "*"
 type column struct {
 	iceberg.NestedField
 	label
-	kind  kind
-	at    int32 // the column's index among its parent's children
-	kids  []*column
-	cells int // the number of nested columns, at all levels
+	kind     kind
+	at       int32 // the column's index among its parent's children
+	children []*column
+	cells    int // the number of nested columns, at all levels
 
-	holders map[source][]*column // the child columns of each field, the oldest first
-	taken   map[string]*column   // the children by their names in lower case
+	byField     map[source][]*column // the child columns of each field, the oldest first
+	byLowerName map[string]*column   // the children by their names in lower case
 }
 
-func (c *column) adopt(kid *column) {
-	if len(c.kids) == 0 {
-		c.holders, c.taken = map[source][]*column{}, map[string]*column{}
+func (c *column) addChild(child *column) {
+	if len(c.children) == 0 {
+		c.byField, c.byLowerName = map[source][]*column{}, map[string]*column{}
 	}
-	if !kid.Further && !kid.Own {
-		delete(c.holders, kid.source) // an earlier release, which kept no labels, has replaced a renamed column
+	if !child.Further && !child.Own {
+		delete(c.byField, child.source) // an earlier release, which kept no labels, has replaced a renamed column
 	}
-	kid.at, c.kids = int32(len(c.kids)), append(c.kids, kid)
-	c.holders[kid.source], c.taken[strings.ToLower(kid.Name)] = append(c.holders[kid.source], kid), kid
+	child.at, c.children = int32(len(c.children)), append(c.children, child)
+	c.byField[child.source], c.byLowerName[strings.ToLower(child.Name)] = append(c.byField[child.source], child), child
 }
 
 // Layout is a table's columns with their labels.
@@ -76,16 +76,16 @@ func Open(schema *iceberg.Schema, lastID int, labels string, history []*iceberg.
 		c := &column{NestedField: f, kind: kindOf(f.Type)}
 		var known bool
 		if c.label, known = stored[f.ID]; !known && depth > 0 {
-			c.label = firstLabel(f, history, depth == 1)
+			c.label = inferLabel(f, history, depth == 1)
 		}
 		if i := slices.Index(kindNames[:], c.Text); i >= 0 && c.kind == kindString {
 			c.kind = kind(i)
 		}
 		if nested, ok := f.Type.(iceberg.NestedType); ok {
 			for _, f := range nested.Fields() {
-				kid := read(f, depth+1)
-				c.cells += 1 + kid.cells
-				if c.adopt(kid); kid.Branch && depth > 0 && c.kind == kindStruct {
+				child := read(f, depth+1)
+				c.cells += 1 + child.cells
+				if c.addChild(child); child.Branch && depth > 0 && c.kind == kindStruct {
 					c.kind = kindUnion
 				}
 			}
@@ -93,11 +93,11 @@ func Open(schema *iceberg.Schema, lastID int, labels string, history []*iceberg.
 		return c
 	}
 	root := read(iceberg.NestedField{Type: new(schema.AsStruct())}, 0)
-	root.Spread = root.Spread || slices.ContainsFunc(root.kids, func(c *column) bool { return !c.Own && c.source != whole })
+	root.Spread = root.Spread || slices.ContainsFunc(root.children, func(c *column) bool { return !c.Own && c.source != wholeValueField })
 	return &Layout{root, schema, lastID}
 }
 
-func firstLabel(f iceberg.NestedField, history []*iceberg.Schema, top bool) (l label) {
+func inferLabel(f iceberg.NestedField, history []*iceberg.Schema, top bool) (l label) {
 	for _, schema := range history {
 		if first, found := schema.FindFieldByID(f.ID); found {
 			f = first
@@ -109,7 +109,7 @@ func firstLabel(f iceberg.NestedField, history []*iceberg.Schema, top bool) (l l
 		if top && (f.ID == 1 || f.Name == formerPartition) {
 			return label{source: source{Partition, true}}
 		}
-		isOwn := slices.ContainsFunc(firstOwn.fields[1:], func(own field) bool { return own.name == f.Name })
+		isOwn := slices.ContainsFunc(originalBuiltins.fields[1:], func(own field) bool { return own.name == f.Name })
 		return label{source: source{f.Name, top && isOwn}}
 	}
 	if l.Further, l.Branch = as != "", noun == "branch"; l.Branch {
@@ -131,24 +131,24 @@ func (l *Layout) Save() (_ *iceberg.Schema, labels string) {
 
 func (c *column) save(labels map[int]label) iceberg.NestedField {
 	labels[c.ID] = c.label
-	f, kids := c.NestedField, make([]iceberg.NestedField, len(c.kids))
-	for i, kid := range c.kids {
-		kids[i] = kid.save(labels)
+	f, children := c.NestedField, make([]iceberg.NestedField, len(c.children))
+	for i, child := range c.children {
+		children[i] = child.save(labels)
 	}
 	switch c.kind {
 	case kindStruct, kindUnion:
-		f.Type = &iceberg.StructType{FieldList: kids}
+		f.Type = &iceberg.StructType{FieldList: children}
 	case kindList:
-		f.Type = &iceberg.ListType{ElementID: kids[0].ID, Element: kids[0].Type, ElementRequired: kids[0].Required}
+		f.Type = &iceberg.ListType{ElementID: children[0].ID, Element: children[0].Type, ElementRequired: children[0].Required}
 	case kindMap:
-		f.Type = &iceberg.MapType{KeyID: kids[0].ID, KeyType: kids[0].Type, ValueID: kids[1].ID, ValueType: kids[1].Type, ValueRequired: kids[1].Required}
+		f.Type = &iceberg.MapType{KeyID: children[0].ID, KeyType: children[0].Type, ValueID: children[1].ID, ValueType: children[1].Type, ValueRequired: children[1].Required}
 	}
 	return f
 }
 
 // BuiltinColumn returns the current state of a built-in column, such as Timestamp. It is zero if it was dropped.
-func (l *Layout) Own(name string) iceberg.NestedField {
-	if found := l.root.holders[source{name, true}]; found != nil {
+func (l *Layout) BuiltinColumn(name string) iceberg.NestedField {
+	if found := l.root.byField[source{name, true}]; found != nil {
 		return found[0].NestedField
 	}
 	return iceberg.NestedField{}

@@ -7,11 +7,11 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// spreads reports whether the fields of t are columns of the table itself. t is a schema's root,
+// flattens reports whether the fields of t are columns of the table itself. t is a schema's root,
 // or a branch of it. A record stays where it is when a root becomes a union, or ceases to be one.
-func (l *Layout) spreads(t, root *node) bool {
-	wrapped := slices.ContainsFunc(l.root.holders[whole], func(c *column) bool {
-		return c.kind == kindUnion && slices.ContainsFunc(c.kids, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
+func (l *Layout) flattens(t, root *node) bool {
+	wrapped := slices.ContainsFunc(l.root.byField[wholeValueField], func(c *column) bool {
+		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
 	})
 	if t == root {
 		return t.kind == kindStruct && (l.root.Spread || !wrapped)
@@ -20,17 +20,17 @@ func (l *Layout) spreads(t, root *node) bool {
 }
 
 // columnsOf returns the columns of a field. A field without any takes the column that a user has renamed for it.
-func (c *column) holdersOf(s source, record *node) []*column {
-	kid := c.taken[strings.ToLower(s.Field)]
-	if c.holders[s] == nil && !s.Own && kid != nil && kid.Name == s.Field && !kid.Own && !kid.Further &&
-		!strings.HasPrefix(kid.Doc, commentStart) && !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == kid.Field }) {
-		s = kid.source
+func (c *column) columnsOf(s source, record *node) []*column {
+	child := c.byLowerName[strings.ToLower(s.Field)]
+	if c.byField[s] == nil && !s.Own && child != nil && child.Name == s.Field && !child.Own && !child.Further &&
+		!strings.HasPrefix(child.Doc, commentStart) && !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == child.Field }) {
+		s = child.source
 	}
-	return c.holders[s]
+	return c.byField[s]
 }
 
-// candidates returns the columns to try for t, in order. One that was made for t comes first.
-func candidates(columns []*column, t *node) []*column {
+// candidateColumns returns the columns to try for t, in order. One that was made for t comes first.
+func candidateColumns(columns []*column, t *node) []*column {
 	i := slices.IndexFunc(columns, func(c *column) bool {
 		return t.named() && slices.Contains(c.Avro, t.name) || c.Branch && !c.Further && c.Field == t.name
 	})
@@ -41,7 +41,7 @@ func candidates(columns []*column, t *node) []*column {
 }
 
 // acceptsAvroName reports whether t's Avro name suits the column. among is t itself, or the union that contains t.
-func (c *column) admits(t, among *node) bool {
+func (c *column) acceptsAvroName(t, among *node) bool {
 	if t.avro == "" || c.kind == kindUnion || c.Avro == nil && !t.named() {
 		return true
 	}
@@ -56,9 +56,9 @@ func (c *column) admits(t, among *node) bool {
 	return false
 }
 
-// resembles reports whether t may be the column's type under a new name, by Avro's rule.
+// mayBeRenamedTo reports whether t may be the column's type under a new name, by Avro's rule.
 // If the column's type has no name yet, only the fields can tell.
-func (c *column) resembles(t *node) bool {
+func (c *column) mayBeRenamedTo(t *node) bool {
 	if c.Avro != nil {
 		return t.named() && slices.ContainsFunc(c.Avro, func(name string) bool {
 			return shortName(name) == shortName(t.name) || slices.Contains(t.aliases, shortName(name))
@@ -66,9 +66,9 @@ func (c *column) resembles(t *node) bool {
 	}
 	shared := 0
 	for _, f := range t.fields {
-		shared += min(1, len(c.holders[source{Field: f.name}]))
+		shared += min(1, len(c.byField[source{Field: f.name}]))
 	}
-	return shared == len(c.holders)
+	return shared == len(c.byField)
 }
 
 // holdsAll reports whether the column holds every value of a scalar type as it is.

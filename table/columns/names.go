@@ -23,8 +23,8 @@ const (
 	formerPartition = "_partition"
 )
 
-// own lists the columns of every table, in the order in which Rows.Add fills them.
-var own = &node{kind: kindStruct, fields: []field{
+// builtinColumns lists the columns of every table, in the order in which Rows.Add fills them.
+var builtinColumns = &node{kind: kindStruct, fields: []field{
 	{Partition, leaf(kindInt)},
 	{"_offset", leaf(kindLong)},
 	{Timestamp, leaf(kindTimestampTz)},
@@ -39,10 +39,10 @@ var own = &node{kind: kindStruct, fields: []field{
 }}
 
 // originalBuiltins has the built-in columns that predate labels. Without labels, a newer one's name may be a schema's field.
-var firstOwn = &node{kind: kindStruct, fields: own.fields[:10]}
+var originalBuiltins = &node{kind: kindStruct, fields: builtinColumns.fields[:10]}
 
-// whole is the field for a value that is not a record.
-var whole = source{Field: "value"}
+// wholeValueField is the field for a value that is not a record.
+var wholeValueField = source{Field: "value"}
 
 // The comment of a column whose name does not say what it holds.
 const (
@@ -51,21 +51,21 @@ const (
 	furtherFormat = " as %s"
 )
 
-// reserved has the names of Iceberg's metadata columns. Spark refuses a table's column with one.
-var reserved = []string{
+// reservedNames has the names of Iceberg's metadata columns. Spark refuses a table's column with one.
+var reservedNames = []string{
 	"_file", "_pos", "_deleted", "_spec_id", formerPartition, "_row_id", "_last_updated_sequence_number",
 	"_change_type", "_change_ordinal", "_commit_snapshot_id",
 }
 
 func isReserved(name string) bool {
 	name = strings.ToLower(name)
-	return name == Day || slices.Contains(reserved, name)
+	return name == Day || slices.Contains(reservedNames, name)
 }
 
 func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // sanitizeName makes a name fit for a column. It replaces dots too, because Iceberg joins nested names with them.
-func printable(name string) string {
+func sanitizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '.' || !unicode.IsPrint(r) {
 			return '_'
@@ -77,50 +77,50 @@ func printable(name string) string {
 // CheckPartitionName refuses a name that is never valid for the Kafka partition column.
 func CheckPartitionName(name string) error {
 	switch {
-	case name != printable(name):
+	case name != sanitizeName(name):
 		return errors.New("want a printable name without dots")
-	case isReserved(name) && name != formerPartition, slices.ContainsFunc(own.fields[1:], func(f field) bool { return strings.EqualFold(f.name, name) }):
+	case isReserved(name) && name != formerPartition, slices.ContainsFunc(builtinColumns.fields[1:], func(f field) bool { return strings.EqualFold(f.name, name) }):
 		return errors.New("that name is reserved for another column")
 	}
 	return nil
 }
 
-// NamePartition renames the partition's column, after the last Extend. With "" it keeps its name.
-func (l *Layout) NamePartition(name string) error {
+// RenamePartitionColumn renames the partition's column, after the last Extend. With "" it keeps its name.
+func (l *Layout) RenamePartitionColumn(name string) error {
 	// An earlier release, which kept no labels, adds a second column after a rename.
-	found := l.root.holders[source{Partition, true}]
+	found := l.root.byField[source{Partition, true}]
 	c := found[len(found)-1]
-	if l.root.taken[strings.ToLower(name)] != nil && !strings.EqualFold(c.Name, name) {
+	if l.root.byLowerName[strings.ToLower(name)] != nil && !strings.EqualFold(c.Name, name) {
 		return fmt.Errorf("the table has another column %q; choose another name", name)
 	}
 	c.Name = cmp.Or(name, c.Name)
 	return nil
 }
 
-// Refusal is a column that Spark does not read.
-type Refusal struct {
+// SparkRefusal is a column that Spark does not read.
+type SparkRefusal struct {
 	Column string `json:"column"`
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy"`
 }
 
 // SparkRefusals lists the columns whose name or type Spark refuses.
-func (l *Layout) SparkRefusals() []Refusal { return l.root.refusals("") }
+func (l *Layout) SparkRefusals() []SparkRefusal { return l.root.refusals("") }
 
-func (c *column) refusals(path string) (all []Refusal) {
-	for _, kid := range c.kids {
-		name := path + kid.Name
-		if slices.Contains(reserved, name) {
+func (c *column) refusals(path string) (all []SparkRefusal) {
+	for _, child := range c.children {
+		name := path + child.Name
+		if slices.Contains(reservedNames, name) {
 			remedy := "rename it with ALTER TABLE ... RENAME COLUMN, and the writer follows it"
-			if kid.source == (source{Partition, true}) {
+			if child.source == (source{Partition, true}) {
 				remedy = "rename it with `strandline table run --partition-column " + Partition + "`"
 			}
-			all = append(all, Refusal{name, "Iceberg reserves the name", remedy})
+			all = append(all, SparkRefusal{name, "Iceberg reserves the name", remedy})
 		}
-		if _, isTime := kid.Type.(iceberg.TimeType); isTime {
-			all = append(all, Refusal{name, "Spark lacks the type time", "start a new table, or drop the column and its values with another engine; the writer then adds it as text"})
+		if _, isTime := child.Type.(iceberg.TimeType); isTime {
+			all = append(all, SparkRefusal{name, "Spark lacks the type time", "start a new table, or drop the column and its values with another engine; the writer then adds it as text"})
 		}
-		all = append(all, kid.refusals(name+".")...)
+		all = append(all, child.refusals(name+".")...)
 	}
 	return all
 }

@@ -53,7 +53,7 @@ func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
 	case m.ParentFile().Path() == "google/protobuf/struct.proto":
 		return leaf(kindJSON)
 	case strings.HasSuffix(name, "Value") && fields.Len() == 1 && fields.Get(0).Message() == nil && !fields.Get(0).IsList():
-		return names.single(fields.Get(0))
+		return names.elementNode(fields.Get(0))
 	}
 	t := leaf(kindStruct)
 	names[m.FullName()] = t
@@ -62,18 +62,18 @@ func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
 		var of *node
 		switch {
 		case f.IsMap():
-			of = &node{kind: kindMap, fields: []field{{node: names.single(f.MapKey())}, {node: names.single(f.MapValue())}}}
+			of = &node{kind: kindMap, fields: []field{{node: names.elementNode(f.MapKey())}, {node: names.elementNode(f.MapValue())}}}
 		case f.IsList():
-			of = &node{kind: kindList, fields: []field{{node: names.single(f)}}}
+			of = &node{kind: kindList, fields: []field{{node: names.elementNode(f)}}}
 		default:
-			of = names.single(f)
+			of = names.elementNode(f)
 		}
 		t.fields = append(t.fields, field{string(f.Name()), of})
 	}
 	return t
 }
 
-func (names protoNames) single(f protoreflect.FieldDescriptor) *node {
+func (names protoNames) elementNode(f protoreflect.FieldDescriptor) *node {
 	if m := f.Message(); m != nil {
 		return names.message(m)
 	}
@@ -87,22 +87,22 @@ func (d *decoding) protoMessage(t *node, m protoreflect.Message) (value, error) 
 	d.partial = d.partial || len(m.GetUnknown()) > 0
 	switch t.kind {
 	case kindStruct:
-		v, err := d.nested(len(t.fields))
+		v, err := d.newNested(len(t.fields))
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			if f := fields.Get(i); !f.HasPresence() || m.Has(f) {
-				v.kids[i], err = d.protoField(t.fields[i].node, f, m.Get(f))
-				err = d.in(t.fields[i].name, err)
+				v.children[i], err = d.protoField(t.fields[i].node, f, m.Get(f))
+				err = d.attributeToField(t.fields[i].name, err)
 			}
 		}
 		return v, err
 	case kindTimestampTz:
-		return d.orNull(instant(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int())))
+		return d.orNull(timestampValue(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int())))
 	case kindJSON:
 		encoded, err := protojson.Marshal(m.Interface())
 		if err == nil {
 			err = (*jsontext.Value)(&encoded).Compact()
 		}
-		return d.orNull(blob(encoded), err)
+		return d.orNull(bytesValue(encoded), err)
 	default: // a wrapper, such as Int64Value
 		return d.protoSingle(t, fields.Get(0), m.Get(fields.Get(0)))
 	}
@@ -112,9 +112,9 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 	switch {
 	case f.IsList():
 		list := x.List()
-		v, err := d.nested(list.Len())
+		v, err := d.newNested(list.Len())
 		for i := 0; err == nil && i < list.Len(); i++ {
-			v.kids[i], err = d.protoSingle(t.fields[0].node, f, list.Get(i))
+			v.children[i], err = d.protoSingle(t.fields[0].node, f, list.Get(i))
 		}
 		return v, err
 	case f.IsMap():
@@ -123,12 +123,12 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 			keys = append(keys, key)
 		}
 		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
-		v, err := d.nested(2 * len(keys))
+		v, err := d.newNested(2 * len(keys))
 		for i := 0; err == nil && i < len(keys); i++ {
-			if v.kids[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.kids[2*i].set {
+			if v.children[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.children[2*i].set {
 				return value{}, err // a map has no null key
 			} else if err == nil {
-				v.kids[2*i+1], err = d.protoSingle(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
+				v.children[2*i+1], err = d.protoSingle(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
 			}
 		}
 		return v, err
@@ -142,14 +142,14 @@ func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protor
 		return d.protoMessage(t, x)
 	case protoreflect.EnumNumber:
 		if symbol := f.Enum().Values().ByNumber(x); symbol != nil {
-			return d.orNull(text(string(symbol.Name())), nil)
+			return d.orNull(textValue(string(symbol.Name())), nil)
 		}
-		return text(strconv.Itoa(int(x))), nil
+		return textValue(strconv.Itoa(int(x))), nil
 	case uint32:
-		return integer(int64(x)), nil
+		return intValue(int64(x)), nil
 	case uint64:
-		return integer(int64(x)), nil // the low half of a decimal
+		return intValue(int64(x)), nil // the low half of a decimal
 	default:
-		return d.orNull(scalar(t, x))
+		return d.orNull(scalarValue(t, x))
 	}
 }

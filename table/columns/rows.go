@@ -18,7 +18,7 @@ import (
 )
 
 // EncodedValue is a record's value with the schema to decode it. With neither Shape nor Err, it has no schema.
-type Reading struct {
+type EncodedValue struct {
 	SchemaID int32 // 0 if the value has no schema registry header
 	Shape    *Shape
 	Payload  []byte // the value without its schema registry header
@@ -43,15 +43,15 @@ func NewRows(layout *Layout) (*Rows, error) {
 		return nil, err
 	}
 	r := &Rows{layout: layout, builder: array.NewRecordBuilder(memory.DefaultAllocator, withIDs)}
-	r.routes, r.readers = map[route][][]*column{}, map[*column]*node{}
-	for _, f := range own.fields {
-		r.own = append(r.own, layout.root.holders[source{f.name, true}])
+	r.routes, r.readers = map[routeKey][][]*column{}, map[*column]*node{}
+	for _, f := range builtinColumns.fields {
+		r.own = append(r.own, layout.root.byField[source{f.name, true}])
 	}
 	return r, nil
 }
 
-// Take returns the rows that were added, and begins a new batch.
-func (r *Rows) Take() arrow.RecordBatch {
+// TakeBatch returns the rows that were added, and begins a new batch.
+func (r *Rows) TakeBatch() arrow.RecordBatch {
 	r.Bytes, r.count = 0, 0
 	return r.builder.NewRecordBatch()
 }
@@ -60,7 +60,7 @@ func (r *Rows) Take() arrow.RecordBatch {
 const errorBytesMax = 500
 
 // Add appends the row of a record, and reports whether the record is bad.
-func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
+func (r *Rows) Add(record *kgo.Record, reading EncodedValue) (bad bool) {
 	r.reset()
 	fields, name, err := r.decode(reading)
 	if err = cmp.Or(err, r.budget.Spend(0, 0)); err != nil {
@@ -70,31 +70,31 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 	var reason, raw, plain value
 	switch {
 	case err != nil:
-		reason, raw = text(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")), blob(record.Value)
+		reason, raw = textValue(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")), bytesValue(record.Value)
 	case reading.Shape == nil && utf8.Valid(record.Value):
-		plain = blob(record.Value)
+		plain = bytesValue(record.Value)
 	case reading.Shape == nil, r.partial:
-		raw = blob(record.Value)
+		raw = bytesValue(record.Value)
 	}
 	headers := value{set: true}
 	for _, h := range record.Headers {
-		headers.kids = append(headers.kids, value{set: true, kids: []value{text(strings.ToValidUTF8(h.Key, "\uFFFD")), blob(h.Value)}})
+		headers.children = append(headers.children, value{set: true, children: []value{textValue(strings.ToValidUTF8(h.Key, "\uFFFD")), bytesValue(h.Value)}})
 		r.Bytes += len(h.Key) + len(h.Value) + 8
 	}
-	row := r.room(len(own.fields))
-	copy(row.kids, []value{
-		integer(int64(record.Partition)), integer(record.Offset), integer(Millis(record) * 1000), blob(record.Key), headers,
+	row := r.allocNested(len(builtinColumns.fields))
+	copy(row.children, []value{
+		intValue(int64(record.Partition)), intValue(record.Offset), intValue(TimestampMillis(record) * 1000), bytesValue(record.Key), headers,
 		{set: reading.SchemaID != 0, n: int64(reading.SchemaID)},
-		boolean(record.Value == nil), reason, raw, plain,
+		boolValue(record.Value == nil), reason, raw, plain,
 		{set: name != "", bytes: []byte(name)},
 	})
 	r.count++
 	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // built-in values need no limit, since they do not expand
-	for i, f := range own.fields {
+	for i, f := range builtinColumns.fields {
 		for _, c := range r.own[i] {
 			if c.holdsAll(f.node) {
-				write(r.builder.Field(int(c.at)), &row.kids[i])
-			} else if v, ok := r.convert(c, f.node, f.node, &row.kids[i]); ok {
+				write(r.builder.Field(int(c.at)), &row.children[i])
+			} else if v, ok := r.convert(c, f.node, f.node, &row.children[i]); ok {
 				write(r.builder.Field(int(c.at)), &v)
 			}
 		}
@@ -105,7 +105,7 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 }
 
 // decode returns the converted fields of a row, and the name of its type.
-func (r *Rows) decode(reading Reading) (_ []value, name string, err error) {
+func (r *Rows) decode(reading EncodedValue) (_ []value, name string, err error) {
 	// A record that makes a library panic would otherwise stop the table at every start.
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -116,33 +116,33 @@ func (r *Rows) decode(reading Reading) (_ []value, name string, err error) {
 	if shape == nil {
 		return nil, "", reading.Err
 	}
-	root, top := shape.root.plain(), r.layout.root
+	root, top := shape.root.unwrapOptional(), r.layout.root
 	v, err := shape.decode(&r.decoding, reading.Payload)
 	if err != nil || !v.set {
 		return nil, shape.Name, err
 	}
 	t := root
 	if name = shape.Name; t.kind == kindUnion {
-		t, v = t.fields[v.n].node, v.kids[0]
+		t, v = t.fields[v.n].node, v.children[0]
 	}
 	if t.named() {
 		name = t.name
 	}
 	var fields value
 	var complete bool
-	if r.layout.spreads(t, root) {
-		fields, complete = r.record(top, t, &v)
+	if r.layout.flattens(t, root) {
+		fields, complete = r.convertRecord(top, t, &v)
 	} else if top.Spread && t.keepsText() && v.bytes[0] == '{' {
-		fields, complete = r.reread(top, v.bytes)
+		fields, complete = r.decodeJSONAs(top, v.bytes)
 	}
 	if complete {
-		return fields.kids, name, nil
+		return fields.children, name, nil
 	}
-	if v, complete = r.first(top.holdersOf(whole, wrap(t)), t, root, &v); !complete {
+	if v, complete = r.convertFirstFit(top.columnsOf(wholeValueField, wrapInRecord(t)), t, root, &v); !complete {
 		r.lost = errNoColumn
-		return fields.kids, name, nil
+		return fields.children, name, nil
 	}
-	return append([]value{v}, fields.kids...), name, nil
+	return append([]value{v}, fields.children...), name, nil
 }
 
 // writeFields fills each column up to length, with the column's first value in fields or with a null.
@@ -190,32 +190,32 @@ func write(builder array.Builder, v *value) {
 		b.Append(v.bytes)
 	case *array.StructBuilder:
 		b.Append(true)
-		writeFields(b.FieldBuilder, b.NumField(), b.Len(), v.kids)
+		writeFields(b.FieldBuilder, b.NumField(), b.Len(), v.children)
 	case *array.ListBuilder:
 		b.Append(true)
-		for i := range v.kids {
-			write(b.ValueBuilder(), &v.kids[i])
+		for i := range v.children {
+			write(b.ValueBuilder(), &v.children[i])
 		}
 	case *array.MapBuilder:
 		b.Append(true)
-		for i := 0; i < len(v.kids); i += 2 {
-			write(b.KeyBuilder(), &v.kids[i])
-			write(b.ItemBuilder(), &v.kids[i+1])
+		for i := 0; i < len(v.children); i += 2 {
+			write(b.KeyBuilder(), &v.children[i])
+			write(b.ItemBuilder(), &v.children[i+1])
 		}
 	}
 }
 
 var (
-	earliest = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	latest   = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() - 1
+	millisMin = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+	millisMax = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() - 1
 )
 
-// Millis returns a record's timestamp, limited to the years 1 to 9999 that engines can show.
+// TimestampMillis returns a record's timestamp, limited to the years 1 to 9999 that engines can show.
 //
 // The client library multiplies the milliseconds by 10^6 = 2^6 * 15625, which overflows after the
 // year 2262. A producer that sends microseconds would thus scatter its rows over centuries.
 // Multiplying by the inverse of 15625 undoes the overflow.
-func Millis(record *kgo.Record) int64 {
+func TimestampMillis(record *kgo.Record) int64 {
 	const inverse = 0x790fb65668c26139 // 15625 * inverse = 1 modulo 2^64
-	return min(max(int64(uint64(record.Timestamp.UnixNano())*inverse)>>6, earliest), latest)
+	return min(max(int64(uint64(record.Timestamp.UnixNano())*inverse)>>6, millisMin), millisMax)
 }

@@ -68,7 +68,7 @@ type node struct {
 }
 
 // unwrapOptional returns the non-null branch of an optional type, or else t.
-func (t *node) plain() *node { return cmp.Or(t.optional, t) }
+func (t *node) unwrapOptional() *node { return cmp.Or(t.optional, t) }
 
 func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
 
@@ -97,37 +97,37 @@ type value struct {
 	at   int32 // after conversion, the index of the value's column within its struct
 	// n holds a boolean, an integer, days, microseconds, the low half of a decimal, or the index
 	// of a union's branch.
-	n, high int64
-	f       float64
-	bytes   []byte
-	kids    []value // a map has keys and values in turn
+	n, high  int64
+	f        float64
+	bytes    []byte
+	children []value // a map has keys and values in turn
 }
 
-func integer(n int64) value { return value{set: true, n: n} }
-func text(s string) value   { return value{set: true, bytes: []byte(s)} }
+func intValue(n int64) value   { return value{set: true, n: n} }
+func textValue(s string) value { return value{set: true, bytes: []byte(s)} }
 
 // bytesValue wraps b as a value, which is null if b is nil.
-func blob(b []byte) value { return value{set: b != nil, bytes: b} }
+func bytesValue(b []byte) value { return value{set: b != nil, bytes: b} }
 
-func boolean(b bool) value {
+func boolValue(b bool) value {
 	if b {
-		return integer(1)
+		return intValue(1)
 	}
-	return integer(0)
+	return intValue(0)
 }
 
 func checkedText(s string) (value, error) {
 	if !utf8.ValidString(s) {
 		return value{}, errors.New("the string is not UTF-8")
 	}
-	return text(s), nil
+	return textValue(s), nil
 }
 
-func instant(t time.Time) (value, error) {
+func timestampValue(t time.Time) (value, error) {
 	if s := t.Unix(); s >= math.MaxInt64/1_000_000 || s <= math.MinInt64/1_000_000 {
 		return value{}, errors.New("the time is outside the range of a timestamp")
 	}
-	return integer(t.UnixMicro()), nil
+	return intValue(t.UnixMicro()), nil
 }
 
 func (v *value) decimal() decimal128.Num { return decimal128.New(v.high, uint64(v.n)) }
@@ -142,19 +142,19 @@ type Shape struct {
 }
 
 // ShapeOf returns the shape of a schema. message, and the payloads to decode, come from Schema.Body.
-func Of(schema *format.Schema, message protoreflect.MessageDescriptor) *Shape {
+func ShapeOf(schema *format.Schema, message protoreflect.MessageDescriptor) *Shape {
 	switch schema.Type() {
 	case format.Avro:
-		return ofAvro(schema.Avro())
+		return avroShape(schema.Avro())
 	case format.Protobuf:
 		return protoNames{}.shape(message)
 	default:
-		return ofJSON(schema.JSON(), schema.Text())
+		return jsonShape(schema.JSON(), schema.Text())
 	}
 }
 
-// Messages returns the shapes of a Protobuf schema's first messages, the nested ones last.
-func Messages(schema *format.Schema, most int) (shapes []*Shape) {
+// MessageShapes returns the shapes of a Protobuf schema's first messages, the nested ones last.
+func MessageShapes(schema *format.Schema, most int) (shapes []*Shape) {
 	first, _, err := schema.Body([]byte{0}) // an empty value of the first message
 	if err != nil {
 		return nil
@@ -176,15 +176,15 @@ func shapeBudget() format.Budget {
 }
 
 // rejectIfOverBudget returns s, or a shape that refuses every value if reading the schema exceeded its budget.
-func (s *Shape) within(budget *format.Budget) *Shape {
+func (s *Shape) rejectIfOverBudget(budget *format.Budget) *Shape {
 	if err := budget.Spend(0, 0); err != nil {
 		return &Shape{root: leaf(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
 	}
 	return s
 }
 
-// Shapes remembers the shapes of a registry's schemas.
-type Shapes map[shapeKey]*Shape
+// ShapeCache remembers the shapes of a registry's schemas.
+type ShapeCache map[shapeKey]*Shape
 
 type shapeKey struct {
 	schema  *format.Schema
@@ -192,19 +192,19 @@ type shapeKey struct {
 }
 
 // Read pairs the payload that follows a schema id with the shape of its schema.
-func (known Shapes) Read(id int32, schema *format.Schema, payload []byte) Reading {
+func (known ShapeCache) Read(id int32, schema *format.Schema, payload []byte) EncodedValue {
 	message, body, err := schema.Body(payload)
 	if err != nil {
-		return Reading{SchemaID: id, Err: fmt.Errorf("the value does not fit schema %d: %w", id, err)}
+		return EncodedValue{SchemaID: id, Err: fmt.Errorf("the value does not fit schema %d: %w", id, err)}
 	}
 	key := shapeKey{schema, message}
 	if first := (shapeKey{schema: schema}); known[first] == nil {
-		known[first] = Of(schema, message)
+		known[first] = ShapeOf(schema, message)
 	}
 	if known[key] == nil {
 		known[key] = known[shapeKey{schema: schema}].messages.shape(message)
 	}
-	return Reading{SchemaID: id, Shape: known[key], Payload: body}
+	return EncodedValue{SchemaID: id, Shape: known[key], Payload: body}
 }
 
 // HasColumns is false for a schema that says nothing about its values.
@@ -240,7 +240,7 @@ func (d *decoding) orNull(v value, err error) (value, error) {
 }
 
 // attributeToField adds the name of the field just decoded to err, or to d.lost.
-func (d *decoding) in(name string, err error) error {
+func (d *decoding) attributeToField(name string, err error) error {
 	if err == nil && d.lost == nil {
 		return nil
 	}
@@ -248,23 +248,23 @@ func (d *decoding) in(name string, err error) error {
 	return inField(name, err)
 }
 
-// nested returns a value with n null children.
-func (d *decoding) nested(n int) (value, error) {
+// newNested returns a value with n null children.
+func (d *decoding) newNested(n int) (value, error) {
 	if err := d.spend(n, n*cellBytes); err != nil {
 		return value{}, err
 	}
-	return d.room(n), nil
+	return d.allocNested(n), nil
 }
 
 // allocNested returns a value with n null children, without charging the budget.
-func (d *decoding) room(n int) value {
+func (d *decoding) allocNested(n int) value {
 	if len(d.arena)+n > cap(d.arena) {
 		d.arena = make([]value, 0, max(n, 4096))
 	}
 	from := len(d.arena)
 	d.arena = d.arena[:from+n]
 	clear(d.arena[from:])
-	return value{set: true, kids: d.arena[from : from+n : from+n]}
+	return value{set: true, children: d.arena[from : from+n : from+n]}
 }
 
 // fieldError names the innermost field of a failure.
@@ -282,17 +282,17 @@ func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
 	if !v.set || d.budget.Spend(0, 0) != nil {
 		return append(out, "null"...)
 	}
-	if t = t.plain(); t.keepsText() {
+	if t = t.unwrapOptional(); t.keepsText() {
 		return append(out, v.bytes...)
 	}
 	switch t.kind {
 	case kindUnion:
 		d.partial = d.partial || t.fields[v.n].named() // the text does not name the branch
-		return d.appendJSON(out, t.fields[v.n].node, &v.kids[0])
+		return d.appendJSON(out, t.fields[v.n].node, &v.children[0])
 	case kindList:
 		out = append(out, '[')
-		for i := range v.kids {
-			out = d.appendJSON(comma(out, i), t.fields[0].node, &v.kids[i])
+		for i := range v.children {
+			out = d.appendJSON(appendComma(out, i), t.fields[0].node, &v.children[i])
 		}
 		return append(out, ']')
 	case kindStruct:
@@ -301,14 +301,14 @@ func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
 			if d.spend(0, len(f.name)) != nil {
 				break
 			}
-			out = d.appendJSON(append(quote(comma(out, i), f.name), ':'), f.node, &v.kids[i])
+			out = d.appendJSON(append(appendQuoted(appendComma(out, i), f.name), ':'), f.node, &v.children[i])
 		}
 		return append(out, '}')
 	case kindMap:
 		out = append(out, '{')
-		for i := 0; i < len(v.kids); i += 2 {
-			key, _ := scalarText(t.fields[0].node, &v.kids[i])
-			out = d.appendJSON(append(quote(comma(out, i), key), ':'), t.fields[1].node, &v.kids[i+1])
+		for i := 0; i < len(v.children); i += 2 {
+			key, _ := scalarText(t.fields[0].node, &v.children[i])
+			out = d.appendJSON(append(appendQuoted(appendComma(out, i), key), ':'), t.fields[1].node, &v.children[i+1])
 		}
 		return append(out, '}')
 	default:
@@ -316,18 +316,18 @@ func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
 		if _ = d.spend(0, len(s)); bare {
 			return append(out, s...)
 		}
-		return quote(out, s)
+		return appendQuoted(out, s)
 	}
 }
 
-func comma(out []byte, i int) []byte {
+func appendComma(out []byte, i int) []byte {
 	if i > 0 {
 		return append(out, ',')
 	}
 	return out
 }
 
-func quote(out []byte, s string) []byte {
+func appendQuoted(out []byte, s string) []byte {
 	out, _ = jsontext.AppendQuote(out, s) // AppendQuote replaces invalid UTF-8, so its error does not matter
 	return out
 }

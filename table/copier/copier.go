@@ -24,7 +24,7 @@ type Config struct {
 	Warehouse *warehouse.Warehouse
 	Codec     *serde.Codec
 	// Plain, if set, replaces the table's stored JSON Schema for values without a schema id.
-	Plain Plain
+	Plain PlainSchema
 	// PartitionColumn, if set, renames the partition column. A Copier does that once, so two cannot keep undoing each other.
 	PartitionColumn string
 
@@ -49,14 +49,14 @@ type Copier struct {
 	// started says that the topic and the table have answered once.
 	started bool
 	// goal holds the end offsets that a session was to reach when another writer committed first.
-	goal  *rules.Log
-	waits map[step]*wait
+	goal  *rules.TopicState
+	waits map[step]*retryState
 	// abandoned counts the steps that never returned.
 	abandoned int
 }
 
 func New(cfg Config, topic string) *Copier {
-	return &Copier{Config: cfg, Stats: cfg.Metrics.of(topic), topic: source.Topic{Name: topic}, log: cfg.Logger.With("topic", topic), waits: map[step]*wait{}}
+	return &Copier{Config: cfg, Stats: cfg.Metrics.statsFor(topic), topic: source.Topic{Name: topic}, log: cfg.Logger.With("topic", topic), waits: map[step]*retryState{}}
 }
 
 // stopGrace is how long the last commit may take after a signal.
@@ -65,7 +65,7 @@ const stopGrace = 10 * time.Second
 var (
 	errOvertaken   = errors.New("another process has moved the table")
 	errStuck       = errors.New("a step did not return")
-	errAgain       = errors.New("a new session begins")
+	errNewSession  = errors.New("a new session begins")
 	errInterrupted = errors.New("interrupted before the end; the next run continues at the last commit")
 )
 
@@ -80,8 +80,8 @@ func (c *Copier) Run(ctx context.Context) (err error) {
 	defer conn.Shutdown()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, func() { conn.Abort(errInterrupted) }) })()
 	c.topic.Conn = conn
-	for err = errAgain; errors.Is(err, errAgain) || endsSession(err); {
-		if !errors.Is(err, errAgain) {
+	for err = errNewSession; errors.Is(err, errNewSession) || endsSession(err); {
+		if !errors.Is(err, errNewSession) {
 			c.log.Info("reading on from the table's position", "because", err)
 		}
 		err = c.runSession(work)
@@ -102,30 +102,30 @@ func endsSession(err error) bool {
 type step string
 
 const (
-	reading    step = "read the topic"
-	resolving  step = "get a schema"
-	writing    step = "write the table"
-	tidying    step = "maintain the table"
-	expiring   step = "expire snapshots"
-	showingLag step = "copy the position to the group"
+	stepRead            step = "read the topic"
+	stepResolveSchema   step = "get a schema"
+	stepWrite           step = "write the table"
+	stepMaintain        step = "maintain the table"
+	stepExpire          step = "expire snapshots"
+	stepPublishPosition step = "copy the position to the group"
 )
 
-type wait struct {
+type retryState struct {
 	since, logged time.Time
 	failures      int
 }
 
 // immediateConflictRetries is how often a conflicting commit is retried without a pause.
-const quietConflicts = 5
+const immediateConflictRetries = 5
 
-// patiently repeats do until it succeeds or the table must stop.
-func (c *Copier) patiently(s step, do func() error) error {
+// retryStep repeats do until it succeeds or the table must stop.
+func (c *Copier) retryStep(s step, do func() error) error {
 	for attempt := 0; ; attempt++ {
-		began, err := time.Now(), c.bounded(s, do)
-		if errors.Is(err, warehouse.ErrConflict) && attempt < quietConflicts {
+		began, err := time.Now(), c.attemptWithTimeout(s, do)
+		if errors.Is(err, warehouse.ErrConflict) && attempt < immediateConflictRetries {
 			continue
 		}
-		if fatal := c.note(s, began, err); err == nil || fatal != nil {
+		if fatal := c.recordAttempt(s, began, err); err == nil || fatal != nil {
 			return fatal
 		}
 		c.pause(s)
@@ -136,10 +136,10 @@ func (c *Copier) patiently(s step, do func() error) error {
 // so that work that is merely slow finishes eventually.
 const stuckMinutes = 5
 
-// bounded runs one attempt, which counts as waiting after a minute. It also covers calls that ignore
+// attemptWithTimeout runs one attempt, which counts as waiting after a minute. It also covers calls that ignore
 // their context. After errStuck, do may still run, so the caller must end the session at once.
 // A late commit is safe: it is like one of a second process (T3).
-func (c *Copier) bounded(s step, do func() error) error {
+func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	began, done := time.Now(), make(chan error, 1)
 	go func() { done <- do() }()
 	// A pause of the whole process counts as one minute at most.
@@ -148,7 +148,7 @@ func (c *Copier) bounded(s step, do func() error) error {
 		case err := <-done:
 			return err
 		case <-time.After(time.Minute):
-			c.track(s, began, fmt.Errorf("no result after %s", time.Since(began).Round(time.Second)))
+			c.trackWaiting(s, began, fmt.Errorf("no result after %s", time.Since(began).Round(time.Second)))
 		case <-c.topic.Conn.Life.Done():
 			select {
 			case err := <-done:
@@ -167,7 +167,7 @@ func (c *Copier) pause(s step) {
 }
 
 // recordAttempt records the result of an attempt. It returns an error if the step must not be retried.
-func (c *Copier) note(s step, began time.Time, err error) error {
+func (c *Copier) recordAttempt(s step, began time.Time, err error) error {
 	switch failure := c.topic.Conn.Failure(); {
 	case err == nil:
 	case errors.As(err, new(*rules.StopError)), endsSession(err):
@@ -180,17 +180,17 @@ func (c *Copier) note(s step, began time.Time, err error) error {
 		return fmt.Errorf("%w. If the cluster was recovered, start the command again: it then compares the table with the log", failure)
 	case failure != nil:
 		return failure
-	case !c.started && isMistake(err):
+	case !c.started && isUserError(err):
 		return err
 	}
-	if w := c.track(s, began, err); w != nil && c.ExitAtEnd && time.Since(w.since) >= c.Flags.Timeout {
+	if w := c.trackWaiting(s, began, err); w != nil && c.ExitAtEnd && time.Since(w.since) >= c.Flags.Timeout {
 		return fmt.Errorf("could not %s within %s (--timeout): %s", s, c.Flags.Timeout, client.Explain(err))
 	}
 	return nil
 }
 
 // trackWaiting logs a failing step and updates the waiting metric. It returns nil after a success.
-func (c *Copier) track(s step, began time.Time, err error) *wait {
+func (c *Copier) trackWaiting(s step, began time.Time, err error) *retryState {
 	w := c.waits[s]
 	switch {
 	case err == nil && w == nil:
@@ -201,12 +201,12 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 		}
 		delete(c.waits, s)
 	case w == nil:
-		w = &wait{since: began}
+		w = &retryState{since: began}
 		c.waits[s] = w
 	}
 	var oldest int64
 	for s, w := range c.waits {
-		if since := w.since.UnixMilli(); s != showingLag && (oldest == 0 || since < oldest) {
+		if since := w.since.UnixMilli(); s != stepPublishPosition && (oldest == 0 || since < oldest) {
 			oldest = since
 		}
 	}
@@ -215,7 +215,7 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 		return nil
 	}
 	// A leader change is over within moments, and is not worth a log line.
-	if w.failures++; time.Since(w.logged) >= time.Minute && (s != reading || time.Since(w.since) > 2*time.Second) {
+	if w.failures++; time.Since(w.logged) >= time.Minute && (s != stepRead || time.Since(w.since) > 2*time.Second) {
 		c.log.Warn("waiting to "+string(s), "error", client.Explain(err))
 		w.logged = time.Now()
 	}
@@ -223,11 +223,11 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 }
 
 // isUserError reports an error that points at the command line or at missing rights.
-func isMistake(err error) bool {
+func isUserError(err error) bool {
 	for _, class := range []error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrInvalidKey} {
 		if errors.Is(err, class) {
 			return true
 		}
 	}
-	return client.Denied(err) || warehouse.LoginRefused(err)
+	return client.IsAuthorizationError(err) || warehouse.LoginRefused(err)
 }

@@ -24,18 +24,18 @@ func TestAStepThatIgnoresItsContextIsLoggedAndAbandoned(t *testing.T) {
 		block := func() error { <-t.Context().Done(); return nil }
 
 		began := time.Now()
-		require.True(t, endsSession(c.patiently(writing, block)))
+		require.True(t, endsSession(c.retryStep(stepWrite, block)))
 		require.Equal(t, 5*time.Minute, time.Since(began))
 		require.Contains(t, log.String(), `msg="waiting to write the table" topic=events error="no result after 1m0s"`)
 		require.Equal(t, began.UnixMilli(), c.Stats.waitingSince.Load())
 
 		slow := func() error { client.Pause(t.Context(), 9*time.Minute); return nil }
-		require.NoError(t, c.patiently(writing, slow), "the limit has doubled")
+		require.NoError(t, c.retryStep(stepWrite, slow), "the limit has doubled")
 		require.Zero(t, c.Stats.waitingSince.Load())
 
 		abort()
 		began = time.Now()
-		require.ErrorIs(t, c.bounded(writing, block), errStuck)
+		require.ErrorIs(t, c.attemptWithTimeout(stepWrite, block), errStuck)
 		require.Equal(t, time.Second, time.Since(began), "a stuck step does not hold up the exit")
 	})
 }

@@ -12,17 +12,17 @@ import (
 
 // handleGaps stops the table at gaps, or records them (T7). It first commits what was read.
 // That commit also shows whether another process is past the gaps, having read those records in time.
-func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
+func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
-	var log rules.Log
-	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil {
+	var log rules.TopicState
+	if err := s.retryStep(stepRead, func() (err error) { log, err = s.topic.State(ctx); return err }); err != nil {
 		return err
 	}
 	for i, gap := range gaps {
-		if gap.Cause == rules.Cut && int(gap.Partition) < len(log.Starts) {
-			if _, err := s.findCut(ctx, &gaps[i], log); err != nil {
+		if gap.Cause == rules.Truncated && int(gap.Partition) < len(log.Starts) {
+			if _, err := s.findTruncation(ctx, &gaps[i], log); err != nil {
 				return err
 			}
 		}
@@ -30,24 +30,24 @@ func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
 	if !s.AcceptGap {
 		return gaps
 	}
-	s.pending.to, s.pending.gaps = s.pending.to.Past(gaps, log), gaps
+	s.pending.to, s.pending.gaps = s.pending.to.AfterGaps(gaps, log), gaps
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
-	return errAgain
+	return errNewSession
 }
 
 // findTruncation lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
 // tell that offset, because they repeat after disks were restored. It reports whether it met such a record.
-func (s *session) findCut(ctx context.Context, gap *rules.Gap, log rules.Log) (lacks bool, err error) {
-	i, reader := gap.Partition, s.topic.Read(s.pending.from)
+func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.TopicState) (lacks bool, err error) {
+	i, reader := gap.Partition, s.topic.NewReader(s.pending.from)
 	defer reader.Close()
-	gap.Resume, err = rules.FindCut(log.Starts[i], min(gap.Resume, log.Ends[i]), func(from, to int64) (bool, error) {
+	gap.Resume, err = rules.FindTruncation(log.Starts[i], min(gap.Resume, log.Ends[i]), func(from, to int64) (bool, error) {
 		found := false
-		err := s.patiently(reading, func() error {
-			record, err := reader.First(ctx, i, from, to)
+		err := s.retryStep(stepRead, func() error {
+			record, err := reader.FirstRecord(ctx, i, from, to)
 			if record != nil {
-				found, err = s.table.Has(ctx, record)
+				found, err = s.table.HasRecord(ctx, record)
 				lacks = lacks || err == nil && !found
 			}
 			return err
@@ -66,13 +66,13 @@ func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
-	var log rules.Log
-	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil || int(chunk.Partition) >= len(log.Starts) {
+	var log rules.TopicState
+	if err := s.retryStep(stepRead, func() (err error) { log, err = s.topic.State(ctx); return err }); err != nil || int(chunk.Partition) >= len(log.Starts) {
 		return err
 	}
 	offset := s.pending.to.Offsets[chunk.Partition]
-	gap := rules.Gap{Cause: rules.Cut, Partition: chunk.Partition, Offset: offset, Resume: offset}
-	if lacks, err := s.findCut(ctx, &gap, log); err != nil || !lacks {
+	gap := rules.Gap{Cause: rules.Truncated, Partition: chunk.Partition, Offset: offset, Resume: offset}
+	if lacks, err := s.findTruncation(ctx, &gap, log); err != nil || !lacks {
 		return err
 	}
 	return rules.Gaps{gap}
@@ -85,9 +85,9 @@ func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
 		return nil
 	}
 	if p.cleanup == nil {
-		err := s.patiently(reading, func() error {
+		err := s.retryStep(stepRead, func() error {
 			cleanup, err := s.topic.Cleanup(ctx)
-			if p.cleanup = &cleanup; client.Denied(err) {
+			if p.cleanup = &cleanup; client.IsAuthorizationError(err) {
 				return nil // without the cleanup settings, every missing offset counts as a gap
 			}
 			return err

@@ -12,20 +12,20 @@ import (
 
 // backfillLabels derives missing column labels from the schemas of a table's existing rows. The columns
 // alone do not say which Avro record they hold, or whether their text is JSON.
-func (s *session) label(ctx context.Context) error {
+func (s *session) backfillLabels(ctx context.Context) error {
 	if s.table.Labelled() {
 		return nil
 	}
 	var shapes []*columns.Shape
-	if plain, err := ParsePlain(s.table.PlainSchema()); err == nil {
+	if plain, err := ParsePlainSchema(s.table.PlainSchema()); err == nil {
 		shapes = append(shapes, plain.shape)
 	}
 	var ids []int
-	if err := s.patiently(writing, func() (err error) { ids, err = s.table.SchemaIDs(ctx); return err }); err != nil {
+	if err := s.retryStep(stepWrite, func() (err error) { ids, err = s.table.SchemaIDs(ctx); return err }); err != nil {
 		return err
 	}
 	for _, id := range ids[:min(len(ids), shapesMax)] {
-		err := s.patiently(resolving, func() error {
+		err := s.retryStep(stepResolveSchema, func() error {
 			schema, err := s.Codec.Schema(s.signal, id)
 			if errors.As(err, new(*serde.UnavailableError)) {
 				return err
@@ -42,14 +42,14 @@ func (s *session) label(ctx context.Context) error {
 	if shapes == nil {
 		return nil
 	}
-	return s.extend(ctx, shapes, false)
+	return s.extendColumns(ctx, shapes, false)
 }
 
 // shapesOf returns the shapes that rows of a schema may have. An id does not name a Protobuf
 // message, so it takes those for which the table has every column.
 func (s *session) shapesOf(schema *format.Schema) []*columns.Shape {
 	if schema.Type() != format.Protobuf {
-		return []*columns.Shape{columns.Of(schema, nil)}
+		return []*columns.Shape{columns.ShapeOf(schema, nil)}
 	}
-	return slices.DeleteFunc(columns.Messages(schema, shapesMax), func(shape *columns.Shape) bool { return !s.table.Holds(shape) })
+	return slices.DeleteFunc(columns.MessageShapes(schema, shapesMax), func(shape *columns.Shape) bool { return !s.table.HasColumnsFor(shape) })
 }

@@ -19,7 +19,7 @@ type Stats struct {
 	stopped                    atomic.Bool
 }
 
-func (s *Stats) committed(rows, bad int64) {
+func (s *Stats) recordCommit(rows, bad int64) {
 	s.Rows.Add(rows)
 	s.Bad.Add(bad)
 	s.commits.Add(1)
@@ -28,7 +28,7 @@ func (s *Stats) committed(rows, bad int64) {
 // Metrics exports the Stats of all tables.
 type Metrics struct{ prometheus.Registerer }
 
-func (m *Metrics) of(topic string) *Stats {
+func (m *Metrics) statsFor(topic string) *Stats {
 	s := new(Stats)
 	s.Remaining.Store(-1)
 	options := func(name, help string) prometheus.Opts {

@@ -35,8 +35,8 @@ const (
 	commitFiles = 2000
 )
 
-// pending is the work between two commits. A record is held, then in an open file, then uploaded.
-type pending struct {
+// pendingCommit is the work between two commits. A record is held, then in an open file, then uploaded.
+type pendingCommit struct {
 	from, to rules.Position
 	gaps     rules.Gaps
 	cleanup  *rules.Cleanup // the topic's cleanup settings; nil until offsets without a record are met
@@ -53,19 +53,19 @@ type pending struct {
 
 type heldRecord struct {
 	*kgo.Record
-	reading columns.Reading
+	reading columns.EncodedValue
 }
 
-func newPending(from rules.Position) pending {
-	return pending{from: from, to: from.Grown(0), held: map[rules.Day][]heldRecord{}}
+func newPending(from rules.Position) pendingCommit {
+	return pendingCommit{from: from, to: from.WithPartitions(0), held: map[rules.Day][]heldRecord{}}
 }
 
-func (p *pending) full() bool { return p.bytes >= commitBytes || len(p.uploaded) >= commitFiles }
+func (p *pendingCommit) full() bool { return p.bytes >= commitBytes || len(p.uploaded) >= commitFiles }
 
 // perTableLimit returns one table's share of a memory limit of the process.
-func (s *session) share(bytes int) int { return bytes / min(s.Tables, 16) }
+func (s *session) perTableLimit(bytes int) int { return bytes / min(s.Tables, 16) }
 
-func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
+func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 	if err := s.checkContinues(ctx, chunk); err != nil {
 		return err
 	}
@@ -74,24 +74,24 @@ func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
 	}
 	p, i := &s.pending, chunk.Partition
 	if int(i) >= len(p.to.Offsets) {
-		p.to = p.to.Grown(int(i) + 1)
+		p.to = p.to.WithPartitions(int(i) + 1)
 	}
 	s.Stats.Offsets.Add(chunk.Next - p.to.Offsets[i])
 	var bytes int
 	for _, record := range chunk.Records {
-		reading, err := s.resolve(ctx, record.Value)
+		reading, err := s.resolveSchema(ctx, record.Value)
 		if err != nil {
 			// The records before this one need not wait for the registry.
 			if err = s.commit(ctx); err == nil {
-				err = s.patiently(resolving, func() (err error) { reading, err = s.resolve(s.signal, record.Value); return err })
+				err = s.retryStep(stepResolveSchema, func() (err error) { reading, err = s.resolveSchema(s.signal, record.Value); return err })
 			}
 			if err != nil {
 				return err
 			}
 		}
-		day := rules.DayOf(columns.Millis(record))
+		day := rules.DayOf(columns.TimestampMillis(record))
 		p.held[day] = append(p.held[day], heldRecord{record, reading})
-		p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = record.Offset+1, record.LeaderEpoch, source.Sum(record)
+		p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = record.Offset+1, record.LeaderEpoch, source.Checksum(record)
 		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordBytes+headerBytes*len(record.Headers)
 		bytes += len(record.Key) + len(record.Value)
 		if len(p.held) >= heldDays {
@@ -104,42 +104,42 @@ func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
 	p.bytes += int64(bytes)
 	s.Stats.Records.Add(int64(len(chunk.Records)))
 	s.Stats.Bytes.Add(int64(bytes))
-	if p.heldBytes += chunk.Bytes; p.heldBytes >= s.share(heldBytes) {
+	if p.heldBytes += chunk.Bytes; p.heldBytes >= s.perTableLimit(heldBytes) {
 		return s.flush(ctx)
 	}
 	return nil
 }
 
 // resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's Err.
-func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, error) {
+func (s *session) resolveSchema(ctx context.Context, value []byte) (columns.EncodedValue, error) {
 	id, payload, framed := serde.Split(value)
 	if value == nil {
-		return columns.Reading{}, nil
+		return columns.EncodedValue{}, nil
 	}
 	// No registry assigns the id 0, but most small 8-byte numbers look like a header with that id.
 	if !framed || id == 0 {
-		return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
+		return columns.EncodedValue{Shape: s.plain.shape, Payload: value}, nil
 	}
 	schema, err := s.Codec.SchemaOf(ctx, value)
 	switch {
 	case err == nil:
 		return s.shapes.Read(int32(id), schema, payload), nil
 	case !errors.As(err, new(*serde.UnavailableError)):
-		return columns.Reading{SchemaID: int32(id), Err: err}, nil
+		return columns.EncodedValue{SchemaID: int32(id), Err: err}, nil
 	case !errors.Is(err, client.ErrNoRegistry) || len(s.shapes) > 0 || s.usesRegistry:
 		// A table that has used a registry waits for it, since only its brokers may be down.
-		return columns.Reading{}, err
+		return columns.EncodedValue{}, err
 	case !s.warnedOfFrames:
 		s.log.Warn("values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another")
 		s.warnedOfFrames = true
 	}
-	return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
+	return columns.EncodedValue{Shape: s.plain.shape, Payload: value}, nil
 }
 
-// extend gives the table the columns of the shapes, in a commit of its own.
-func (s *session) extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) error {
+// extendColumns gives the table the columns of the shapes, in a commit of its own.
+func (s *session) extendColumns(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) error {
 	stale, partition := false, s.PartitionColumn
-	return s.patiently(writing, func() error {
+	return s.retryStep(stepWrite, func() error {
 		const commitsMax = 10
 		for range commitsMax {
 			if stale {
@@ -172,7 +172,7 @@ func (s *session) flush(ctx context.Context) error {
 		}
 	}
 	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int { return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Name, b.Name)) })
-	if err := s.extend(ctx, shapes, len(s.shapes) > 0); err != nil {
+	if err := s.extendColumns(ctx, shapes, len(s.shapes) > 0); err != nil {
 		return err
 	}
 	s.usesRegistry = s.table.UsesRegistry()
@@ -220,10 +220,10 @@ func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Da
 			file = s.table.NewFile(day, p.openFor)
 		}
 		p.open = append(p.open, file)
-		if err := file.Write(rows.Take()); err != nil {
+		if err := file.Write(rows.TakeBatch()); err != nil {
 			return err
 		}
-		if err := s.closeFiles(ctx, openFiles, int64(s.share(openBytes))); err != nil {
+		if err := s.closeFiles(ctx, openFiles, int64(s.perTableLimit(openBytes))); err != nil {
 			return err
 		}
 	}
@@ -242,7 +242,7 @@ func (s *session) closeFiles(ctx context.Context, files int, bytes int64) error 
 		}
 		bytes += p.open[0].Bytes()
 		var uploaded iceberg.DataFile
-		if err := s.patiently(writing, func() (err error) { uploaded, err = s.table.Upload(ctx, p.open[0]); return err }); err != nil {
+		if err := s.retryStep(stepWrite, func() (err error) { uploaded, err = s.table.Upload(ctx, p.open[0]); return err }); err != nil {
 			return err
 		}
 		p.uploaded, p.open = append(p.uploaded, uploaded), slices.Delete(p.open, 0, 1)

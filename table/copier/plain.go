@@ -14,21 +14,21 @@ import (
 const plainBytesMax, tooLarge = 64 << 10, "too large"
 
 // PlainSchema is a JSON Schema for values without a schema id. The zero value means no schema.
-type Plain struct {
+type PlainSchema struct {
 	shape *columns.Shape
 	// stored is the schema text that is kept in the table's properties.
 	stored string
 }
 
 // ParsePlainSchema refuses a schema that gives no columns.
-func ParsePlain(text string) (Plain, error) {
+func ParsePlainSchema(text string) (PlainSchema, error) {
 	schema, err := format.Parse(format.Source{Type: format.JSON, Text: text})
 	if err != nil {
-		return Plain{}, fmt.Errorf("want a JSON Schema: %w", err)
+		return PlainSchema{}, fmt.Errorf("want a JSON Schema: %w", err)
 	}
-	p := Plain{columns.Of(schema, nil), schema.Text()}
+	p := PlainSchema{columns.ShapeOf(schema, nil), schema.Text()}
 	if !p.shape.HasColumns() {
-		return Plain{}, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
+		return PlainSchema{}, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
 	}
 	if len(p.stored) > plainBytesMax {
 		p.stored = tooLarge
@@ -37,21 +37,21 @@ func ParsePlain(text string) (Plain, error) {
 }
 
 // choosePlainSchema stores the command's schema in the table, or else takes the table's.
-func (s *session) choosePlain(ctx context.Context) (err error) {
+func (s *session) choosePlainSchema(ctx context.Context) (err error) {
 	s.plain = s.Plain
 	switch stored := s.table.PlainSchema(); {
 	case stored == tooLarge && s.plain.shape == nil:
 		return rules.Stopf("the table was written with a --schema of more than %d KiB, which is too large to remember; give --schema again", plainBytesMax>>10)
 	case stored == s.plain.stored:
 	case s.plain.shape != nil:
-		err = s.patiently(writing, func() error { return s.table.SetPlainSchema(ctx, s.plain.stored) })
+		err = s.retryStep(stepWrite, func() error { return s.table.SetPlainSchema(ctx, s.plain.stored) })
 	default:
-		if s.plain, err = ParsePlain(stored); err != nil {
+		if s.plain, err = ParsePlainSchema(stored); err != nil {
 			return rules.Stopf("the schema that the table remembers cannot be used: %w; give --schema", err)
 		}
 	}
 	if err != nil || s.plain.shape == nil {
 		return err
 	}
-	return s.extend(ctx, []*columns.Shape{s.plain.shape}, false)
+	return s.extendColumns(ctx, []*columns.Shape{s.plain.shape}, false)
 }

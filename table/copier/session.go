@@ -19,27 +19,27 @@ type session struct {
 	table  *warehouse.Table
 	reader *source.Reader
 	// first is the topic's state when the session began. The initial copy runs up to its end offsets.
-	first    rules.Log
+	first    rules.TopicState
 	caughtUp bool
 	hadRead  []bool // by partition: whether the table may have had rows before this session
 	// ends are the topic's end offsets at the Unix time endsMs. A position that reaches them is complete as of then.
 	ends   []int64
 	endsMs int64
 
-	pending pending
-	shapes  columns.Shapes
-	plain   Plain
+	pending pendingCommit
+	shapes  columns.ShapeCache
+	plain   PlainSchema
 
 	committed      time.Time
 	stalled        time.Duration // time spent fetching without getting records that the topic has
-	shown          rules.Position
+	published      rules.Position
 	usesRegistry   bool
 	warnedOfFrames bool
 	warnedOfHoles  bool
 }
 
 func (c *Copier) runSession(ctx context.Context) (err error) {
-	s := &session{Copier: c, table: c.Warehouse.Table(c.topic.Name), shapes: columns.Shapes{}}
+	s := &session{Copier: c, table: c.Warehouse.Table(c.topic.Name), shapes: columns.ShapeCache{}}
 	defer s.table.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -55,18 +55,18 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 			c.goal = nil
 		}
 	}()
-	s.reader = c.topic.Read(s.pending.from)
+	s.reader = c.topic.NewReader(s.pending.from)
 	defer s.reader.Close()
 	for c.signal.Err() == nil {
 		err := s.read(ctx)
 		if gaps, found := errors.AsType[rules.Gaps](err); found {
-			return s.pass(ctx, gaps)
+			return s.handleGaps(ctx, gaps)
 		}
 		if err != nil {
 			return err
 		}
 		lag := s.pending.to.Lag(s.first.Ends)
-		arrived := !s.caughtUp && lag == 0 && s.reader.Checked()
+		arrived := !s.caughtUp && lag == 0 && s.reader.PositionVerified()
 		if s.caughtUp = s.caughtUp || arrived; arrived || s.pending.full() || time.Since(s.committed) >= c.Interval {
 			if err := s.commit(ctx); err != nil {
 				return err
@@ -87,8 +87,8 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 }
 
 func (s *session) open(ctx context.Context) error {
-	err := s.patiently(reading, func() (err error) {
-		if s.first, err = s.topic.Log(s.signal); err == nil {
+	err := s.retryStep(stepRead, func() (err error) {
+		if s.first, err = s.topic.State(s.signal); err == nil {
 			err = s.checkCleanup(s.signal)
 		}
 		return err
@@ -96,7 +96,7 @@ func (s *session) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.patiently(writing, func() error { return s.openTable(ctx) }); err != nil {
+	if err := s.retryStep(stepWrite, func() error { return s.openTable(ctx) }); err != nil {
 		return err
 	}
 	if !s.started {
@@ -113,16 +113,16 @@ func (s *session) open(ctx context.Context) error {
 	}
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
-	if err := s.label(ctx); err != nil {
+	if err := s.backfillLabels(ctx); err != nil {
 		return err
 	}
 	if s.PartitionColumn != "" {
-		if err := s.extend(ctx, nil, false); err != nil {
+		if err := s.extendColumns(ctx, nil, false); err != nil {
 			return err
 		}
 		s.PartitionColumn = ""
 	}
-	return s.choosePlain(ctx)
+	return s.choosePlainSchema(ctx)
 }
 
 // openTable loads the table, after any commits that must come before its first records.
@@ -131,7 +131,7 @@ func (s *session) openTable(ctx context.Context) error {
 		err := s.table.Load(ctx)
 		switch gaps, rolledBack := errors.AsType[rules.Gaps](err); {
 		case errors.Is(err, warehouse.ErrNoTable) && !created:
-			created, err = true, s.table.Create(ctx, rules.Start(s.first.TopicID, s.first.Starts))
+			created, err = true, s.table.Create(ctx, rules.StartPosition(s.first.TopicID, s.first.Starts))
 		case rolledBack && !s.AcceptGap:
 			return &rules.StopError{Err: gaps}
 		case rolledBack:
@@ -139,7 +139,7 @@ func (s *session) openTable(ctx context.Context) error {
 				s.logAccepted(gaps)
 			}
 		case err == nil:
-			files, err := s.table.MendBounds(ctx)
+			files, err := s.table.RepairBounds(ctx)
 			if err != nil || files == 0 {
 				return err
 			}
@@ -155,7 +155,7 @@ func (s *session) openTable(ctx context.Context) error {
 func (s *session) checkCleanup(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
 	if p := &s.pending; s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
-		p.to = p.to.Under(cleanup, p.from)
+		p.to = p.to.WithCleanup(cleanup, p.from)
 		return nil
 	}
 	if cleanup.Compacted {
@@ -168,24 +168,24 @@ func (s *session) checkCleanup(ctx context.Context) error {
 func (s *session) read(ctx context.Context) error {
 	began := time.Now()
 	var chunk *source.Chunk
-	err := s.bounded(reading, func() (err error) { chunk, err = s.reader.Next(s.signal); return err })
+	err := s.attemptWithTimeout(stepRead, func() (err error) { chunk, err = s.reader.Next(s.signal); return err })
 	if errors.As(err, new(rules.Gaps)) || errors.Is(err, errStuck) {
 		return err
 	}
 	ends, endsMs := s.reader.Ends()
-	s.noteEnds(ends, endsMs)
-	if s.reader.Checked() {
+	s.recordEndOffsets(ends, endsMs)
+	if s.reader.PositionVerified() {
 		s.Stats.lag.Store(s.pending.from.Lag(ends))
 	}
-	trouble := cmp.Or(err, s.reader.Trouble())
+	trouble := cmp.Or(err, s.reader.PartitionError())
 	switch s.stalled += time.Since(began); {
 	case chunk != nil:
-		if err := s.add(ctx, chunk); err != nil {
+		if err := s.addChunk(ctx, chunk); err != nil {
 			return err
 		}
-		s.noteEnds(ends, endsMs)
+		s.recordEndOffsets(ends, endsMs)
 		s.stalled = 0
-		s.track(reading, began, trouble) // the other partitions move, so --timeout does not apply
+		s.trackWaiting(stepRead, began, trouble) // the other partitions move, so --timeout does not apply
 		return nil
 	case s.caughtUp && s.pending.to.Lag(ends) == 0:
 		s.stalled = 0
@@ -194,17 +194,17 @@ func (s *session) read(ctx context.Context) error {
 	case s.stalled > s.Flags.Timeout:
 		began, trouble = time.Now().Add(-s.stalled), errors.New("the brokers send no records, though the topic has more; `strandline tier status` shows whether they can read the tier")
 	}
-	if fatal := s.note(reading, began, trouble); fatal != nil && !errors.Is(fatal, errInterrupted) {
+	if fatal := s.recordAttempt(stepRead, began, trouble); fatal != nil && !errors.Is(fatal, errInterrupted) {
 		return cmp.Or(s.commit(ctx), fatal)
 	}
-	if err != nil && s.waits[reading] != nil {
-		s.pause(reading)
+	if err != nil && s.waits[stepRead] != nil {
+		s.pause(stepRead)
 	}
 	return nil
 }
 
 // recordEndOffsets advances the position's CompleteMs, also for a writer that always lags a little.
-func (s *session) noteEnds(ends []int64, millis int64) {
+func (s *session) recordEndOffsets(ends []int64, millis int64) {
 	to := &s.pending.to
 	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
 		to.CompleteMs, s.ends, s.endsMs = max(to.CompleteMs, s.endsMs), ends, millis
@@ -212,15 +212,15 @@ func (s *session) noteEnds(ends []int64, millis int64) {
 }
 
 // optionalRequestTimeout bounds a request to the cluster that a commit can do without.
-const sideTimeout = 5 * time.Second
+const optionalRequestTimeout = 5 * time.Second
 
 // commit brings all that was read into the table. With nothing read, it seldom does more than load the table.
 func (s *session) commit(ctx context.Context) error {
 	p := &s.pending
-	if (p.rows > 0 || s.KeepHistory) && s.waits[reading] == nil {
-		side, cancel := context.WithTimeout(ctx, sideTimeout)
+	if (p.rows > 0 || s.KeepHistory) && s.waits[stepRead] == nil {
+		side, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
 		defer cancel()
-		if err := s.bounded(reading, func() error { return s.checkCleanup(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
+		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanup(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
 			return err
 		}
 	}
@@ -230,13 +230,13 @@ func (s *session) commit(ctx context.Context) error {
 	if err := s.closeFiles(ctx, 0, 0); err != nil {
 		return err
 	}
-	err := s.patiently(writing, func() error {
+	err := s.retryStep(stepWrite, func() error {
 		for {
 			if err := s.table.Load(ctx); err != nil {
 				return err
 			}
-			switch verdict := rules.Judge(s.table.Position(), p.from, p.to); {
-			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.Renews(s.table.Position())):
+			switch verdict := rules.DecideCommit(s.table.Position(), p.from, p.to); {
+			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.NeedsRenewal(s.table.Position())):
 				return nil
 			case verdict == rules.Overtaken, len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.PendingAge.Seconds()):
 				return errOvertaken
@@ -252,7 +252,7 @@ func (s *session) commit(ctx context.Context) error {
 		return err
 	}
 	if s.committed = time.Now(); !p.to.Equal(p.from) {
-		s.Stats.committed(p.rows, p.bad)
+		s.Stats.recordCommit(p.rows, p.bad)
 		if p.bad > 0 {
 			s.log.Warn("some records do not fit the columns; their rows have _raw and _error", "records", p.bad)
 		}
@@ -260,20 +260,20 @@ func (s *session) commit(ctx context.Context) error {
 	}
 	s.logAccepted(p.gaps)
 	s.pending = newPending(p.to)
-	return s.showPosition(ctx)
+	return s.publishPosition(ctx)
 }
 
 // publishPosition copies the position to the consumer group. It returns only errStuck; the next commit retries other failures.
-func (s *session) showPosition(ctx context.Context) error {
-	if position := s.pending.from; !s.shown.Equal(position) && s.waits[reading] == nil && s.reader.Checked() {
-		ctx, cancel := context.WithTimeout(ctx, sideTimeout)
+func (s *session) publishPosition(ctx context.Context) error {
+	if position := s.pending.from; !s.published.Equal(position) && s.waits[stepRead] == nil && s.reader.PositionVerified() {
+		ctx, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
 		defer cancel()
-		began, err := time.Now(), s.bounded(showingLag, func() error { return s.topic.ShowPosition(ctx, position) })
+		began, err := time.Now(), s.attemptWithTimeout(stepPublishPosition, func() error { return s.topic.PublishPosition(ctx, position) })
 		if errors.Is(err, errStuck) {
 			return err
 		}
-		if s.track(showingLag, began, err) == nil {
-			s.shown = position
+		if s.trackWaiting(stepPublishPosition, began, err) == nil {
+			s.published = position
 		}
 	}
 	return nil
@@ -285,7 +285,7 @@ func (s *session) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.signal, cancel)()
-	began, err := time.Now(), s.bounded(expiring, func() error { return s.table.Expire(ctx, time.Now()) })
+	began, err := time.Now(), s.attemptWithTimeout(stepExpire, func() error { return s.table.Expire(ctx, time.Now()) })
 	if errors.Is(err, errStuck) {
 		return err
 	}
@@ -293,12 +293,12 @@ func (s *session) maintain(ctx context.Context) error {
 		return errOvertaken
 	}
 	if ctx.Err() == nil && !errors.Is(err, warehouse.ErrConflict) {
-		s.track(expiring, began, err)
+		s.trackWaiting(stepExpire, began, err)
 	}
 	began = time.Now()
 	for conflicts := 0; conflicts < 3 && (s.caughtUp && s.ExitAtEnd || time.Since(began) < max(s.Interval, time.Second)); {
 		var tidy bool
-		err := s.bounded(tidying, func() (err error) {
+		err := s.attemptWithTimeout(stepMaintain, func() (err error) {
 			if tidy, err = s.table.Maintain(ctx); errors.Is(err, warehouse.ErrConflict) {
 				conflicts, err = conflicts+1, nil
 			}
@@ -310,7 +310,7 @@ func (s *session) maintain(ctx context.Context) error {
 		if errors.Is(err, errStuck) {
 			return err
 		}
-		if ctx.Err() != nil || s.track(tidying, began, err) != nil || tidy {
+		if ctx.Err() != nil || s.trackWaiting(stepMaintain, began, err) != nil || tidy {
 			break
 		}
 	}

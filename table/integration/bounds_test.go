@@ -180,7 +180,7 @@ func TestFiltersFindEveryRow(t *testing.T) {
 	}
 }
 
-func TestTheBoundsOfAnEarlierReleaseAreMended(t *testing.T) {
+func TestTheBoundsOfAnEarlierReleaseAreRepaired(t *testing.T) {
 	t.Parallel()
 	s, store := newSite(t, nil), openDirectory(t)
 	s.warehouse = store.Location().String()

@@ -22,7 +22,7 @@ import (
 	"strandline/integration/kit"
 )
 
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv("TEST_STRANDLINE_BINARY") == "" {
@@ -87,7 +87,7 @@ func (s *site) args(args []string) []string {
 // copyAll runs the writer to the end of the topic.
 func (s *site) copyAll(topic string, args ...string) string {
 	s.t.Helper()
-	return s.cli("", s.args(append([]string{"run", topic, "--exit-at-end", "--timeout", patience.String()}, args...))...)
+	return s.cli("", s.args(append([]string{"run", topic, "--exit-at-end", "--timeout", waitTimeout.String()}, args...))...)
 }
 
 // fails runs a table command that must exit with code, and returns its standard error.
@@ -117,7 +117,7 @@ func (s *site) status(topic string) (got status) {
 
 func (s *site) awaitRows(topic string, rows int) {
 	s.t.Helper()
-	require.Eventually(s.t, func() bool { return s.status(topic).Rows >= rows }, patience, 200*time.Millisecond, "%d rows", rows)
+	require.Eventually(s.t, func() bool { return s.status(topic).Rows >= rows }, waitTimeout, 200*time.Millisecond, "%d rows", rows)
 }
 
 // writer is a process of `table run`.
@@ -166,7 +166,7 @@ func (w *writer) log() string {
 
 func (w *writer) await(t testing.TB, line string) {
 	t.Helper()
-	kit.Eventually(t, patience, "the writer logs "+line, func() bool { return strings.Contains(w.log(), line) })
+	kit.Eventually(t, waitTimeout, "the writer logs "+line, func() bool { return strings.Contains(w.log(), line) })
 }
 
 func (w *writer) end(signal syscall.Signal) int {

@@ -85,7 +85,7 @@ func TestExactlyOnceThroughKillsAndPauses(t *testing.T) {
 			stop := s.load("events")
 			advance := func() {
 				before := version()
-				kit.Eventually(t, patience, "a commit", func() bool { return version() != before })
+				kit.Eventually(t, waitTimeout, "a commit", func() bool { return version() != before })
 			}
 			random := rand.New(rand.NewPCG(1, 2))
 			moment := func() { client.Pause(t.Context(), time.Duration(random.IntN(150))*time.Millisecond) }
@@ -162,7 +162,7 @@ func TestPositions(t *testing.T) {
 		r.Key = make([]byte, 100_000)
 	}
 	require.NoError(t, plain.ProduceSync(t.Context(), want...).FirstErr())
-	kit.Eventually(t, patience, "the first segment is only in the tier", func() bool {
+	kit.Eventually(t, waitTimeout, "the first segment is only in the tier", func() bool {
 		first, _ := filepath.Glob(filepath.Join(s.broker.Dir, "logs/events-0/00000000000000000000.log"))
 		return first == nil
 	})
@@ -191,7 +191,7 @@ func TestPositions(t *testing.T) {
 	added := numbered("events", 1, 300, 3)
 	require.NoError(t, s.client().ProduceSync(t.Context(), added...).FirstErr())
 	var metrics string
-	kit.Eventually(t, patience, "the metrics count the rows", func() bool {
+	kit.Eventually(t, waitTimeout, "the metrics count the rows", func() bool {
 		answer, err := http.Get("http://" + address + "/metrics")
 		require.NoError(t, err)
 		defer answer.Body.Close()

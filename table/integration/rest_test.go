@@ -113,7 +113,7 @@ func TestIcebergsRESTServer(t *testing.T) {
 	server.Stderr = t.Output()
 	require.NoError(t, kit.StartChild(server))
 	t.Cleanup(func() { _ = server.Process.Kill(); _ = server.Wait() })
-	kit.Eventually(t, patience, "the catalog answers", func() bool {
+	kit.Eventually(t, waitTimeout, "the catalog answers", func() bool {
 		answer, err := http.Get("http://" + address + "/v1/config")
 		return err == nil && answer.Body.Close() == nil
 	})
@@ -154,7 +154,7 @@ func throughCatalog(t *testing.T, catalog http.Handler) {
 	second := s.start("events", "--interval", "50ms", "--schema", writeFile(t, `{"type": "integer"}`))
 	second.await(t, "copying the topic")
 	revoked.Store(granted.Load())
-	kit.Eventually(t, patience, "commits, and a new token", func() bool { return commits.Load() > int64(size(40, 80)) && granted.Load() > revoked.Load() })
+	kit.Eventually(t, waitTimeout, "commits, and a new token", func() bool { return commits.Load() > int64(size(40, 80)) && granted.Load() > revoked.Load() })
 	require.Equal(t, -1, first.end(syscall.SIGKILL))
 	committed := stop()
 	s.awaitRows("events", len(committed))

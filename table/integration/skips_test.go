@@ -91,7 +91,7 @@ func TestCompactionAheadOfTheTable(t *testing.T) {
 	s.cli("", "topic", "create", "users", "--config", "cleanup.policy=compact", "--config", "max.compaction.lag.ms=200")
 	put := func(key string, value []byte) { s.produce(&kgo.Record{Topic: "users", Key: []byte(key), Value: value}) }
 	awaitGone := func(text string) {
-		kit.Eventually(t, patience, "compaction removes "+text, func() bool {
+		kit.Eventually(t, waitTimeout, "compaction removes "+text, func() bool {
 			put("bob", []byte("new"))
 			return !strings.Contains(s.cli("", "consume", "users", "--offset", "0", "--exit-at-end", "-o", "json"), text)
 		})
@@ -133,7 +133,7 @@ func TestRestoredDisksStopTheTableAfterCompaction(t *testing.T) {
 	require.NoError(t, exec.Command("cp", "-a", backup, s.broker.Dir).Run())
 	s.broker.MustStart()
 	put("d=new\ne=replaced\ne=new")
-	kit.Eventually(t, patience, "compaction removes the record at the table's last offset", func() bool {
+	kit.Eventually(t, waitTimeout, "compaction removes the record at the table's last offset", func() bool {
 		return !strings.Contains(s.cli("", "consume", "users", "--offset", "0", "--exit-at-end"), "replaced")
 	})
 	require.Contains(t, s.fails(1, "run", "users", "--keep-history", "--exit-at-end"), "cut at offset 1,")

@@ -60,14 +60,14 @@ func newHand(t testing.TB, w *warehouse.Warehouse, start rules.Position) *hand {
 
 // append commits one row at the position that the hand has loaded.
 func (h *hand) append(at time.Time) error {
-	to := h.Position().Grown(0)
+	to := h.Position().WithPartitions(0)
 	record := &kgo.Record{Offset: to.Offsets[0], Timestamp: at.Truncate(time.Millisecond), Value: fmt.Append(nil, to.Offsets[0])}
 	to.Offsets[0]++
 	rows, err := columns.NewRows(h.Layout())
 	require.NoError(h.t, err)
-	rows.Add(record, columns.Reading{})
+	rows.Add(record, columns.EncodedValue{})
 	file := h.NewFile(rules.DayOf(at.UnixMilli()), h.Schema())
-	require.NoError(h.t, file.Write(rows.Take()))
+	require.NoError(h.t, file.Write(rows.TakeBatch()))
 	uploaded, err := h.Upload(h.t.Context(), file)
 	require.NoError(h.t, err)
 	h.records = append(h.records, record)
@@ -93,7 +93,7 @@ func (h *hand) maintain() warehouse.Summary {
 }
 
 var (
-	origin    = rules.Start("id", []int64{0})
+	origin    = rules.StartPosition("id", []int64{0})
 	yesterday = time.Now().AddDate(0, 0, -1)
 )
 
@@ -205,7 +205,7 @@ func (s *site) copyInProcess(w *warehouse.Warehouse, topic string) error {
 		}, topic).Run(cmd.Context())
 	}}
 	flags.AddTo(cmd)
-	cmd.SetArgs([]string{"-b", s.broker.Addr, "--timeout", patience.String()})
+	cmd.SetArgs([]string{"-b", s.broker.Addr, "--timeout", waitTimeout.String()})
 	return cmd.ExecuteContext(s.t.Context())
 }
 
@@ -238,7 +238,7 @@ func TestEveryCallToTheStoreMayFail(t *testing.T) {
 	s.produce(records...)
 	first := &warehouse.Warehouse{Store: openDirectory(t)}
 	require.NoError(t, s.copyInProcess(first, "events"))
-	start := rules.Start(newHand(t, first, origin).Position().TopicID, []int64{0})
+	start := rules.StartPosition(newHand(t, first, origin).Position().TopicID, []int64{0})
 	for _, files := range []int{0, 4} {
 		for _, afterEffect := range []bool{false, true} {
 			t.Run(fmt.Sprint(files, " files, after the effect: ", afterEffect), func(t *testing.T) {

@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// Cause says why a topic does not continue at a table's position.
-type Cause string
+// GapCause says why a topic does not continue at a table's position.
+type GapCause string
 
 const (
-	Expired    Cause = "expired"     // the log start has passed the position
-	Cut        Cause = "cut"         // the log has lost records that the table has
-	Recreated  Cause = "recreated"   // another topic has the name now
-	Removed    Cause = "removed"     // the log has holes after the position, where tombstones may have been
-	RolledBack Cause = "rolled_back" // the table may have lost rows, and its position then is unknown
+	Expired    GapCause = "expired"     // the log start has passed the position
+	Truncated  GapCause = "cut"         // the log has lost records that the table has
+	Recreated  GapCause = "recreated"   // another topic has the name now
+	Removed    GapCause = "removed"     // the log has holes after the position, where tombstones may have been
+	RolledBack GapCause = "rolled_back" // the table may have lost rows, and its position then is unknown
 )
 
 // Gap is a break between a table and its topic (T7). Offset is the table's position, and Resume
 // is where the log continues. Recreated concerns all partitions, and has the topic ids instead.
 // RolledBack has the oldest known ancestor of the current snapshot, and the offsets of the last commit.
 type Gap struct {
-	Cause     Cause   `json:"cause"`
-	Partition int32   `json:"partition"`
-	Offset    int64   `json:"offset"`
-	Resume    int64   `json:"resume"`
-	OldID     string  `json:"old_topic_id,omitempty"`
-	NewID     string  `json:"new_topic_id,omitempty"`
-	Snapshot  int64   `json:"snapshot_id,omitempty"`
-	Offsets   []int64 `json:"offsets,omitempty"`
+	Cause     GapCause `json:"cause"`
+	Partition int32    `json:"partition"`
+	Offset    int64    `json:"offset"`
+	Resume    int64    `json:"resume"`
+	OldID     string   `json:"old_topic_id,omitempty"`
+	NewID     string   `json:"new_topic_id,omitempty"`
+	Snapshot  int64    `json:"snapshot_id,omitempty"`
+	Offsets   []int64  `json:"offsets,omitempty"`
 }
 
 func (g Gap) String() string {
@@ -37,7 +37,7 @@ func (g Gap) String() string {
 	case Expired:
 		return fmt.Sprintf("retention or a trim has deleted offsets %d to %d of partition %d before the table had them; the log starts at %d",
 			g.Offset, g.Resume-1, g.Partition, g.Resume)
-	case Cut:
+	case Truncated:
 		return fmt.Sprintf("the log of partition %d was cut at offset %d, as by a recovery or restored disks, but the table has read up to %d; the offsets between get new records",
 			g.Partition, g.Resume, g.Offset)
 	case Removed:
@@ -65,8 +65,8 @@ func (gaps Gaps) Error() string {
 	return strings.Join(lines, "; ") + ". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
 }
 
-// Log is the state of a topic. Its slices are indexed by partition.
-type Log struct {
+// TopicState is the state of a topic. Its slices are indexed by partition.
+type TopicState struct {
 	TopicID string
 	Starts  []int64
 	Ends    []int64 // the last stable offsets
@@ -75,28 +75,28 @@ type Log struct {
 
 // Gaps returns the gaps that the log's start and end offsets show. Only a leader can detect a truncated log
 // that has grown past the position again.
-func (p Position) Gaps(log Log) (gaps Gaps) {
+func (p Position) Gaps(log TopicState) (gaps Gaps) {
 	if p.TopicID != log.TopicID {
 		return Gaps{{Cause: Recreated, OldID: p.TopicID, NewID: log.TopicID}}
 	}
-	p = p.Grown(len(log.Starts))
+	p = p.WithPartitions(len(log.Starts))
 	for i, start := range log.Starts {
 		switch offset, end := p.Offsets[i], log.Ends[i]; {
 		case offset < start:
 			gaps = append(gaps, Gap{Cause: Expired, Partition: int32(i), Offset: offset, Resume: start})
 		case offset > end || p.Epochs[i] > log.Epochs[i]:
-			gaps = append(gaps, Gap{Cause: Cut, Partition: int32(i), Offset: offset, Resume: min(offset, end)})
+			gaps = append(gaps, Gap{Cause: Truncated, Partition: int32(i), Offset: offset, Resume: min(offset, end)})
 		}
 	}
 	return gaps
 }
 
-// Past returns the position from which a table goes on after gaps.
-func (p Position) Past(gaps Gaps, log Log) Position {
-	p = p.Grown(len(log.Starts))
+// AfterGaps returns the position from which a table goes on after gaps.
+func (p Position) AfterGaps(gaps Gaps, log TopicState) Position {
+	p = p.WithPartitions(len(log.Starts))
 	for _, g := range gaps {
 		if g.Cause == Recreated {
-			return Start(log.TopicID, log.Starts)
+			return StartPosition(log.TopicID, log.Starts)
 		}
 		p.Offsets[g.Partition], p.Epochs[g.Partition], p.Sums[g.Partition] = g.Resume, NoEpoch, 0
 	}
@@ -106,7 +106,7 @@ func (p Position) Past(gaps Gaps, log Log) Position {
 // FindTruncation returns the offset in [start, end] from which a log has records that the table lacks.
 // has says whether [from, to) has a record, and the table has the first. The search begins at the
 // end, because old rows may have been deleted. Deleted rows can only make the result too low.
-func FindCut(start, end int64, has func(from, to int64) (bool, error)) (int64, error) {
+func FindTruncation(start, end int64, has func(from, to int64) (bool, error)) (int64, error) {
 	for step := int64(1); start < end; step = min(2*step, end) {
 		at := max(end-step, start+(end-start)/2)
 		switch found, err := has(at, end); {
@@ -135,7 +135,7 @@ func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
 
 // WithCleanup returns the position with the topic's delete.retention.ms. A higher value counts only if
 // the table has been complete since the last commit, because it brings no tombstone back.
-func (p Position) Under(c Cleanup, committed Position) Position {
+func (p Position) WithCleanup(c Cleanup, committed Position) Position {
 	if c.Compacted && (p.TombstoneMs == 0 || c.TombstoneMs < p.TombstoneMs || p.CompleteMs > committed.CompleteMs) {
 		p.TombstoneMs = max(c.TombstoneMs, 1)
 	}

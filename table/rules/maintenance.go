@@ -13,13 +13,13 @@ const (
 	OrphanAge = 3 * 24 * time.Hour
 	// PendingAge is how long files may wait for their commit. It is far below OrphanAge.
 	PendingAge = 24 * time.Hour
-	// Versions is how many metadata files a table keeps.
-	Versions = 50
+	// MetadataVersionsKept is how many metadata files a table keeps.
+	MetadataVersionsKept = 50
 
-	manifestBytes = 2 << 20
-	smallMax      = 8   // limit on a day's files, or on manifests, below half their target size
-	finishedMax   = 4   // limit on the files of a past day, as far as merging them is cheap
-	mergedMax     = 500 // limit on the input files of one merge
+	manifestBytes       = 2 << 20
+	smallFilesMax       = 8   // limit on a day's files, or on manifests, below half their target size
+	finishedDayFilesMax = 4   // limit on the files of a past day, as far as merging them is cheap
+	mergeInputsMax      = 500 // limit on the input files of one merge
 
 	snapshotsKept    = 100
 	snapshotsMin     = 10
@@ -57,23 +57,23 @@ type File struct {
 
 // MergeDay chooses the files of one day that become one file now.
 func MergeDay(files []File, day Day, now time.Time) []File {
-	return merge(files, FileBytes, day < DayOf(now.UnixMilli()) && len(files) > finishedMax)
+	return chooseMerge(files, FileBytes, day < DayOf(now.UnixMilli()) && len(files) > finishedDayFilesMax)
 }
 
 // MergeManifests chooses the manifests that the next commit merges into its new manifest.
-func MergeManifests(manifests []File) []File { return merge(manifests, manifestBytes, false) }
+func MergeManifests(manifests []File) []File { return chooseMerge(manifests, manifestBytes, false) }
 
-// merge takes the smallest files, while each is at most twice as large as those before it
+// chooseMerge takes the smallest files, while each is at most twice as large as those before it
 // together. A row is thus rewritten only a few times, however many commits follow it.
-func merge(files []File, target int64, eager bool) []File {
+func chooseMerge(files []File, target int64, eager bool) []File {
 	small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= target/2 })
-	crowded := len(small) > smallMax
+	crowded := len(small) > smallFilesMax
 	if len(small) < 2 || !crowded && !eager {
 		return nil
 	}
 	slices.SortFunc(small, func(a, b File) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Path, b.Path)) })
 	n, sum := 1, small[0].Bytes
-	for ; n < min(len(small), mergedMax) && sum+small[n].Bytes <= target; n++ {
+	for ; n < min(len(small), mergeInputsMax) && sum+small[n].Bytes <= target; n++ {
 		if small[n].Bytes > 2*sum && (n > 1 || !crowded) {
 			break
 		}

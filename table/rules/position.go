@@ -22,8 +22,8 @@ type Position struct {
 	TombstoneMs int64 `json:"tombstone_ms,omitempty"`
 }
 
-// Start is the position of a table that has read nothing of a topic.
-func Start(topicID string, logStarts []int64) Position {
+// StartPosition is the position of a table that has read nothing of a topic.
+func StartPosition(topicID string, logStarts []int64) Position {
 	return Position{TopicID: topicID, Offsets: slices.Clone(logStarts), Epochs: slices.Repeat([]int32{NoEpoch}, len(logStarts)), Sums: make([]uint32, len(logStarts))}
 }
 
@@ -51,9 +51,9 @@ func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
 
-// Renews reports whether p is worth a commit although it equals the stored position. An idle
+// NeedsRenewal reports whether p is worth a commit although it equals the stored position. An idle
 // table must not look as if it could have missed a tombstone.
-func (p Position) Renews(stored Position) bool {
+func (p Position) NeedsRenewal(stored Position) bool {
 	for i, sum := range stored.Sums {
 		if sum == 0 && p.Sums[i] != 0 {
 			return true
@@ -62,10 +62,10 @@ func (p Position) Renews(stored Position) bool {
 	return p.TombstoneMs > 0 && (p.TombstoneMs < stored.TombstoneMs || p.CompleteMs-stored.CompleteMs > p.TombstoneMs/4)
 }
 
-// Grown returns a copy with at least so many partitions. An added partition begins at offset 0,
+// WithPartitions returns a copy with at least so many partitions. An added partition begins at offset 0,
 // not at its log start, so that retention there is a Gap too.
-func (p Position) Grown(partitions int) Position {
-	added := Start("", make([]int64, max(0, partitions-len(p.Offsets))))
+func (p Position) WithPartitions(partitions int) Position {
+	added := StartPosition("", make([]int64, max(0, partitions-len(p.Offsets))))
 	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs, p.TombstoneMs}
 }
 
@@ -80,17 +80,17 @@ func (p Position) Lag(ends []int64) (lag int64) {
 	return lag
 }
 
-// Verdict says what becomes of files that wait for their commit.
-type Verdict int
+// CommitDecision says what becomes of files that wait for their commit.
+type CommitDecision int
 
 const (
-	Commit    Verdict = iota // commit the files: the table's position is where they begin
-	Committed                // the table already has the files' records, from this process or another
-	Overtaken                // drop the files, and read on from the table's position
+	Commit    CommitDecision = iota // commit the files: the table's position is where they begin
+	Committed                       // the table already has the files' records, from this process or another
+	Overtaken                       // drop the files, and read on from the table's position
 )
 
 // DecideCommit decides whether to commit files with the records between from and to, given the stored position (T3).
-func Judge(stored, from, to Position) Verdict {
+func DecideCommit(stored, from, to Position) CommitDecision {
 	switch {
 	case stored.Equal(to):
 		return Committed

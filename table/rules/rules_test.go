@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func at(offsets ...int64) Position { return Start("id", offsets) }
+func at(offsets ...int64) Position { return StartPosition("id", offsets) }
 
 func TestPosition(t *testing.T) {
 	p := Position{"id", []int64{5, 9}, []int32{1, 2}, []uint32{7, 8}, 3, 4}
@@ -20,35 +20,35 @@ func TestPosition(t *testing.T) {
 		_, err := ParsePosition(text)
 		require.Error(t, err, text)
 	}
-	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3, 4}, p.Grown(3))
+	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3, 4}, p.WithPartitions(3))
 	require.Equal(t, int64(2+4), p.Lag([]int64{7, 3, 4}), "a partition that is ahead hides no other's lag")
 }
 
 func TestJudge(t *testing.T) {
 	from, to := at(1, 1), at(4, 1)
-	require.Equal(t, Commit, Judge(from, from, to))
-	require.Equal(t, Committed, Judge(to, from, to))
-	require.Equal(t, Committed, Judge(from, from, from))
-	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0, 0}} {
-		require.Equal(t, Overtaken, Judge(other, from, to), other)
+	require.Equal(t, Commit, DecideCommit(from, from, to))
+	require.Equal(t, Committed, DecideCommit(to, from, to))
+	require.Equal(t, Committed, DecideCommit(from, from, from))
+	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), StartPosition("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0, 0}} {
+		require.Equal(t, Overtaken, DecideCommit(other, from, to), other)
 	}
 }
 
 func TestGaps(t *testing.T) {
 	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}, []uint32{1, 2, 3, 4}, 0, 0}
-	log := Log{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
+	log := TopicState{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
 	gaps := p.Gaps(log)
 	require.Equal(t, Gaps{
 		{Cause: Expired, Partition: 1, Offset: 5, Resume: 6},
-		{Cause: Cut, Partition: 2, Offset: 5, Resume: 3},
-		{Cause: Cut, Partition: 3, Offset: 5, Resume: 5},
+		{Cause: Truncated, Partition: 2, Offset: 5, Resume: 3},
+		{Cause: Truncated, Partition: 3, Offset: 5, Resume: 5},
 		{Cause: Expired, Partition: 4, Offset: 0, Resume: 2},
 	}, gaps)
-	require.Empty(t, p.Past(gaps, log).Gaps(log))
+	require.Empty(t, p.AfterGaps(gaps, log).Gaps(log))
 	require.Equal(t, []int64{5, 5, 5, 5}, p.Offsets)
 
 	log.TopicID = "new"
-	require.Equal(t, Start("new", log.Starts), p.Past(p.Gaps(log), log))
+	require.Equal(t, StartPosition("new", log.Starts), p.AfterGaps(p.Gaps(log), log))
 }
 
 func TestAPositionOfAnEarlierRelease(t *testing.T) {
@@ -62,7 +62,7 @@ func TestFindCut(t *testing.T) {
 	for cut := int64(start); cut <= end; cut++ {
 		find := func(deleted func(int64) bool) int64 {
 			probes := 0
-			found, err := FindCut(start, end, func(from, _ int64) (bool, error) { probes++; return from < cut && !deleted(from), nil })
+			found, err := FindTruncation(start, end, func(from, _ int64) (bool, error) { probes++; return from < cut && !deleted(from), nil })
 			require.NoError(t, err)
 			require.LessOrEqual(t, probes, 20)
 			return found
@@ -99,7 +99,7 @@ func TestMergingKeepsFewFilesAndRewritesLittle(t *testing.T) {
 					files = append(slices.DeleteFunc(files, func(f File) bool { return slices.Contains(chosen, f) }), merged)
 				}
 				small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= FileBytes/2 })
-				require.LessOrEqual(t, len(small), smallMax)
+				require.LessOrEqual(t, len(small), smallFilesMax)
 			}
 			require.Less(t, rewritten, 8*commits*bytes, "day %d, files of %d bytes", day, bytes)
 		}
@@ -154,16 +154,16 @@ func TestExpire(t *testing.T) {
 
 func TestTombstonesOfAnIdleTable(t *testing.T) {
 	short, long := Cleanup{true, 1000}, Cleanup{true, 9000}
-	stored := Start("id", []int64{5}).Under(short, Position{})
-	require.False(t, stored.Under(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)), "a raised retention brings none back")
-	idle := stored.Grown(0)
+	stored := StartPosition("id", []int64{5}).WithCleanup(short, Position{})
+	require.False(t, stored.WithCleanup(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)), "a raised retention brings none back")
+	idle := stored.WithPartitions(0)
 	idle.CompleteMs = 250
-	require.False(t, idle.Renews(stored))
+	require.False(t, idle.NeedsRenewal(stored))
 	idle.CompleteMs++
-	require.True(t, idle.Renews(stored))
-	require.True(t, idle.Under(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)))
+	require.True(t, idle.NeedsRenewal(stored))
+	require.True(t, idle.WithCleanup(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)))
 	idle.TombstoneMs = 0
-	require.False(t, idle.Renews(stored), "the topic is not compacted")
+	require.False(t, idle.NeedsRenewal(stored), "the topic is not compacted")
 	idle.Sums[0] = 7
-	require.True(t, idle.Renews(stored))
+	require.True(t, idle.NeedsRenewal(stored))
 }

@@ -13,33 +13,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Sum is a checksum of a record's timestamp, key and value. It is never 0. Tables store it, so it
+// Checksum is a checksum of a record's timestamp, key and value. It is never 0. Tables store it, so it
 // must not change.
-func Sum(r *kgo.Record) uint32 {
+func Checksum(r *kgo.Record) uint32 {
 	return max(1, crc32.Update(crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Key), crc32.IEEETable, r.Value))
 }
 
 // checksumAt returns the checksum of the record at offset, even a marker or an aborted one, or 0 if u has none.
-func sumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
-	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u, new(unpacker), nil)
+func checksumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
+	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u, new(limitedDecompressor), nil)
 	if len(read.Records) == 0 || read.Records[0].Offset != offset {
 		return 0
 	}
-	return Sum(read.Records[0])
+	return Checksum(read.Records[0])
 }
 
 // batchAt fetches the one batch that holds or follows an offset. It returns nil outside the log.
 func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := r.topic.bounded(ctx)
+	ctx, cancel := r.topic.withTimeout(ctx)
 	defer cancel()
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, offset, 1, r.layout.epochs[i]
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, offset, 1, r.metadata.epochs[i]
 	req := r.request([]kmsg.FetchRequestTopicPartition{p})
 	// The batch may be in tiered storage. If that is down, the other partitions wait for it only once.
-	if req.MaxWaitMillis = 20; r.Trouble() == nil {
+	if req.MaxWaitMillis = 20; r.PartitionError() == nil {
 		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
 	}
-	resp, err := req.RequestWith(ctx, r.topic.Conn.Broker(int(r.layout.leaders[i])))
+	resp, err := req.RequestWith(ctx, r.topic.Conn.Broker(int(r.metadata.leaders[i])))
 	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
 		err = cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errNoPartition)
 	}
@@ -59,18 +59,18 @@ func (r *Reader) batchAt(ctx context.Context, i int32, offset int64) (*kmsg.Fetc
 
 // lastChecksum returns the checksum of the log's record before the position. It is 0 if retention or
 // compaction has removed that record.
-func (r *Reader) lastSum(ctx context.Context, i int32) (uint32, error) {
+func (r *Reader) lastChecksum(ctx context.Context, i int32) (uint32, error) {
 	last := r.position.Offsets[i] - 1
 	u, err := r.batchAt(ctx, i, last)
 	if err != nil || u == nil {
 		return 0, err
 	}
-	return sumAt(u, last), nil
+	return checksumAt(u, last), nil
 }
 
-// First returns the first committed record of a partition in [from, to), or nil.
-func (r *Reader) First(ctx context.Context, i int32, from, to int64) (_ *kgo.Record, err error) {
-	if r.layout, err = r.topic.layout(ctx); err != nil || int(i) >= len(r.layout.leaders) {
+// FirstRecord returns the first committed record of a partition in [from, to), or nil.
+func (r *Reader) FirstRecord(ctx context.Context, i int32, from, to int64) (_ *kgo.Record, err error) {
+	if r.metadata, err = r.topic.fetchMetadata(ctx); err != nil || int(i) >= len(r.metadata.leaders) {
 		return nil, err
 	}
 	for from < to {

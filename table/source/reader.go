@@ -20,12 +20,12 @@ const (
 	readCommitted = 1
 	fetchWait     = 250 * time.Millisecond
 	// metadataMaxAge is how long an added partition may go unnoticed.
-	layoutAge = 2 * time.Second
+	metadataMaxAge = 2 * time.Second
 	// errorBackoff is how long a partition is not fetched after an error.
-	troublePause = 500 * time.Millisecond
+	errorBackoff = 500 * time.Millisecond
 
 	// After recheckAfter without a fetch, a broker may have restarted without a request having failed.
-	watchPause = 2 * time.Second
+	recheckAfter = 2 * time.Second
 
 	// These bound the memory of a Fetch response and of a chunk. One batch may exceed them.
 	fetchBytes        = 4 << 20
@@ -52,14 +52,14 @@ type Chunk struct {
 
 // Reader reads a topic. It is for one goroutine.
 type Reader struct {
-	topic    Topic
-	position rules.Position // the position after the chunks returned so far
-	parts    []part
-	layout   layout
-	laidOut  time.Time
+	topic      Topic
+	position   rules.Position // the position after the chunks returned so far
+	parts      []partitionState
+	metadata   topicMetadata
+	metadataAt time.Time
 
 	busy    map[int32]bool // the brokers with a Fetch request in flight
-	answers chan answer
+	results chan fetchResult
 	unread  []*kmsg.FetchResponseTopicPartition
 	turn    int
 
@@ -67,17 +67,17 @@ type Reader struct {
 	end  context.CancelFunc
 }
 
-type part struct {
+type partitionState struct {
 	asked          bool  // the partition is in a pending request, or in an unread response
 	checked        bool  // the leader has accepted the partition's position
 	end            int64 // the last stable offset in the latest response
 	compared       bool  // the last record's checksum was compared, and no error or pause has followed
 	askedMs, endMs int64 // the Unix times of the latest request, and of the request that returned end
-	trouble        error
+	lastErr        error
 	since          time.Time // when lastErr occurred
 }
 
-type answer struct {
+type fetchResult struct {
 	broker     int32
 	partitions []int32
 	resp       *kmsg.FetchResponse
@@ -85,8 +85,8 @@ type answer struct {
 }
 
 // NewReader returns a reader that starts at a position. Close it after use.
-func (t Topic) Read(from rules.Position) *Reader {
-	r := &Reader{topic: t, position: from.Grown(0), parts: make([]part, len(from.Offsets)), busy: map[int32]bool{}, answers: make(chan answer)}
+func (t Topic) NewReader(from rules.Position) *Reader {
+	r := &Reader{topic: t, position: from.WithPartitions(0), parts: make([]partitionState, len(from.Offsets)), busy: map[int32]bool{}, results: make(chan fetchResult)}
 	r.life, r.end = context.WithCancel(t.Conn.Life)
 	return r
 }
@@ -104,16 +104,16 @@ func (r *Reader) Ends() (ends []int64, millis int64) {
 	return ends, millis
 }
 
-// Checked reports whether the log of every partition continues at the position.
-func (r *Reader) Checked() bool {
-	return !slices.ContainsFunc(r.parts, func(p part) bool { return !p.checked })
+// PositionVerified reports whether the log of every partition continues at the position.
+func (r *Reader) PositionVerified() bool {
+	return !slices.ContainsFunc(r.parts, func(p partitionState) bool { return !p.checked })
 }
 
-// Trouble returns the error of a partition's latest request, if any failed. The other partitions go on.
-func (r *Reader) Trouble() error {
+// PartitionError returns the error of a partition's latest request, if any failed. The other partitions go on.
+func (r *Reader) PartitionError() error {
 	for i, p := range r.parts {
-		if p.trouble != nil {
-			return fmt.Errorf("partition %d: %w", i, p.trouble)
+		if p.lastErr != nil {
+			return fmt.Errorf("partition %d: %w", i, p.lastErr)
 		}
 	}
 	return nil
@@ -130,9 +130,9 @@ func (r *Reader) Next(ctx context.Context) (*Chunk, error) {
 		next := r.unread[0]
 		r.unread[0], r.unread = nil, r.unread[1:]
 		r.parts[next.Partition].asked = false
-		if chunk, err := r.take(ctx, next); chunk != nil || err != nil {
+		if chunk, err := r.readPartition(ctx, next); chunk != nil || err != nil {
 			if len(r.unread) == 0 && err == nil {
-				r.ask() // prefetch while the caller processes the chunk
+				r.sendFetches() // prefetch while the caller processes the chunk
 			}
 			return chunk, err
 		}
@@ -141,42 +141,42 @@ func (r *Reader) Next(ctx context.Context) (*Chunk, error) {
 }
 
 func (r *Reader) receive(ctx context.Context) error {
-	if time.Since(r.laidOut) > layoutAge {
-		l, err := r.topic.layout(ctx)
+	if time.Since(r.metadataAt) > metadataMaxAge {
+		l, err := r.topic.fetchMetadata(ctx)
 		if err != nil {
 			return err
 		}
 		if l.topicID() != r.position.TopicID {
-			return r.position.Gaps(rules.Log{TopicID: l.topicID()})
+			return r.position.Gaps(rules.TopicState{TopicID: l.topicID()})
 		}
-		r.layout, r.laidOut, r.position = l, time.Now(), r.position.Grown(len(l.leaders))
-		r.parts = append(r.parts, make([]part, len(r.position.Offsets)-len(r.parts))...)
+		r.metadata, r.metadataAt, r.position = l, time.Now(), r.position.WithPartitions(len(l.leaders))
+		r.parts = append(r.parts, make([]partitionState, len(r.position.Offsets)-len(r.parts))...)
 	}
-	r.ask()
+	r.sendFetches()
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(fetchWait):
-	case a := <-r.answers:
-		r.accept(a)
+	case a := <-r.results:
+		r.handleFetchResult(a)
 	}
 	return nil
 }
 
 // sendFetches sends a Fetch to each leader with none in flight. It rotates the partitions, because a
 // response may have room for only a few.
-func (r *Reader) ask() {
+func (r *Reader) sendFetches() {
 	byLeader := map[int32][]int32{}
 	now := time.Now().UnixMilli()
 	r.turn++
-	for n := range r.layout.leaders {
-		i := int32((n + r.turn) % len(r.layout.leaders))
-		switch p, leader := &r.parts[i], r.layout.leaders[i]; {
-		case p.asked, r.busy[leader], p.trouble != nil && time.Since(p.since) < troublePause:
+	for n := range r.metadata.leaders {
+		i := int32((n + r.turn) % len(r.metadata.leaders))
+		switch p, leader := &r.parts[i], r.metadata.leaders[i]; {
+		case p.asked, r.busy[leader], p.lastErr != nil && time.Since(p.since) < errorBackoff:
 		case leader < 0:
-			r.troubled(i, kerr.LeaderNotAvailable)
+			r.recordError(i, kerr.LeaderNotAvailable)
 		default:
-			p.compared, p.askedMs = p.compared && now-p.askedMs < watchPause.Milliseconds(), now
+			p.compared, p.askedMs = p.compared && now-p.askedMs < recheckAfter.Milliseconds(), now
 			p.asked, byLeader[leader] = true, append(byLeader[leader], i)
 		}
 	}
@@ -184,7 +184,7 @@ func (r *Reader) ask() {
 		var asked []kmsg.FetchRequestTopicPartition
 		for _, i := range partitions {
 			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, partitionBytes, r.layout.epochs[i]
+			p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, partitionBytes, r.metadata.epochs[i]
 			p.FetchOffset, p.LastFetchedEpoch = r.position.Offsets[i], r.position.Epochs[i]
 			asked = append(asked, p)
 		}
@@ -201,7 +201,7 @@ func (r *Reader) request(partitions []kmsg.FetchRequestTopicPartition) *kmsg.Fet
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
 	req.IsolationLevel, req.SessionEpoch = readCommitted, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.Name, TopicID: r.layout.id, Partitions: partitions}}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.Name, TopicID: r.metadata.id, Partitions: partitions}}
 	return req
 }
 
@@ -209,7 +209,7 @@ func (r *Reader) request(partitions []kmsg.FetchRequestTopicPartition) *kmsg.Fet
 func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32) {
 	deliver := func(resp *kmsg.FetchResponse, err error) {
 		select {
-		case r.answers <- answer{leader, partitions, resp, err}:
+		case r.results <- fetchResult{leader, partitions, resp, err}:
 		case <-r.life.Done():
 		}
 	}
@@ -220,12 +220,12 @@ func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32)
 	}
 }
 
-func (r *Reader) troubled(partition int32, err error) {
-	r.parts[partition].trouble, r.parts[partition].since, r.parts[partition].compared = err, time.Now(), false
-	r.laidOut = time.Time{}
+func (r *Reader) recordError(partition int32, err error) {
+	r.parts[partition].lastErr, r.parts[partition].since, r.parts[partition].compared = err, time.Now(), false
+	r.metadataAt = time.Time{}
 }
 
-func (r *Reader) accept(a answer) {
+func (r *Reader) handleFetchResult(a fetchResult) {
 	r.busy[a.broker] = false
 	if a.err == nil {
 		a.err = kerr.ErrorForCode(a.resp.ErrorCode)
@@ -243,13 +243,13 @@ func (r *Reader) accept(a answer) {
 			r.unread = append(r.unread, p)
 		} else {
 			r.parts[i].asked = false
-			r.troubled(i, cmp.Or(a.err, errNoPartition))
+			r.recordError(i, cmp.Or(a.err, errNoPartition))
 		}
 	}
 }
 
 // readPartition reads one partition of a Fetch response. It returns no chunk if it has made no progress.
-func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) (*Chunk, error) {
+func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPartition) (*Chunk, error) {
 	i := u.Partition
 	offset, err := r.position.Offsets[i], kerr.ErrorForCode(u.ErrorCode)
 	diverges := err == nil && u.DivergingEpoch.EndOffset >= 0
@@ -257,10 +257,10 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return nil, r.outOfRange(ctx, i)
 	case err != nil:
-		r.troubled(i, err)
+		r.recordError(i, err)
 		return nil, nil //nolint:nilnil // see the comment
 	case diverges && u.DivergingEpoch.EndOffset < offset:
-		return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: u.DivergingEpoch.EndOffset}}
+		return nil, rules.Gaps{{Cause: rules.Truncated, Partition: i, Offset: offset, Resume: u.DivergingEpoch.EndOffset}}
 	case diverges:
 		// Compaction has removed all records of the epoch. Kafka's consumer goes on too.
 		r.position.Epochs[i] = u.DivergingEpoch.Epoch
@@ -271,40 +271,40 @@ func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) 
 	compare := !p.compared && hasRead && (!p.checked || len(u.RecordBatches) > 0)
 	var sum uint32
 	if compare {
-		switch sum, err = r.lastSum(ctx, i); {
+		switch sum, err = r.lastChecksum(ctx, i); {
 		case err != nil:
-			r.troubled(i, err)
+			r.recordError(i, err)
 			return nil, nil //nolint:nilnil // see the comment
 		case r.position.Sums[i] == 0: // earlier releases stored no checksums
 			r.position.Sums[i] = sum
 		case sum != 0 && sum != r.position.Sums[i]:
-			return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: offset - 1}}
+			return nil, rules.Gaps{{Cause: rules.Truncated, Partition: i, Offset: offset, Resume: offset - 1}}
 		}
 	}
 	p.compared = p.compared || compare || !hasRead
-	p.checked, p.trouble, p.end, p.endMs = true, nil, max(p.end, u.LastStableOffset), p.askedMs
-	chunk := r.unpack(u)
+	p.checked, p.lastErr, p.end, p.endMs = true, nil, max(p.end, u.LastStableOffset), p.askedMs
+	chunk := r.decodeChunk(u)
 	chunk.Uncompared = compare && sum == 0
-	if chunk.Next == offset && (!compare || p.trouble != nil) {
+	if chunk.Next == offset && (!compare || p.lastErr != nil) {
 		return nil, nil //nolint:nilnil // see the comment
 	}
 	r.position.Offsets[i], r.position.Epochs[i], r.position.Sums[i] = chunk.Next, chunk.Epoch, chunk.Sum
 	return chunk, nil
 }
 
-func (r *Reader) unpack(u *kmsg.FetchResponseTopicPartition) *Chunk {
+func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	i, offset := u.Partition, r.position.Offsets[u.Partition]
 	chunk := &Chunk{Partition: i, Next: offset, Epoch: r.position.Epochs[i], Sum: r.position.Sums[i]}
 	fetched := len(u.RecordBatches)
-	var batches []batch
+	var batches []batchHeader
 	batches, u.RecordBatches = firstBatches(u.RecordBatches)
-	var unpacker unpacker
+	var unpacker limitedDecompressor
 	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.topic.Name, Partition: i,
 	}, u, &unpacker, nil)
-	if read.Err != nil && !errors.Is(read.Err, errEnough) {
+	if read.Err != nil && !errors.Is(read.Err, errChunkFull) {
 		// The library may have skipped a damaged batch, so the partition's whole response is discarded.
-		r.troubled(i, fmt.Errorf("the records from offset %d on cannot be read: %w", offset, read.Err))
+		r.recordError(i, fmt.Errorf("the records from offset %d on cannot be read: %w", offset, read.Err))
 		next = offset
 	}
 	if next <= offset {
@@ -324,35 +324,35 @@ func (r *Reader) unpack(u *kmsg.FetchResponseTopicPartition) *Chunk {
 		chunk.Epoch, offset = b.epoch, b.next
 	}
 	if n := len(read.Records); n > 0 && read.Records[n-1].Offset == next-1 {
-		chunk.Sum = Sum(read.Records[n-1])
+		chunk.Sum = Checksum(read.Records[n-1])
 	} else {
-		chunk.Sum = sumAt(u, next-1)
+		chunk.Sum = checksumAt(u, next-1)
 	}
 	return chunk
 }
 
 // outOfRange returns the gaps of all partitions, so that the operator sees them at once.
 func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
-	r.troubled(partition, kerr.OffsetOutOfRange)
-	log, err := r.topic.Log(ctx)
+	r.recordError(partition, kerr.OffsetOutOfRange)
+	log, err := r.topic.State(ctx)
 	if err != nil {
 		return err
 	}
 	// Only the leader's refusal proves a truncation. The end offset that a new leader lists may lag.
-	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool { return g.Cause == rules.Cut && g.Partition != partition })
+	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool { return g.Cause == rules.Truncated && g.Partition != partition })
 	if len(gaps) == 0 {
 		return nil
 	}
 	return gaps
 }
 
-type batch struct {
+type batchHeader struct {
 	base, next, records int64
 	epoch               int32
 }
 
 // firstBatches truncates fetched batches after chunkRecords records, and returns the kept headers and bytes.
-func firstBatches(in []byte) (batches []batch, _ []byte) {
+func firstBatches(in []byte) (batches []batchHeader, _ []byte) {
 	const lengthAt, epochAt, magicAt, lastDeltaAt, countAt, headerBytes = 8, 12, 16, 23, 57, 61
 	at, records := 0, 0
 	for len(in)-at >= headerBytes && in[at+magicAt] == 2 {
@@ -362,7 +362,7 @@ func firstBatches(in []byte) (batches []batch, _ []byte) {
 		header := in[at:]
 		base, count := int64(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint32(header[countAt:]))
 		next := base + int64(binary.BigEndian.Uint32(header[lastDeltaAt:])) + 1
-		batches, records = append(batches, batch{base, next, int64(count), int32(binary.BigEndian.Uint32(header[epochAt:]))}), records+count
+		batches, records = append(batches, batchHeader{base, next, int64(count), int32(binary.BigEndian.Uint32(header[epochAt:]))}), records+count
 		at += epochAt + int(binary.BigEndian.Uint32(header[lengthAt:]))
 	}
 	return batches, in
@@ -370,16 +370,16 @@ func firstBatches(in []byte) (batches []batch, _ []byte) {
 
 var (
 	errNoPartition = errors.New("the leader's answer lacks the partition")
-	errEnough      = errors.New("the chunk is full")
+	errChunkFull   = errors.New("the chunk is full")
 	decompressor   = kgo.DefaultDecompressor()
 )
 
 // limitedDecompressor ends a chunk after decompressedBytes. The next request fetches the remaining batches again.
-type unpacker struct{ bytes int }
+type limitedDecompressor struct{ bytes int }
 
-func (u *unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+func (u *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if u.bytes >= decompressedBytes {
-		return nil, errEnough
+		return nil, errChunkFull
 	}
 	out, err := decompressor.Decompress(src, codec)
 	u.bytes += cap(out)

@@ -22,20 +22,20 @@ type Topic struct {
 	Name string
 }
 
-// layout is a topic's metadata. Its slices are indexed by partition.
-type layout struct {
+// topicMetadata is a topic's metadata. Its slices are indexed by partition.
+type topicMetadata struct {
 	id              [16]byte
 	leaders, epochs []int32
 }
 
-func (l layout) topicID() string { return base64.RawURLEncoding.EncodeToString(l.id[:]) }
+func (l topicMetadata) topicID() string { return base64.RawURLEncoding.EncodeToString(l.id[:]) }
 
-func (t Topic) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func (t Topic) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, t.Conn.Flags.Timeout)
 }
 
-func (t Topic) layout(ctx context.Context) (layout, error) {
-	ctx, cancel := t.bounded(ctx)
+func (t Topic) fetchMetadata(ctx context.Context) (topicMetadata, error) {
+	ctx, cancel := t.withTimeout(ctx)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &t.Name}}
@@ -44,32 +44,32 @@ func (t Topic) layout(ctx context.Context) (layout, error) {
 		err = kerr.UnknownTopicOrPartition
 	}
 	if err != nil {
-		return layout{}, err
+		return topicMetadata{}, err
 	}
 	topic := resp.Topics[0]
 	if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
-		return layout{}, client.TopicError(t.Name, err)
+		return topicMetadata{}, client.TopicError(t.Name, err)
 	}
 	if topic.TopicID == [16]byte{} {
-		return layout{}, rules.Stopf("the broker reports no topic id; a table needs Strandline, or Kafka 3.1 or later")
+		return topicMetadata{}, rules.Stopf("the broker reports no topic id; a table needs Strandline, or Kafka 3.1 or later")
 	}
-	l := layout{id: topic.TopicID, leaders: make([]int32, len(topic.Partitions)), epochs: make([]int32, len(topic.Partitions))}
+	l := topicMetadata{id: topic.TopicID, leaders: make([]int32, len(topic.Partitions)), epochs: make([]int32, len(topic.Partitions))}
 	for _, p := range topic.Partitions {
 		if p.Partition < 0 || int(p.Partition) >= len(l.leaders) {
-			return layout{}, fmt.Errorf("the broker's list of partitions has a hole below %d", p.Partition)
+			return topicMetadata{}, fmt.Errorf("the broker's list of partitions has a hole below %d", p.Partition)
 		}
 		l.leaders[p.Partition], l.epochs[p.Partition] = p.Leader, p.LeaderEpoch
 	}
 	return l, nil
 }
 
-// Log returns the topic's id and the range of each partition.
-func (t Topic) Log(ctx context.Context) (rules.Log, error) {
-	l, err := t.layout(ctx)
+// State returns the topic's id and the range of each partition.
+func (t Topic) State(ctx context.Context) (rules.TopicState, error) {
+	l, err := t.fetchMetadata(ctx)
 	if err != nil {
-		return rules.Log{}, err
+		return rules.TopicState{}, err
 	}
-	log := rules.Log{TopicID: l.topicID(), Epochs: l.epochs}
+	log := rules.TopicState{TopicID: l.topicID(), Epochs: l.epochs}
 	const earliest, latest = -2, -1
 	if log.Starts, err = t.offsets(ctx, l, earliest); err == nil {
 		log.Ends, err = t.offsets(ctx, l, latest)
@@ -77,8 +77,8 @@ func (t Topic) Log(ctx context.Context) (rules.Log, error) {
 	return log, err
 }
 
-func (t Topic) offsets(ctx context.Context, l layout, timestamp int64) ([]int64, error) {
-	ctx, cancel := t.bounded(ctx)
+func (t Topic) offsets(ctx context.Context, l topicMetadata, timestamp int64) ([]int64, error) {
+	ctx, cancel := t.withTimeout(ctx)
 	defer cancel()
 	asked := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 	for i, epoch := range l.epochs {
@@ -109,7 +109,7 @@ func (t Topic) offsets(ctx context.Context, l layout, timestamp int64) ([]int64,
 
 // Cleanup tells whether and when the topic erases old values.
 func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
-	ctx, cancel := t.bounded(ctx)
+	ctx, cancel := t.withTimeout(ctx)
 	defer cancel()
 	described, err := t.Conn.Admin().DescribeTopicConfigs(ctx, t.Name)
 	if err != nil {
@@ -131,7 +131,7 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 }
 
 // PublishPosition copies a table's position to its group, where tools that watch lag find it (T8).
-func (t Topic) ShowPosition(ctx context.Context, p rules.Position) error {
+func (t Topic) PublishPosition(ctx context.Context, p rules.Position) error {
 	offsets := kadm.Offsets{}
 	for i, offset := range p.Offsets {
 		offsets.AddOffset(t.Name, int32(i), offset, p.Epochs[i])

@@ -96,8 +96,8 @@ func (t *Table) doubtfulBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids 
 	return ids
 }
 
-// redescribe copies the description of one of the writer's files, with counts of NaN and without some bounds.
-func (t *Table) redescribe(f iceberg.DataFile, nans map[int]int64, unbounded []int) (iceberg.DataFile, error) {
+// withCorrectedStats copies the description of one of the writer's files, with counts of NaN and without some bounds.
+func (t *Table) withCorrectedStats(f iceberg.DataFile, nans map[int]int64, unbounded []int) (iceberg.DataFile, error) {
 	b, err := iceberg.NewDataFileBuilder(t.spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(),
 		map[int]string{t.spec.Field(0).FieldID: "date"}, nil, f.Count(), f.FileSizeBytes())
 	if err != nil {
@@ -117,15 +117,15 @@ func (t *Table) redescribe(f iceberg.DataFile, nans map[int]int64, unbounded []i
 
 // RepairBounds replaces some manifests whose column bounds may be wrong. It returns the number of files
 // that it has repaired, which is 0 once none is left.
-func (t *Table) MendBounds(ctx context.Context) (files int, _ error) {
-	if _, err := t.inventory(ctx); err != nil {
+func (t *Table) RepairBounds(ctx context.Context) (files int, _ error) {
+	if _, err := t.liveFiles(ctx); err != nil {
 		return 0, err
 	}
-	c := change{operation: table.OpReplace, mended: map[string]bool{}, position: t.position, properties: iceberg.Properties{}}
+	c := snapshotChange{operation: table.OpReplace, repaired: map[string]bool{}, position: t.position, properties: iceberg.Properties{}}
 	for url, entries := range t.manifests {
 		for _, e := range entries {
 			if e.doubtful {
-				c.mended[url], files = true, files+1
+				c.repaired[url], files = true, files+1
 			}
 		}
 		if files >= stepFiles {

@@ -18,19 +18,21 @@ import (
 )
 
 // addColumns gives the table the double x and the string s. It returns their ids and a reader of Avro values.
-func (w writer) addColumns() (x, s int, read func([]byte) columns.Reading) {
+func (w writer) addColumns() (x, s int, read func([]byte) columns.EncodedValue) {
 	schema, err := format.Parse(format.Source{Type: format.Avro, Text: `{"type":"record","name":"r","fields":[{"name":"x","type":"double"},{"name":"s","type":"string"}]}`})
 	require.NoError(w.t, err)
-	shape := columns.Of(schema, nil)
+	shape := columns.ShapeOf(schema, nil)
 	for _, want := range []bool{false, true} {
-		require.Equal(w.t, want, w.Holds(shape))
+		require.Equal(w.t, want, w.HasColumnsFor(shape))
 		had, err := w.Extend(w.t.Context(), []*columns.Shape{shape}, true, "")
 		w.must(err)
 		require.Equal(w.t, want, had)
 	}
 	double, _ := w.Schema().FindFieldByName("x")
 	text, _ := w.Schema().FindFieldByName("s")
-	return double.ID, text.ID, func(value []byte) columns.Reading { return columns.Reading{SchemaID: 1, Shape: shape, Payload: value} }
+	return double.ID, text.ID, func(value []byte) columns.EncodedValue {
+		return columns.EncodedValue{SchemaID: 1, Shape: shape, Payload: value}
+	}
 }
 
 func doubleBytes(x float64) []byte { return binary.LittleEndian.AppendUint64(nil, math.Float64bits(x)) }
@@ -67,9 +69,9 @@ func TestOnlyTheUnsafeBoundsOfAnEarlierReleaseAreRemoved(t *testing.T) {
 		file("another-engine.parquet", []int64{4, 50}, x, s),
 	))
 	for _, files := range []int{2, 0} {
-		mended, err := w.MendBounds(t.Context())
+		repaired, err := w.RepairBounds(t.Context())
 		w.must(err)
-		require.Equal(t, files, mended)
+		require.Equal(t, files, repaired)
 	}
 	manifests, err := w.currentManifests(t.Context())
 	require.NoError(t, err)

@@ -16,10 +16,10 @@ import (
 // Expire removes old snapshots, tags and branches from the table as it was loaded. Their files stay
 // until deleteOrphans runs. It makes a commit of its own, so that its failure holds no records back.
 func (t *Table) Expire(ctx context.Context, now time.Time) error {
-	if !t.collects() {
+	if !t.gcEnabled() {
 		return nil
 	}
-	keep, err := t.keep()
+	keep, err := t.snapshotRetention()
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	return cmp.Or(t.Load(ctx), err)
 }
 
-func (t *Table) keep() (keep rules.Keep, _ error) {
+func (t *Table) snapshotRetention() (keep rules.Keep, _ error) {
 	for key, into := range map[string]*int64{table.MinSnapshotsToKeepKey: &keep.Snapshots, table.MaxSnapshotAgeMsKey: &keep.AgeMs, table.MaxRefAgeMsKey: &keep.RefAgeMs} {
 		if text, set := t.meta.Properties()[key]; set {
 			n, err := strconv.ParseInt(text, 10, 64)

@@ -15,17 +15,17 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// files translates between the URLs in a table and the keys of a store.
-type files struct{ objstore.Store }
+// fileStore translates between the URLs in a table and the keys of a store.
+type fileStore struct{ objstore.Store }
 
 // url returns a key's URL. It does not escape the key, because engines read a table's URLs as they are.
-func (f files) url(key string) string {
+func (f fileStore) url(key string) string {
 	where := f.Location()
 	return where.Scheme + "://" + where.Bucket + "/" + key
 }
 
 // key returns a URL's key in the store. It accepts other engines' spellings too: file:/DIR, /DIR and s3a://.
-func (f files) key(url string) (string, error) {
+func (f fileStore) key(url string) (string, error) {
 	scheme, rest := splitURL(url)
 	where := f.Location()
 	if key, inside := strings.CutPrefix(rest, where.Bucket+"/"); inside && scheme == where.Scheme {
@@ -44,7 +44,7 @@ func splitURL(url string) (scheme, rest string) {
 	return scheme, strings.TrimPrefix(rest, "//")
 }
 
-func (f files) put(ctx context.Context, url string, body objstore.Body) error {
+func (f fileStore) put(ctx context.Context, url string, body objstore.Body) error {
 	key, err := f.key(url)
 	if err == nil {
 		_, err = f.Put(ctx, key, body, objstore.PutOptions{})
@@ -53,15 +53,15 @@ func (f files) put(ctx context.Context, url string, body objstore.Body) error {
 }
 
 // reader returns the Iceberg library's read-only interface to the store.
-func (f files) reader(ctx context.Context) (iceio.IO, error) { return reader{ctx, f}, nil }
+func (f fileStore) reader(ctx context.Context) (iceio.IO, error) { return reader{ctx, f}, nil }
 
 type reader struct {
 	ctx   context.Context
-	files files
+	files fileStore
 }
 
 // singleReadBytesMax is the size up to which one request reads a data file.
-const wholeBytes = 4 << 20
+const singleReadBytesMax = 4 << 20
 
 func (r reader) Open(url string) (iceio.File, error) {
 	key, err := r.files.key(url)
@@ -73,8 +73,8 @@ func (r reader) Open(url string) (iceio.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		if info.Bytes > wholeBytes {
-			return openFile{io.NewSectionReader(ranges{r, key}, 0, info.Bytes)}, nil
+		if info.Bytes > singleReadBytesMax {
+			return openFile{io.NewSectionReader(rangeReader{r, key}, 0, info.Bytes)}, nil
 		}
 	}
 	whole, err := objstore.ReadAll(r.ctx, r.files, key, math.MaxInt32)
@@ -83,12 +83,12 @@ func (r reader) Open(url string) (iceio.File, error) {
 
 func (reader) Remove(string) error { return errors.ErrUnsupported }
 
-type ranges struct {
+type rangeReader struct {
 	reader
 	key string
 }
 
-func (r ranges) ReadAt(p []byte, off int64) (int, error) {
+func (r rangeReader) ReadAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}

@@ -19,47 +19,47 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// folder is the catalog of one table that needs only the store (T5). It has the layout of
+// folderCatalog is the catalog of one table that needs only the store (T5). It has the layout of
 // Iceberg's Hadoop tables.
-type folder struct {
-	files files
+type folderCatalog struct {
+	files fileStore
 	root  string // the key of the table's folder
 	// writes lets load repair the version hint file, and prunes lets it delete old metadata versions.
 	writes, prunes bool
 	probed         bool
 
-	older  []version
-	newest version
+	older  []metadataVersion
+	newest metadataVersion
 	meta   table.Metadata // the content of the newest version
 }
 
-type version struct {
+type metadataVersion struct {
 	objstore.Info
 	number int64
 }
 
 var versionName = regexp.MustCompile(`/v(\d{1,18})(\.gz)?\.metadata\.json$`)
 
-func (f *folder) versions(ctx context.Context) (all []version, _ error) {
+func (f *folderCatalog) versions(ctx context.Context) (all []metadataVersion, _ error) {
 	for info, err := range f.files.List(ctx, f.root+"/metadata/v", "") {
 		if err != nil {
 			return nil, err
 		}
 		if match := versionName.FindStringSubmatch(info.Key); match != nil {
 			number, _ := strconv.ParseInt(match[1], 10, 64)
-			all = append(all, version{info, number})
+			all = append(all, metadataVersion{info, number})
 		}
 	}
 	if len(all) == 0 {
 		return nil, ErrNoTable
 	}
-	slices.SortFunc(all, func(a, b version) int { return cmp.Compare(a.number, b.number) })
+	slices.SortFunc(all, func(a, b metadataVersion) int { return cmp.Compare(a.number, b.number) })
 	return all, nil
 }
 
 // listAndRepairHint lists the metadata versions until the version hint names the newest. A paused writer may
 // have written an old hint, and a killed writer none.
-func (f *folder) published(ctx context.Context) ([]version, error) {
+func (f *folderCatalog) listAndRepairHint(ctx context.Context) ([]metadataVersion, error) {
 	key := f.root + "/metadata/version-hint.text"
 	for wrote := ""; ; {
 		all, err := f.versions(ctx)
@@ -83,11 +83,11 @@ func (f *folder) published(ctx context.Context) ([]version, error) {
 	}
 }
 
-func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
-	if err := f.probe(ctx); err != nil {
+func (f *folderCatalog) load(ctx context.Context) (table.Metadata, string, error) {
+	if err := f.probeConditionalWrites(ctx); err != nil {
 		return nil, "", err
 	}
-	all, err := f.published(ctx)
+	all, err := f.listAndRepairHint(ctx)
 	if err != nil {
 		return nil, "", err
 	}
@@ -105,9 +105,9 @@ func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
 		return nil, "", rules.Stopf("the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then", f.files.url(f.root), f.meta.Location())
 	}
 	// Prune old versions in batches, so that most commits need no delete request.
-	if f.prunes && len(all) > rules.Versions+rules.Versions/5 {
+	if f.prunes && len(all) > rules.MetadataVersionsKept+rules.MetadataVersionsKept/5 {
 		var old []string
-		for _, v := range all[:len(all)-rules.Versions] {
+		for _, v := range all[:len(all)-rules.MetadataVersionsKept] {
 			old = append(old, v.Key)
 		}
 		_ = f.files.Delete(ctx, old...) // the next load tries again
@@ -115,15 +115,15 @@ func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
 	return f.meta, url, nil
 }
 
-func (f *folder) earlier(table.Metadata) (urls []string) {
+func (f *folderCatalog) earlierMetadataURLs(table.Metadata) (urls []string) {
 	for _, v := range f.older {
 		urls = append(urls, f.files.url(v.Key))
 	}
 	return urls
 }
 
-// probe lets the driver find out whether the store honours conditional writes.
-func (f *folder) probe(ctx context.Context) error {
+// probeConditionalWrites lets the driver find out whether the store honours conditional writes.
+func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 	guard, guarded := f.files.Store.(*objstore.Guard)
 	if !guarded || !f.writes || guard.Location().Scheme != objstore.SchemeS3 {
 		return nil
@@ -145,7 +145,7 @@ func (f *folder) probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *folder) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
+func (f *folderCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
 	meta, err := table.NewMetadata(schema, spec, table.UnsortedSortOrder, f.files.url(f.root), properties)
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (f *folder) create(ctx context.Context, schema *iceberg.Schema, spec *icebe
 
 // commit needs no requirements: the next version is absent only if the table is as it was loaded.
 // The exception is a version that was already pruned. The next load shows that it does not count.
-func (f *folder) commit(ctx context.Context, _ []table.Requirement, updates []table.Update) error {
+func (f *folderCatalog) commit(ctx context.Context, _ []table.Requirement, updates []table.Update) error {
 	meta, err := table.UpdateTableMetadata(f.meta, updates, f.files.url(f.newest.Key))
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func (f *folder) commit(ctx context.Context, _ []table.Requirement, updates []ta
 	return f.put(ctx, f.newest.number+1, meta)
 }
 
-func (f *folder) put(ctx context.Context, number int64, meta table.Metadata) error {
+func (f *folderCatalog) put(ctx context.Context, number int64, meta table.Metadata) error {
 	text, err := json.Marshal(meta)
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (f *folder) put(ctx context.Context, number int64, meta table.Metadata) err
 		return ErrConflict
 	}
 	if err == nil {
-		f.newest, f.meta = version{objstore.Info{Key: key, Bytes: int64(len(text))}, number}, meta
+		f.newest, f.meta = metadataVersion{objstore.Info{Key: key, Bytes: int64(len(text))}, number}, meta
 	}
 	return err
 }

@@ -19,7 +19,7 @@ import (
 // firstDay is long past, so no test depends on the date.
 const firstDay = rules.Day(10_000)
 
-var origin = rules.Start("id", []int64{0})
+var origin = rules.StartPosition("id", []int64{0})
 
 // writer commits to the table of the topic "events".
 type writer struct {
@@ -53,7 +53,7 @@ func (w writer) must(err error) {
 
 // add commits files, and advances the position by one.
 func (w writer) add(added ...iceberg.DataFile) error {
-	return w.Append(w.t.Context(), added, rules.Start("id", []int64{w.offset() + 1}), nil)
+	return w.Append(w.t.Context(), added, rules.StartPosition("id", []int64{w.offset() + 1}), nil)
 }
 
 // describe describes a file of one row. The file does not exist, which is enough for commits.
@@ -68,13 +68,13 @@ func (w writer) describe(day rules.Day, name string) *iceberg.DataFileBuilder {
 func (w writer) addRow() error { return w.add(w.describe(firstDay, w.newName(dataSuffix)).Build()) }
 
 // upload writes a Parquet file with a row group for each record.
-func (w writer) upload(read func(value []byte) columns.Reading, records ...*kgo.Record) iceberg.DataFile {
+func (w writer) upload(read func(value []byte) columns.EncodedValue, records ...*kgo.Record) iceberg.DataFile {
 	rows, err := columns.NewRows(w.Layout())
 	require.NoError(w.t, err)
 	file := w.NewFile(firstDay, w.Schema())
 	for _, r := range records {
 		require.False(w.t, rows.Add(r, read(r.Value)), "bad record")
-		require.NoError(w.t, file.Write(rows.Take()))
+		require.NoError(w.t, file.Write(rows.TakeBatch()))
 		file.group = groupBytes
 	}
 	uploaded, err := w.Upload(w.t.Context(), file)

@@ -10,7 +10,7 @@ func (t *Table) Labelled() bool { return t.meta.Properties()[labelsKey] != "" }
 
 // SchemaIDs returns the lowest schema id of each data file, sorted and without repeats.
 func (t *Table) SchemaIDs(ctx context.Context) (ids []int, _ error) {
-	entries, err := t.inventory(ctx)
+	entries, err := t.liveFiles(ctx)
 	for _, e := range entries {
 		if e.schemaID > 0 && e.bad < e.rows {
 			ids = append(ids, int(e.schemaID))

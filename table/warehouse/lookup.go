@@ -14,17 +14,17 @@ import (
 	"strandline/table/columns"
 )
 
-// Has reports whether the table has a row with the partition, offset, time and key of a record.
+// HasRecord reports whether the table has a row with the partition, offset, time and key of a record.
 // It compares the value too, unless that was split into columns.
-func (t *Table) Has(ctx context.Context, r *kgo.Record) (bool, error) {
+func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 	var names []string
 	for _, own := range []string{columns.Partition, "_offset", columns.Timestamp, "_key", "_value"} {
-		if name := t.layout.Own(own).Name; name != "" {
+		if name := t.layout.BuiltinColumn(own).Name; name != "" {
 			names = append(names, name)
 		}
 	}
 	readable := table.New(nil, t.meta, t.metaURL, t.files.reader, nil)
-	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.Own(columns.Timestamp).Name), iceberg.Timestamp(columns.Millis(r)*1000))
+	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.BuiltinColumn(columns.Timestamp).Name), iceberg.Timestamp(columns.TimestampMillis(r)*1000))
 	tasks, err := readable.Scan(table.WithRowFilter(sameTime)).PlanFiles(ctx)
 	if err != nil {
 		return false, err
@@ -58,7 +58,7 @@ func matches(column arrow.Array, row int, r *kgo.Record) bool {
 	case *array.Int64:
 		return c.Value(row) == r.Offset
 	case *array.Timestamp:
-		return int64(c.Value(row)) == columns.Millis(r)*1000
+		return int64(c.Value(row)) == columns.TimestampMillis(r)*1000
 	case *array.Binary:
 		return bytes.Equal(c.Value(row), r.Key)
 	case *array.String:

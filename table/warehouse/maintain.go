@@ -26,21 +26,21 @@ const (
 	stepBytes = 2 * rules.FileBytes
 )
 
-// merging lets one table of the process merge at a time, because the new file is in memory.
-var merging = semaphore.NewWeighted(1)
+// mergeSemaphore lets one table of the process merge at a time, because the new file is in memory.
+var mergeSemaphore = semaphore.NewWeighted(1)
 
 // Maintain does one maintenance step (T9) on the table as it was loaded. It reports whether nothing was left to do.
 func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
 	if t.warehouse.NoMaintenance {
 		return true, nil
 	}
-	entries, err := t.inventory(ctx)
+	entries, err := t.liveFiles(ctx)
 	if err != nil {
 		return false, err
 	}
 	now := time.Now()
-	c := change{operation: table.OpDelete, removed: map[string]entry{}, position: t.position, properties: iceberg.Properties{}}
-	days := map[rules.Day][]entry{}
+	c := snapshotChange{operation: table.OpDelete, removed: map[string]fileEntry{}, position: t.position, properties: iceberg.Properties{}}
+	days := map[rules.Day][]fileEntry{}
 	for _, e := range entries {
 		switch {
 		case !e.byDay:
@@ -60,8 +60,8 @@ func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
 	if len(c.removed) > 0 {
 		return false, t.commitSnapshot(ctx, c)
 	}
-	if now.Sub(t.swept) > sweepInterval && t.collects() {
-		if err := t.sweep(ctx, now); err != nil {
+	if now.Sub(t.swept) > sweepInterval && t.gcEnabled() {
+		if err := t.deleteOrphans(ctx, now); err != nil {
 			return false, fmt.Errorf("delete unreferenced files: %w", err)
 		}
 		t.swept = now
@@ -69,16 +69,16 @@ func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
 	return true, nil
 }
 
-// collects reports whether the writer may expire snapshots and delete files.
-func (t *Table) collects() bool {
+// gcEnabled reports whether the writer may expire snapshots and delete files.
+func (t *Table) gcEnabled() bool {
 	return !t.warehouse.NoMaintenance && t.meta.Properties().GetBool(table.GCEnabledKey, true)
 }
 
-func chooseMerges(days map[rules.Day][]entry, now time.Time, chosen map[string]entry) {
+func chooseMerges(days map[rules.Day][]fileEntry, now time.Time, chosen map[string]fileEntry) {
 	var bytes int64
 	for _, day := range slices.Backward(slices.Sorted(maps.Keys(days))) {
 		var files []rules.File
-		byPath := map[string]entry{}
+		byPath := map[string]fileEntry{}
 		for _, e := range days[day] {
 			files, byPath[e.Path] = append(files, e.File), e
 		}
@@ -93,22 +93,22 @@ func chooseMerges(days map[rules.Day][]entry, now time.Time, chosen map[string]e
 
 // merge writes one file for each day of the inputs. The library's scan widens old columns, and
 // applies the delete files of other engines.
-func (t *Table) merge(ctx context.Context, inputs map[string]entry) (outputs []iceberg.DataFile, _ error) {
+func (t *Table) merge(ctx context.Context, inputs map[string]fileEntry) (outputs []iceberg.DataFile, _ error) {
 	if len(inputs) == 0 {
 		return nil, nil
 	}
-	if err := merging.Acquire(ctx, 1); err != nil {
+	if err := mergeSemaphore.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	// A merge that was abandoned must not hold up the later ones.
-	release := sync.OnceFunc(func() { merging.Release(1) })
+	release := sync.OnceFunc(func() { mergeSemaphore.Release(1) })
 	defer release()
 	defer context.AfterFunc(ctx, release)()
 	var days []rules.Day
 	for _, e := range inputs {
 		days = append(days, e.day)
 	}
-	column := iceberg.Reference(t.layout.Own(columns.Timestamp).Name)
+	column := iceberg.Reference(t.layout.BuiltinColumn(columns.Timestamp).Name)
 	within := iceberg.NewAnd(
 		iceberg.GreaterThanEqual(column, iceberg.Timestamp(slices.Min(days).Start().UnixMicro())),
 		iceberg.LessThan(column, iceberg.Timestamp((slices.Max(days)+1).Start().UnixMicro())))
@@ -191,9 +191,9 @@ func batchRows(f iceberg.DataFile) int {
 	return most
 }
 
-// sweep deletes old files that no snapshot has. In a REST catalog it takes only this writer's
+// deleteOrphans deletes old files that no snapshot has. In a REST catalog it takes only this writer's
 // files, because a renamed table may share the folder.
-func (t *Table) sweep(ctx context.Context, now time.Time) error {
+func (t *Table) deleteOrphans(ctx context.Context, now time.Time) error {
 	root, err := t.files.key(t.Location() + "/")
 	if err != nil {
 		return err

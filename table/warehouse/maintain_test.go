@@ -30,7 +30,7 @@ func TestAMergeKeepsEveryRowAndThePosition(t *testing.T) {
 	}
 	var small []iceberg.DataFile
 	for offset := range int64(5) {
-		small = append(small, w.upload(func([]byte) columns.Reading { return columns.Reading{} }, recordAt(offset)))
+		small = append(small, w.upload(func([]byte) columns.EncodedValue { return columns.EncodedValue{} }, recordAt(offset)))
 	}
 	w.must(w.add(small...))
 	require.False(t, w.maintain())
@@ -41,7 +41,7 @@ func TestAMergeKeepsEveryRowAndThePosition(t *testing.T) {
 		"total-records": "5", "total-data-files": "1", "deleted-data-files": "5", "total-files-size": fmt.Sprint(s.Bytes),
 	})
 	has := func(r *kgo.Record) bool {
-		found, err := w.Has(t.Context(), r)
+		found, err := w.HasRecord(t.Context(), r)
 		require.NoError(t, err)
 		return found
 	}
@@ -62,7 +62,7 @@ func TestAFileIsDeletedOnlyOnceItIsOldAndInNoSnapshot(t *testing.T) {
 	sweeper, later := w.reopen(), time.Now().AddDate(0, 0, 10) // the sweeper does not load the commits below
 	w.must(w.add(w.describe(firstDay, "expired.parquet").Build(), w.describe(firstDay+1, "live.parquet").Build()))
 	sweep := func(now time.Time) (left []string) {
-		require.NoError(t, sweeper.sweep(t.Context(), now))
+		require.NoError(t, sweeper.deleteOrphans(t.Context(), now))
 		for _, key := range w.keys(".parquet") {
 			left = append(left, strings.TrimSuffix(path.Base(key), ".parquet"))
 		}
@@ -80,7 +80,7 @@ func TestAFileIsDeletedOnlyOnceItIsOldAndInNoSnapshot(t *testing.T) {
 	require.EqualValues(t, 1, w.reopen().summary().Rows)
 
 	require.NoError(t, w.files.Delete(t.Context(), w.keys("-m0.avro")...))
-	require.Error(t, sweeper.sweep(t.Context(), later))
+	require.Error(t, sweeper.deleteOrphans(t.Context(), later))
 	require.Len(t, w.keys(".parquet"), 1, "an unreadable manifest makes no orphans")
 }
 

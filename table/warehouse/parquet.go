@@ -85,7 +85,7 @@ func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, erro
 		Properties: t.meta.Properties(), FormatVersion: 2,
 	})
 	if err == nil {
-		described, err = t.redescribe(described, f.nans, nil)
+		described, err = t.withCorrectedStats(described, f.nans, nil)
 	}
 	if err != nil {
 		return nil, err

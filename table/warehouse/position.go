@@ -16,9 +16,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// stamp is the table's property: the position of the writer's last snapshot, with that snapshot's
+// positionProperty is the table's property: the position of the writer's last snapshot, with that snapshot's
 // id and rows. Earlier releases stored only the position.
-type stamp struct {
+type positionProperty struct {
 	rules.Position
 	Snapshot int64  `json:"snapshot_id"`
 	Rows     string `json:"rows"`
@@ -39,7 +39,7 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 		p.CompleteMs = cmp.Or(p.CompleteMs, millis)
 		return p, nil
 	}
-	var last stamp
+	var last positionProperty
 	property := meta.Properties()[positionKey]
 	_ = json.Unmarshal([]byte(property), &last) // parse reports a malformed property
 	oldest := orZero(meta.CurrentSnapshot())
@@ -80,7 +80,7 @@ func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[tabl
 		if !yield(meta, nil) {
 			return
 		}
-		for _, url := range slices.Backward(t.catalog.earlier(meta)) {
+		for _, url := range slices.Backward(t.catalog.earlierMetadataURLs(meta)) {
 			if _, err := t.files.key(url); err != nil {
 				continue
 			}

@@ -84,7 +84,7 @@ func (r *restCatalog) load(ctx context.Context) (meta table.Metadata, url string
 	return meta, url, r.explainName(err)
 }
 
-func (*restCatalog) earlier(loaded table.Metadata) (urls []string) {
+func (*restCatalog) earlierMetadataURLs(loaded table.Metadata) (urls []string) {
 	for file := range loaded.PreviousFiles() {
 		urls = append(urls, file.MetadataFile)
 	}

@@ -19,8 +19,8 @@ import (
 	"strandline/table/rules"
 )
 
-// entry is what maintenance remembers of a data file.
-type entry struct {
+// fileEntry is what maintenance remembers of a data file.
+type fileEntry struct {
 	rules.File
 	rows, bad int64
 	schemaID  int32 // the lowest schema id among the file's rows, or 0
@@ -39,13 +39,13 @@ func (t *Table) currentManifests(ctx context.Context) ([]iceberg.ManifestFile, e
 	return slices.DeleteFunc(manifests, func(m iceberg.ManifestFile) bool { return !m.HasAddedFiles() && !m.HasExistingFiles() }), err
 }
 
-// inventory returns the live data files. It reads each manifest only once.
-func (t *Table) inventory(ctx context.Context) (all []entry, _ error) {
+// liveFiles returns the live data files. It reads each manifest only once.
+func (t *Table) liveFiles(ctx context.Context) (all []fileEntry, _ error) {
 	manifests, err := t.currentManifests(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known := map[string][]entry{}
+	known := map[string][]fileEntry{}
 	for _, m := range manifests {
 		entries, read := t.manifests[m.FilePath()]
 		if !read && m.ManifestContent() == iceberg.ManifestContentData {
@@ -59,18 +59,18 @@ func (t *Table) inventory(ctx context.Context) (all []entry, _ error) {
 	return all, nil
 }
 
-func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []entry, _ error) {
-	reason, schema := t.layout.Own(columns.Error), t.Schema()
+func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []fileEntry, _ error) {
+	reason, schema := t.layout.BuiltinColumn(columns.Error), t.Schema()
 	for listed, err := range m.Entries(reader{ctx, t.files}, true) {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", m.FilePath(), err)
 		}
 		f := listed.DataFile()
-		e := entry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
+		e := fileEntry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
 		if nulls, counted := f.NullValueCounts()[reason.ID]; counted {
 			e.bad = e.rows - nulls
 		}
-		if low := f.LowerBoundValues()[t.layout.Own(columns.SchemaID).ID]; len(low) == 4 {
+		if low := f.LowerBoundValues()[t.layout.BuiltinColumn(columns.SchemaID).ID]; len(low) == 4 {
 			e.schemaID = int32(binary.LittleEndian.Uint32(low))
 		}
 		switch day := f.Partition()[t.spec.Field(0).FieldID].(type) {
@@ -86,12 +86,12 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 	return entries, nil
 }
 
-// change is the difference between a snapshot and its parent.
-type change struct {
+// snapshotChange is the difference between a snapshot and its parent.
+type snapshotChange struct {
 	operation  table.Operation
 	added      []iceberg.DataFile
-	removed    map[string]entry // the files to remove, by path, from the latest call of liveFiles
-	mended     map[string]bool  // the manifests to rewrite because their column bounds may be wrong
+	removed    map[string]fileEntry // the files to remove, by path, from the latest call of liveFiles
+	repaired   map[string]bool      // the manifests to rewrite because their column bounds may be wrong
 	position   rules.Position
 	properties iceberg.Properties // the table properties to set
 }
@@ -103,7 +103,7 @@ func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "
 
 // commitSnapshot writes one manifest and a manifest list, and commits them. A failure deletes
 // nothing, because the commit may have taken effect.
-func (t *Table) commitSnapshot(ctx context.Context, c change) error {
+func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	snapshot := &table.Snapshot{
 		SnapshotID: 1 + rand.Int64N(math.MaxInt64), SequenceNumber: t.meta.LastSequenceNumber() + 1, SchemaID: new(t.Schema().ID),
 		TimestampMs:  max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
@@ -125,7 +125,7 @@ func (t *Table) commitSnapshot(ctx context.Context, c change) error {
 	if err := t.files.put(ctx, snapshot.ManifestList, &list); err != nil {
 		return err
 	}
-	text, _ := json.Marshal(stamp{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]}) //nolint:errchkjson // only strings and numbers
+	text, _ := json.Marshal(positionProperty{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]}) //nolint:errchkjson // only strings and numbers
 	c.properties[positionKey] = string(text)
 	return t.commit(ctx, []table.Update{
 		table.NewAddSnapshotUpdate(snapshot),
@@ -143,9 +143,9 @@ func orZero[T any](p *T) (v T) {
 
 // writeManifest returns the manifests of the new snapshot. Its own manifest has the added files,
 // and replaces small manifests and those with a removed file.
-func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c change) ([]iceberg.ManifestFile, error) {
+func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c snapshotChange) ([]iceberg.ManifestFile, error) {
 	manifests, err := t.currentManifests(ctx)
-	if err != nil || len(c.added)+len(c.removed)+len(c.mended) == 0 {
+	if err != nil || len(c.added)+len(c.removed)+len(c.repaired) == 0 {
 		return manifests, err
 	}
 	replaced := t.replacedManifests(manifests, c)
@@ -178,13 +178,13 @@ func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c change) (
 	return append([]iceberg.ManifestFile{own}, kept...), t.files.put(ctx, url, &out)
 }
 
-func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) map[string]bool {
+func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c snapshotChange) map[string]bool {
 	replaced := map[string]bool{}
 	var others []rules.File
 	for _, m := range manifests {
 		switch {
 		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
-		case c.mended[m.FilePath()], len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e entry) bool { return c.removed[e.Path].byDay }):
+		case c.repaired[m.FilePath()], len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
 			replaced[m.FilePath()] = true
 		case !t.warehouse.NoMaintenance:
 			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})
@@ -197,14 +197,14 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) ma
 }
 
 // copyEntries copies a manifest's entries to a new manifest, dropping column bounds that may be wrong.
-func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]entry) error {
+func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]fileEntry) error {
 	schema := t.Schema()
 	for e, err := range from.Entries(r, true) {
 		if err != nil {
 			return err
 		}
 		if ids := t.doubtfulBounds(schema, e.DataFile()); ids != nil {
-			f, err := t.redescribe(e.DataFile(), nil, ids)
+			f, err := t.withCorrectedStats(e.DataFile(), nil, ids)
 			if err != nil {
 				return err
 			}
@@ -222,7 +222,7 @@ func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.Man
 }
 
 // summary has the counts that Iceberg's specification names. It omits a total that the parent lacks.
-func (c change) summary(parent *table.Snapshot) *table.Summary {
+func (c snapshotChange) summary(parent *table.Snapshot) *table.Summary {
 	var added, removed [3]int64 // files, rows, bytes
 	for _, f := range c.added {
 		added = [3]int64{added[0] + 1, added[1] + f.Count(), added[2] + f.FileSizeBytes()}

@@ -61,8 +61,8 @@ type Warehouse struct {
 
 type catalog interface {
 	load(ctx context.Context) (meta table.Metadata, url string, _ error)
-	// earlier returns the URLs of the metadata files before the loaded one, the oldest first.
-	earlier(loaded table.Metadata) []string
+	// earlierMetadataURLs returns the URLs of the metadata files before the loaded one, the oldest first.
+	earlierMetadataURLs(loaded table.Metadata) []string
 	create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error
 	commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error
 }
@@ -73,21 +73,21 @@ type Table struct {
 	warehouse *Warehouse
 	topic     string
 	catalog   catalog
-	files     files
+	files     fileStore
 
 	meta       table.Metadata
 	layout     *columns.Layout
 	metaURL    string
 	spec       iceberg.PartitionSpec // partitions the table by day
 	position   rules.Position
-	positionAt int64              // the snapshot that is known to have the position, or 0
-	manifests  map[string][]entry // the live files of the manifests that were read
+	positionAt int64                  // the snapshot that is known to have the position, or 0
+	manifests  map[string][]fileEntry // the live files of the manifests that were read
 	swept      time.Time
 }
 
 // Table returns a handle for a topic's table. It makes no request.
 func (w *Warehouse) Table(topic string) *Table {
-	t := &Table{warehouse: w, topic: topic, files: files{w.Store}}
+	t := &Table{warehouse: w, topic: topic, files: fileStore{w.Store}}
 	namespace, name := cmp.Or(w.Namespace, DefaultNamespace), cmp.Or(w.Name, topic)
 	var root, url string
 	if w.Store != nil {
@@ -97,7 +97,7 @@ func (w *Warehouse) Table(topic string) *Table {
 	if w.Catalog != nil {
 		t.catalog = &restCatalog{properties: w.Catalog, name: append(strings.Split(namespace, "."), name), location: url, timeout: w.Timeout}
 	} else {
-		t.catalog = &folder{files: t.files, root: root, writes: !w.ReadOnly, prunes: !w.ReadOnly && !w.NoMaintenance}
+		t.catalog = &folderCatalog{files: t.files, root: root, writes: !w.ReadOnly, prunes: !w.ReadOnly && !w.NoMaintenance}
 	}
 	return t
 }
@@ -114,14 +114,14 @@ func (t *Table) Close() {
 // Create makes the table with the built-in columns. It stores start, so records that expire before the first
 // commit count as a gap too.
 func (t *Table) Create(ctx context.Context, start rules.Position) error {
-	schema := columns.Initial()
+	schema := columns.InitialSchema()
 	timestamp, _ := schema.FindFieldByName(columns.Timestamp)
 	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{
 		SourceIDs: []int{timestamp.ID}, FieldID: iceberg.PartitionDataIDStart, Name: columns.Day, Transform: iceberg.DayTransform{},
 	})
 	properties := iceberg.Properties{
 		table.PropertyFormatVersion: "2", table.ParquetCompressionKey: "zstd", positionKey: start.String(), topicKey: t.topic,
-		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.Versions - 1),
+		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.MetadataVersionsKept - 1),
 		table.WriteTargetFileSizeBytesKey:    strconv.Itoa(rules.FileBytes),
 	}
 	if !t.warehouse.NoMaintenance {
@@ -144,7 +144,7 @@ func (t *Table) Load(ctx context.Context) error {
 	case meta.Properties().Get(topicKey, t.topic) != t.topic:
 		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table", meta.Location(), meta.Properties()[topicKey], topicKey)
 	}
-	if err := t.reach(ctx, meta.Location()); err != nil {
+	if err := t.openStoreAt(ctx, meta.Location()); err != nil {
 		return err
 	}
 	position, gap := t.findPosition(ctx, meta)
@@ -152,7 +152,7 @@ func (t *Table) Load(ctx context.Context) error {
 		return gap
 	}
 	layout := layoutOf(meta)
-	timestamp := layout.Own(columns.Timestamp)
+	timestamp := layout.BuiltinColumn(columns.Timestamp)
 	specs := meta.PartitionSpecs()
 	byDay := slices.IndexFunc(specs, func(s iceberg.PartitionSpec) bool {
 		return s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID && s.Field(0).Transform == iceberg.DayTransform{}
@@ -171,8 +171,8 @@ func layoutOf(meta table.Metadata) *columns.Layout {
 	return columns.Open(meta.CurrentSchema(), meta.LastColumnID(), meta.Properties()[labelsKey], meta.Schemas())
 }
 
-// reach opens the store of a location that the catalog has chosen.
-func (t *Table) reach(ctx context.Context, location string) error {
+// openStoreAt opens the store of a location that the catalog has chosen.
+func (t *Table) openStoreAt(ctx context.Context, location string) error {
 	if t.files.Store != nil {
 		if _, err := t.files.key(location + "/"); err == nil {
 			return nil
@@ -186,7 +186,7 @@ func (t *Table) reach(ctx context.Context, location string) error {
 	if err != nil {
 		return rules.Stopf("the catalog keeps the table at %s: %w", location, err)
 	}
-	t.files = files{store}
+	t.files = fileStore{store}
 	return nil
 }
 
@@ -226,7 +226,7 @@ func (t *Table) Gaps() (gaps []rules.Gap) {
 func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool, partition string) (had bool, _ error) {
 	current, layout := t.Schema(), layoutOf(t.meta)
 	layout.Extend(shapes...)
-	if err := layout.NamePartition(partition); err != nil {
+	if err := layout.RenamePartitionColumn(partition); err != nil {
 		return false, rules.Stopf("--partition-column: %w", err)
 	}
 	schema, labels := layout.Save()
@@ -249,8 +249,8 @@ func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistr
 	return false, t.commit(ctx, updates, table.AssertCurrentSchemaID(current.ID), table.AssertLastAssignedFieldID(t.meta.LastColumnID()))
 }
 
-// Holds reports whether the table has all columns of a shape.
-func (t *Table) Holds(shape *columns.Shape) bool {
+// HasColumnsFor reports whether the table has all columns of a shape.
+func (t *Table) HasColumnsFor(shape *columns.Shape) bool {
 	layout := layoutOf(t.meta)
 	layout.Extend()
 	before, _ := layout.Save()
@@ -270,7 +270,7 @@ func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, to rules.P
 		}
 		properties[gapsKey] = string(text)
 	}
-	return t.commitSnapshot(ctx, change{operation: table.OpAppend, added: added, position: to, properties: properties})
+	return t.commitSnapshot(ctx, snapshotChange{operation: table.OpAppend, added: added, position: to, properties: properties})
 }
 
 func (t *Table) commit(ctx context.Context, updates []table.Update, requirements ...table.Requirement) error {
@@ -295,7 +295,7 @@ func (t *Table) Summarize(ctx context.Context) (Summary, error) {
 	if current := t.meta.CurrentSnapshot(); current != nil {
 		s.Committed = time.UnixMilli(current.TimestampMs)
 	}
-	entries, err := t.inventory(ctx)
+	entries, err := t.liveFiles(ctx)
 	for _, e := range entries {
 		s.Rows, s.Bad, s.Files, s.Bytes = s.Rows+e.rows, s.Bad+e.bad, s.Files+1, s.Bytes+e.Bytes
 	}

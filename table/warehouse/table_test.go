@@ -133,7 +133,7 @@ func TestAWriterNoticesThatItsTableWasReplaced(t *testing.T) {
 
 // T5.
 func TestTheHighestVersionCountsAndTheHintFollows(t *testing.T) {
-	const hintName, versions = "metadata/version-hint.text", 2 * rules.Versions
+	const hintName, versions = "metadata/version-hint.text", 2 * rules.MetadataVersionsKept
 	w := newTable(t)
 	read := func(name string) string {
 		text, err := objstore.ReadAll(t.Context(), w.files, tableRoot+name, 1<<20)
@@ -146,7 +146,7 @@ func TestTheHighestVersionCountsAndTheHintFollows(t *testing.T) {
 	for _, c := range []struct {
 		Warehouse
 		hint, kept int
-	}{{Warehouse{ReadOnly: true}, 1, versions}, {Warehouse{NoMaintenance: true}, versions, versions}, {Warehouse{}, versions, rules.Versions}} {
+	}{{Warehouse{ReadOnly: true}, 1, versions}, {Warehouse{NoMaintenance: true}, versions, versions}, {Warehouse{}, versions, rules.MetadataVersionsKept}} {
 		c.Store = w.files.Store
 		require.Equal(t, fmt.Sprintf("v%d.metadata.json", versions), path.Base(openTable(t, c.Warehouse).summary().MetadataURL))
 		require.Equal(t, fmt.Sprint(c.hint), read(hintName))

@@ -41,9 +41,9 @@ type Replica interface {
 	AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error)
 	BatchBase(offset cluster.Offset) (cluster.Offset, error)
 	Status() partition.Status
-	// Withheld returns why the partition must not change, or nil. The archiver treats
+	// CheckWritable returns why the partition must not change, or nil. The archiver treats
 	// a withheld replica as one that is not hosted.
-	Withheld() error
+	CheckWritable() error
 	Leading() (cluster.LeaderEpoch, bool)
 	LocalLogStartOffset() cluster.Offset
 	// CompactedBelow and CompactedTombstonesBelow bound what local compaction may have
@@ -93,7 +93,7 @@ type Config struct {
 	Scratch func(bytes int64) (disk.File, error)
 	// AllowsOverlap reports whether a segment's upload may be registered in the catalog
 	// before the previous segment is published. Nil means false.
-	Ahead func() bool
+	AllowsOverlap func() bool
 	// Workers bounds the partitions that upload at a time. They share 2 * (Workers - 1)
 	// slots for extra parallel uploads.
 	Workers int
@@ -132,8 +132,8 @@ func (c *Config) setDefaults() {
 	if c.Limit == nil {
 		c.Limit = new(ratelimit.Limiter)
 	}
-	if c.Ahead == nil {
-		c.Ahead = func() bool { return false }
+	if c.AllowsOverlap == nil {
+		c.AllowsOverlap = func() bool { return false }
 	}
 	if c.Hook == nil {
 		c.Hook = func(string) {}
@@ -148,25 +148,25 @@ func (c *Config) setDefaults() {
 
 // partitionTask is the work on one partition. Its fields are guarded by Archiver.mu,
 // except intents, timeout, stall and plantedEpoch, which belong to the running worker.
-type task struct {
-	tp       cluster.TopicPartition
-	queued   bool
-	running  bool
-	again    bool
-	failures int
-	timer    *time.Timer // ends the backoff after a failure
-	lastErr  error
+type partitionTask struct {
+	tp                cluster.TopicPartition
+	queued            bool
+	running           bool
+	wokenWhileRunning bool
+	failures          int
+	timer             *time.Timer // ends the backoff after a failure
+	lastErr           error
 	// intents are left from uploads that failed or were cancelled, for the next attempt.
-	intents []*intent
-	stretch upload.Stretch
-	stall   stall
+	intents []*uploadIntent
+	timeout upload.AdaptiveTimeout
+	stall   stallDetector
 	// rechecks counts how often a sealed segment was checked and found not yet replicated.
-	rechecks int
-	recheck  *time.Timer
-	ledUnder *cluster.LeaderEpoch // only for planted.PublishUnderOldEpoch
+	rechecks     int
+	recheck      *time.Timer
+	plantedEpoch *cluster.LeaderEpoch // only for planted.PublishUnderOldEpoch
 }
 
-func (t *task) stopTimers() {
+func (t *partitionTask) stopTimers() {
 	for _, timer := range []*time.Timer{t.timer, t.recheck} {
 		if timer != nil {
 			timer.Stop()
@@ -180,27 +180,27 @@ type Archiver struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	health *health
+	health *storeHealth
 	rescan chan struct{}
-	counts counts
+	counts counters
 	urgent sync.Map // partition -> the offset passed to ExpediteUpload
 
-	mu     sync.Mutex
-	work   *sync.Cond // signalled when ready or closed changes
-	closed bool
-	tasks  map[cluster.TopicPartition]*task
-	ready  []*task // tasks that wait for a worker, oldest first
-	turns  int
-	lent   int // slots in use for extra parallel uploads
+	mu           sync.Mutex
+	work         *sync.Cond // signalled when ready or closed changes
+	closed       bool
+	tasks        map[cluster.TopicPartition]*partitionTask
+	ready        []*partitionTask // tasks that wait for a worker, oldest first
+	runningTasks int
+	extraUploads int // slots in use for extra parallel uploads
 }
 
 // New returns an Archiver that does nothing before Start.
 func New(cfg Config) *Archiver {
 	cfg.setDefaults()
-	a := &Archiver{cfg: cfg, rescan: make(chan struct{}, 1), tasks: make(map[cluster.TopicPartition]*task)}
+	a := &Archiver{cfg: cfg, rescan: make(chan struct{}, 1), tasks: make(map[cluster.TopicPartition]*partitionTask)}
 	a.work = sync.NewCond(&a.mu)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
-	a.health = newHealth(cfg, a.Rescan)
+	a.health = newStoreHealth(cfg, a.Rescan)
 	return a
 }
 
@@ -209,11 +209,11 @@ func (a *Archiver) Start() {
 	a.done.Go(a.schedule)
 	a.done.Go(func() { a.health.run(a.ctx) })
 	if a.health.guard != nil {
-		a.done.Go(func() { a.health.watch(a.ctx) })
-		a.done.Go(func() { a.health.inspect(a.ctx) })
+		a.done.Go(func() { a.health.pollGuard(a.ctx) })
+		a.done.Go(func() { a.health.inspectStore(a.ctx) })
 	}
 	for range a.cfg.Workers {
-		a.done.Go(a.labour)
+		a.done.Go(a.runWorker)
 	}
 }
 
@@ -237,7 +237,7 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 	defer a.mu.Unlock()
 	t := a.tasks[tp]
 	if t == nil {
-		t = &task{tp: tp}
+		t = &partitionTask{tp: tp}
 		a.tasks[tp] = t
 	}
 	if t.rechecks = 0; t.timer == nil {
@@ -246,7 +246,7 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 }
 
 // ExpediteUpload wakes a partition, and skips the delay of remote.copy.lag.* for records below an offset.
-func (a *Archiver) Urge(tp cluster.TopicPartition, below cluster.Offset) {
+func (a *Archiver) ExpediteUpload(tp cluster.TopicPartition, below cluster.Offset) {
 	a.urgent.Store(tp, below)
 	a.Wake(tp)
 }
@@ -260,17 +260,17 @@ func (a *Archiver) urgentBelow(tp cluster.TopicPartition) cluster.Offset {
 // A sealed segment that the followers still lack is looked at again after pauses
 // that double. After the last one it waits for the periodic scan.
 const (
-	recheckFirst = 20 * time.Millisecond
-	rechecksMax  = 9
+	firstRecheckDelay = 20 * time.Millisecond
+	rechecksMax       = 9
 )
 
-func (a *Archiver) recheckSoon(t *task) {
+func (a *Archiver) recheckSoon(t *partitionTask) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed || t.recheck != nil || t.rechecks >= rechecksMax {
 		return
 	}
-	t.recheck = time.AfterFunc(recheckFirst<<t.rechecks, func() {
+	t.recheck = time.AfterFunc(firstRecheckDelay<<t.rechecks, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if t.recheck = nil; t.timer == nil {
@@ -284,11 +284,11 @@ func (a *Archiver) recheckSoon(t *task) {
 // after a failure.
 func (a *Archiver) Rescan() { chans.Signal(a.rescan) }
 
-func (a *Archiver) enqueueLocked(t *task) {
+func (a *Archiver) enqueueLocked(t *partitionTask) {
 	switch {
 	case a.closed || t.queued:
 	case t.running:
-		t.again = true
+		t.wokenWhileRunning = true
 	default:
 		t.queued = true
 		a.ready = append(a.ready, t)
@@ -310,30 +310,30 @@ func (a *Archiver) schedule() {
 		case <-a.rescan:
 			eager = true
 		}
-		a.cfg.Due.Visit(a.cfg.Now(), func(tp cluster.TopicPartition) time.Time { return a.look(tp, eager) })
+		a.cfg.Due.Visit(a.cfg.Now(), func(tp cluster.TopicPartition) time.Time { return a.checkPartition(tp, eager) })
 	}
 }
 
 // replica returns a hosted replica, unless it is withheld.
 func (a *Archiver) replica(tp cluster.TopicPartition) (Replica, bool) {
 	r, ok := a.cfg.Replica(tp)
-	return r, ok && r.Withheld() == nil
+	return r, ok && r.CheckWritable() == nil
 }
 
 // checkPartition wakes a partition with pending uploads, and keeps it due until they are done.
-func (a *Archiver) look(tp cluster.TopicPartition, eager bool) time.Time {
+func (a *Archiver) checkPartition(tp cluster.TopicPartition, eager bool) time.Time {
 	r, hosted := a.cfg.Replica(tp)
 	switch {
 	case !hosted:
-		a.forget(tp)
+		a.dropTask(tp)
 		return due.Never
-	case r.Withheld() != nil:
-		a.forget(tp)
+	case r.CheckWritable() != nil:
+		a.dropTask(tp)
 	case !a.hasWork(r):
 		return due.Never
 	default:
 		if eager {
-			a.forgetPause(tp)
+			a.cancelBackoff(tp)
 		}
 		a.Wake(tp)
 	}
@@ -341,7 +341,7 @@ func (a *Archiver) look(tp cluster.TopicPartition, eager bool) time.Time {
 }
 
 // dropTask removes a partition's task. A task that has a worker turn stays, and is due again afterwards.
-func (a *Archiver) forget(tp cluster.TopicPartition) {
+func (a *Archiver) dropTask(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t := a.tasks[tp]; t != nil && !t.queued && !t.running {
@@ -351,7 +351,7 @@ func (a *Archiver) forget(tp cluster.TopicPartition) {
 	}
 }
 
-func (a *Archiver) forgetPause(tp cluster.TopicPartition) {
+func (a *Archiver) cancelBackoff(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	if t := a.tasks[tp]; t != nil && t.timer != nil {
 		t.timer.Stop()
@@ -365,12 +365,12 @@ func (a *Archiver) hasWork(r Replica) bool {
 	if !s.Tiered || s.TierCopyDisabled {
 		return false
 	}
-	now := a.situationOf(r)
-	return len(now.offered) > 0 || now.importDue()
+	now := a.uploadStateOf(r)
+	return len(now.archivable) > 0 || now.importDue()
 }
 
 // runWorker takes queued partitions one at a time and uploads their segments.
-func (a *Archiver) labour() {
+func (a *Archiver) runWorker() {
 	for {
 		a.mu.Lock()
 		for len(a.ready) == 0 && !a.closed {
@@ -382,63 +382,63 @@ func (a *Archiver) labour() {
 		}
 		t := a.ready[0]
 		a.ready = a.ready[1:]
-		t.queued, t.running, t.again = false, true, false
-		a.turns++
+		t.queued, t.running, t.wokenWhileRunning = false, true, false
+		a.runningTasks++
 		a.mu.Unlock()
-		more, err := a.step(a.ctx, t)
-		a.finish(t, more, err)
+		more, err := a.archivePartition(a.ctx, t)
+		a.finishTask(t, more, err)
 	}
 }
 
 // workersContended reports whether more partitions are queued than free workers can take.
-func (a *Archiver) contended() bool {
+func (a *Archiver) workersContended() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.turns+len(a.ready) > a.cfg.Workers
+	return a.runningTasks+len(a.ready) > a.cfg.Workers
 }
 
 // acquireUploadSlot reserves a slot for one more parallel upload of a partition; has
 // counts its current uploads. Running partitions get equal shares of the slots (A5).
-func (a *Archiver) borrow(has int) bool {
+func (a *Archiver) acquireUploadSlot(has int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	places := 2 * (a.cfg.Workers - 1)
-	if a.lent >= places || (has-1)*a.turns >= places {
+	if a.extraUploads >= places || (has-1)*a.runningTasks >= places {
 		return false
 	}
-	a.lent++
+	a.extraUploads++
 	return true
 }
 
-func (a *Archiver) giveBack() {
+func (a *Archiver) releaseUploadSlot() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.lent--
+	a.extraUploads--
 }
 
 // Pauses after failures.
 const (
-	pauseMin     = 200 * time.Millisecond
-	pauseMax     = 10 * time.Second
-	pauseCorrupt = time.Minute
+	backoffMin            = 200 * time.Millisecond
+	backoffMax            = 10 * time.Second
+	corruptSegmentBackoff = time.Minute
 )
 
-func pause(failures int, err error) time.Duration {
-	p := backoff.Pause(failures, pauseMin, pauseMax)
+func retryBackoff(failures int, err error) time.Duration {
+	p := backoff.Pause(failures, backoffMin, backoffMax)
 	if errors.Is(err, segmentobject.ErrCorrupt) {
-		p = pauseCorrupt
+		p = corruptSegmentBackoff
 	}
 	return p/2 + rand.N(p/2)
 }
 
 // clearFailures resets a task's failures after a successful upload, since the task may run much longer.
-func (a *Archiver) succeeded(t *task) {
+func (a *Archiver) clearFailures(t *partitionTask) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t.failures, t.lastErr = 0, nil
 }
 
-func (a *Archiver) finish(t *task, more bool, err error) {
+func (a *Archiver) finishTask(t *partitionTask, more bool, err error) {
 	topic := "" // stays empty if the replica has left this broker
 	if err != nil {
 		if r, ok := a.replica(t.tp); ok {
@@ -448,27 +448,27 @@ func (a *Archiver) finish(t *task, more bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t.running = false
-	a.turns--
+	a.runningTasks--
 	a.cfg.Due.Add(t.tp)
 	if a.closed {
 		return
 	}
 	if err == nil {
 		t.failures, t.lastErr = 0, nil
-		if more || t.again {
+		if more || t.wokenWhileRunning {
 			a.enqueueLocked(t)
 		}
 		return
 	}
-	withheld := errors.Is(err, errWithheld)
+	withheld := errors.Is(err, errUploadNotPermitted)
 	if !withheld {
 		a.counts.failures.Add(1)
 	}
-	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, location.ErrCopy) {
+	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, location.ErrDiskCopy) {
 		a.cfg.Logger.Warn("copying a segment to the store failed and is tried again", "topic", topic, "topic_id", t.tp.Topic, "partition", t.tp.Partition, "error", err)
 	}
 	t.lastErr = err
-	p := pause(t.failures, err)
+	p := retryBackoff(t.failures, err)
 	t.failures++
 	t.timer = time.AfterFunc(p, func() {
 		a.mu.Lock()

@@ -91,7 +91,7 @@ func newWorld(t *testing.T, partitions int) *world {
 	}
 	w.cfg = archive.Config{
 		Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"}),
-		Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, Workers: 4, Ahead: func() bool { return true },
+		Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, Workers: 4, AllowsOverlap: func() bool { return true },
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for _, r := range w.replicas {
@@ -469,9 +469,9 @@ func TestWhatRetentionExpiresIsNotUploaded(t *testing.T) {
 			r.AddSegment(3, 100)
 		}
 		byTime, bySize := w.replicas[0], w.replicas[1]
-		byTime.Change(func(s *config.Topic) { s.RetentionTime = time.Minute })
+		byTime.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Minute })
 		size := bySize.Segments()[1].Bytes
-		bySize.Change(func(s *config.Topic) { s.RetentionBytes = size })
+		bySize.ChangeSettings(func(s *config.Topic) { s.RetentionBytes = size })
 		w.start()
 		w.pass(5 * time.Second)
 		for _, r := range w.replicas {
@@ -494,8 +494,8 @@ func TestNotTieredIsLeftAlone(t *testing.T) {
 		for _, r := range w.replicas {
 			r.AddSegment(3, 100)
 		}
-		w.replicas[0].Change(func(s *config.Topic) { s.Tiered = false })
-		w.replicas[1].Change(func(s *config.Topic) { s.TierCopyDisabled = true })
+		w.replicas[0].ChangeSettings(func(s *config.Topic) { s.Tiered = false })
+		w.replicas[1].ChangeSettings(func(s *config.Topic) { s.TierCopyDisabled = true })
 		w.replicas[2].SetLeader(1, false)
 		w.start()
 		w.pass(5 * time.Second)

@@ -14,15 +14,15 @@ import (
 var ErrGap = errors.New("local segments do not continue the remote ones")
 
 // uploadState holds the inputs of an upload decision.
-type situation struct {
+type uploadState struct {
 	now      time.Time
 	settings config.Topic
 	summary  catalog.Summary
 	logStart cluster.Offset
 	// archivable lists the sealed segments that may be uploaded, in order. tailBytes is
 	// the size of the local log after the last of them.
-	offered   []locallog.SegmentInfo
-	tailBytes int64
+	archivable []locallog.SegmentInfo
+	tailBytes  int64
 	// urgentBelow is the end of the records that a flush waits for.
 	urgentBelow cluster.Offset
 
@@ -36,50 +36,50 @@ type situation struct {
 }
 
 // uploadAction is the next step for a partition.
-type action int8
+type uploadAction int8
 
 const (
-	nothing action = iota
-	align          // tell the catalog where the log starts
-	send           // upload the first archivable segment, from RemoteEndOffset on
-	begin          // begin an import of this replica's log
-	refuse         // an import is due, and this replica lacks the head of the log
+	actionNone         uploadAction = iota
+	actionSetLogStart               // tell the catalog where the log starts
+	actionUpload                    // upload the first archivable segment, from RemoteEndOffset on
+	actionBeginImport               // begin an import of this replica's log
+	actionRefuseImport              // an import is due, and this replica lacks the head of the log
 )
 
-func decide(s situation) action {
+func nextAction(s uploadState) uploadAction {
 	if !s.settings.Tiered || s.settings.TierCopyDisabled {
-		return nothing
+		return actionNone
 	}
 	switch {
 	case !s.importDue():
 	case s.logStart > s.summary.LogStart:
-		return align
-	case s.whole():
-		return begin
+		return actionSetLogStart
+	case s.hasWholeLog():
+		return actionBeginImport
 	default:
-		return refuse
+		return actionRefuseImport
 	}
-	if len(s.offered) == 0 {
-		return nothing
+	if len(s.archivable) == 0 {
+		return actionNone
 	}
-	first := s.offered[0]
-	if s.logStart > s.summary.LogStart || s.logStart == s.summary.LogStart && s.lostBatch(first.Base) {
-		return align
+	first := s.archivable[0]
+	if s.logStart > s.summary.LogStart || s.logStart == s.summary.LogStart && s.resumeBatchIsLost(first.Base) {
+		return actionSetLogStart
 	}
 	later := s.tailBytes
-	for _, segment := range s.offered[1:] {
+	for _, segment := range s.archivable[1:] {
 		later += segment.Bytes
 	}
-	if first.Base >= s.urgentBelow && (s.expired(first, later) || s.waits(first, later)) {
-		return nothing
+	if first.Base >= s.urgentBelow && (s.expired(first, later) || s.delaysUpload(first, later)) {
+		return actionNone
 	}
-	return send
+	return actionUpload
 }
 
 // importDue reports whether the leader must begin an import before it uploads (A8). The
 // controller demands one when it tiers a compacted topic. Only the logs show that a topic
 // was compacted earlier.
-func (s situation) importDue() bool {
+func (s uploadState) importDue() bool {
 	sum := s.summary
 	end := max(sum.RemoteEnd, sum.LogStart, s.logStart)
 	switch {
@@ -88,20 +88,20 @@ func (s situation) importDue() bool {
 	case sum.Importing():
 		return sum.ImportEpoch != s.epoch
 	case sum.LiveCount == 0:
-		return s.compactedBelow > end && s.whole()
+		return s.compactedBelow > end && s.hasWholeLog()
 	}
 	// The objects are from a replica that was never compacted, and may hold values whose
 	// tombstones this log has lost. They can be replaced as long as none is rewritten.
-	return s.tombstonesBelow > end && s.whole() && sum.Floor <= sum.LogStart
+	return s.tombstonesBelow > end && s.hasWholeLog() && sum.Floor <= sum.LogStart
 }
 
 // hasWholeLog reports whether the replica has the log from its start.
-func (s situation) whole() bool { return s.localStart <= max(s.logStart, s.summary.LogStart) }
+func (s uploadState) hasWholeLog() bool { return s.localStart <= max(s.logStart, s.summary.LogStart) }
 
 // resumeBatchIsLost reports whether the batch at which uploads should resume is gone,
 // although no record above the log start is. That happens when a lost local log
 // restarts at a log start offset in the middle of that batch.
-func (s situation) lostBatch(firstLocal cluster.Offset) bool {
+func (s uploadState) resumeBatchIsLost(firstLocal cluster.Offset) bool {
 	return s.summary.RemoteEnd < firstLocal && firstLocal <= s.logStart
 }
 
@@ -109,7 +109,7 @@ func (s situation) lostBatch(firstLocal cluster.Offset) bool {
 // it is old enough, or enough of the log follows it, whatever comes first, and at the
 // latest until local retention wants it gone. later is the size of the log after it.
 // Imports and max.compaction.lag.ms do not wait.
-func (s situation) waits(segment locallog.SegmentInfo, later int64) bool {
+func (s uploadState) delaysUpload(segment locallog.SegmentInfo, later int64) bool {
 	lag, bytes := s.settings.TierCopyLag, s.settings.TierCopyLagBytes
 	erases := s.settings.TierCompacted && s.settings.MaxCompactionLag < config.Forever
 	if lag == 0 || bytes == 0 || erases || s.summary.Importing() {
@@ -127,7 +127,7 @@ func (s situation) waits(segment locallog.SegmentInfo, later int64) bool {
 
 // expired tells whether total retention removes the segment with everything
 // before it anyway; later is the size of the log after it.
-func (s situation) expired(segment locallog.SegmentInfo, later int64) bool {
+func (s uploadState) expired(segment locallog.SegmentInfo, later int64) bool {
 	if !s.settings.CleanupPolicy.Delete() {
 		return false
 	}

@@ -28,22 +28,22 @@ func TestCopyLag(t *testing.T) {
 	for name, c := range map[string]struct {
 		settings config.Topic
 		tail     int64
-		want     action
+		want     uploadAction
 	}{
-		"none":                              {lagging(0, -1), 0, send},
-		"by time, passed":                   {lagging(50*time.Second, -1), 0, send},
-		"by time, not yet":                  {lagging(70*time.Second, -1), 1000, nothing},
-		"by bytes, passed":                  {lagging(config.Forever, 200), 200, send},
-		"by bytes, not yet":                 {lagging(config.Forever, 200), 199, nothing},
-		"bytes come first":                  {lagging(time.Hour, 200), 200, send},
-		"time comes first":                  {lagging(time.Minute, 1<<40), 0, send},
-		"neither counts":                    {lagging(config.Forever, -1), 1 << 40, nothing},
-		"local retention by time, anyway":   {local, 0, send},
-		"local retention by bytes, anyway":  {localBytes, 200, send},
-		"local retention by bytes, not yet": {localBytes, 199, nothing},
-		"disabled":                          {disabled, 0, nothing},
+		"none":                              {lagging(0, -1), 0, actionUpload},
+		"by time, passed":                   {lagging(50*time.Second, -1), 0, actionUpload},
+		"by time, not yet":                  {lagging(70*time.Second, -1), 1000, actionNone},
+		"by bytes, passed":                  {lagging(config.Forever, 200), 200, actionUpload},
+		"by bytes, not yet":                 {lagging(config.Forever, 200), 199, actionNone},
+		"bytes come first":                  {lagging(time.Hour, 200), 200, actionUpload},
+		"time comes first":                  {lagging(time.Minute, 1<<40), 0, actionUpload},
+		"neither counts":                    {lagging(config.Forever, -1), 1 << 40, actionNone},
+		"local retention by time, anyway":   {local, 0, actionUpload},
+		"local retention by bytes, anyway":  {localBytes, 200, actionUpload},
+		"local retention by bytes, not yet": {localBytes, 199, actionNone},
+		"disabled":                          {disabled, 0, actionNone},
 	} {
-		got := decide(situation{now: now, settings: c.settings, offered: []locallog.SegmentInfo{segment}, tailBytes: c.tail})
+		got := nextAction(uploadState{now: now, settings: c.settings, archivable: []locallog.SegmentInfo{segment}, tailBytes: c.tail})
 		require.Equal(t, c.want, got, name)
 	}
 }

@@ -14,21 +14,21 @@ import (
 
 // uploadFailureTTL is how long the store counts as failing after the most recent
 // upload has failed.
-const uploadFailureLasts = time.Minute
+const uploadFailureTTL = time.Minute
 
 // storeHealth tracks whether the store can be used. It probes the store rarely, and at
 // once when an upload or a renewal of the claim fails. The renewals never pause, so
 // they show an outage to an idle broker. monitor.go adds what the guard observes.
-type health struct {
-	ownership    *location.Ownership
-	store        objstore.Store
-	every        time.Duration
-	logger       *slog.Logger
-	recovered    func()
-	readFailures func() int64
-	again        chan struct{}
-	guard        *objstore.Guard // the store; nil if it is a bare driver
-	usable       chan struct{}   // signalled by a probe that succeeds
+type storeHealth struct {
+	ownership     *location.Ownership
+	store         objstore.Store
+	probeInterval time.Duration
+	logger        *slog.Logger
+	recovered     func()
+	readFailures  func() int64
+	probeNow      chan struct{}
+	guard         *objstore.Guard // the store; nil if it is a bare driver
+	usable        chan struct{}   // signalled by a probe that succeeds
 
 	mu       sync.Mutex
 	probed   bool
@@ -42,10 +42,10 @@ type health struct {
 	logged   objstore.Traits
 }
 
-func newHealth(cfg Config, recovered func()) *health {
-	h := &health{
-		ownership: cfg.Ownership, store: cfg.Store, every: cfg.ProbeInterval, logger: cfg.Logger,
-		recovered: recovered, readFailures: cfg.ReadFailures, again: make(chan struct{}, 1), usable: make(chan struct{}, 1),
+func newStoreHealth(cfg Config, recovered func()) *storeHealth {
+	h := &storeHealth{
+		ownership: cfg.Ownership, store: cfg.Store, probeInterval: cfg.ProbeInterval, logger: cfg.Logger,
+		recovered: recovered, readFailures: cfg.ReadFailures, probeNow: make(chan struct{}, 1), usable: make(chan struct{}, 1),
 	}
 	if guard, ok := cfg.Store.(*objstore.Guard); ok {
 		h.guard, h.logged.Checksum = guard, guard.Traits().Checksum
@@ -54,14 +54,14 @@ func newHealth(cfg Config, recovered func()) *health {
 }
 
 // Err returns the error of the last probe of the store, or nil.
-func (h *health) Err() error {
+func (h *storeHealth) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.probeErr
 }
 
 // run probes the object store periodically until ctx ends.
-func (h *health) run(ctx context.Context) {
+func (h *storeHealth) run(ctx context.Context) {
 	lost := h.ownership.Lost()
 	for failures := 0; ; {
 		_, err := h.ownership.Check(ctx)
@@ -71,10 +71,10 @@ func (h *health) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		h.probe(err)
-		wait := h.every
+		h.recordProbe(err)
+		wait := h.probeInterval
 		if err != nil {
-			wait = min(wait, pause(failures, nil))
+			wait = min(wait, retryBackoff(failures, nil))
 			failures++
 		} else {
 			failures = 0
@@ -86,7 +86,7 @@ func (h *health) run(ctx context.Context) {
 			timer.Stop()
 			return
 		case <-timer.C:
-		case <-h.again:
+		case <-h.probeNow:
 			timer.Stop()
 		case <-h.ownership.RenewalFailed():
 			timer.Stop()
@@ -97,49 +97,49 @@ func (h *health) run(ctx context.Context) {
 	}
 }
 
-func (h *health) probe(err error) {
+func (h *storeHealth) recordProbe(err error) {
 	h.mu.Lock()
 	back := h.probeErr != nil && err == nil
 	h.probed, h.probeErr = true, err
-	h.noteLocked(err)
+	h.recordOutcomeLocked(err)
 	h.mu.Unlock()
 	if back {
 		h.recovered()
 	}
 }
 
-func (h *health) failed(err error) { h.probe(err) }
+func (h *storeHealth) ownershipCheckFailed(err error) { h.recordProbe(err) }
 
 // putFailed records an upload that the store failed.
-func (h *health) putFailed(err error) {
+func (h *storeHealth) putFailed(err error) {
 	h.mu.Lock()
 	h.putErr, h.putAt = err, time.Now()
-	h.noteLocked(err)
+	h.recordOutcomeLocked(err)
 	h.mu.Unlock()
 	if objstore.IsRetriable(err) {
-		chans.Signal(h.again)
+		chans.Signal(h.probeNow)
 	}
 }
 
-func (h *health) uploaded() {
+func (h *storeHealth) putSucceeded() {
 	h.mu.Lock()
 	h.putErr = nil
-	h.noteLocked(nil)
+	h.recordOutcomeLocked(nil)
 	h.mu.Unlock()
 }
 
-func (h *health) okLocked() bool {
-	return h.probed && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureLasts)
+func (h *storeHealth) okLocked() bool {
+	return h.probed && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureTTL)
 }
 
 // recordOutcomeLocked keeps the last error, and logs when the store becomes unusable or usable again.
-func (h *health) noteLocked(err error) {
+func (h *storeHealth) recordOutcomeLocked(err error) {
 	if err != nil {
 		h.lastErr, h.lastAt = err, time.Now()
 	}
 	where := h.store.Location()
 	switch ok := h.okLocked(); {
-	case errors.Is(err, location.ErrCopy): // tiering/location has already logged this error
+	case errors.Is(err, location.ErrDiskCopy): // tiering/location has already logged this error
 		h.down = true
 	case err != nil && !h.down:
 		h.down = true

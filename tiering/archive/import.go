@@ -11,7 +11,7 @@ import (
 
 // beginImport has the catalog discard the partition's objects and expect this leader's
 // log, up to its present end (A8).
-func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situation) (more bool, err error) {
+func (a *Archiver) beginImport(ctx context.Context, t *partitionTask, r Replica, s uploadState) (more bool, err error) {
 	base, err := r.BatchBase(s.summary.LogStart)
 	if err != nil {
 		return false, err
@@ -21,7 +21,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 		return true, nil // the caller chooses the next action afresh
 	}
 	if err == nil {
-		a.abandon(ctx, t.tp, t.intents...)
+		a.abandonIntents(ctx, t.tp, t.intents...)
 		t.intents = nil
 		err = a.submit(ctx, request.BeginImport{Partition: t.tp, LeaderEpoch: epoch, Base: base, End: end})
 	}
@@ -38,7 +38,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 
 // errLeaderLacksLogStart explains why an import cannot begin. Going on would lose
 // offsets that another replica may have.
-func errShortLeader(s situation) error {
+func errLeaderLacksLogStart(s uploadState) error {
 	return fmt.Errorf("the import of the compacted log waits, because this replica lacks the offsets %d to %d: "+
 		"elect a replica that has them; if none does, add delete to cleanup.policy and delete the records below offset %d",
 		s.summary.LogStart, s.localStart-1, s.localStart)

@@ -23,7 +23,7 @@ func compactInTier(t *config.Topic) {
 
 // demandImport does what the controller does when it tiers a compacted topic.
 func (w *world) demandImport(r *tiertest.Replica) {
-	r.Change(compactInTier)
+	r.ChangeSettings(compactInTier)
 	epoch, _ := r.Leading()
 	_, err := w.catalog.Submit(w.t.Context(), request.BeginImport{Partition: r.TP, LeaderEpoch: epoch, End: catalog.ImportEndUnknown})
 	require.NoError(w.t, err)
@@ -40,7 +40,7 @@ func TestCompactedTopicsAreUploadedWithKeyBlocks(t *testing.T) {
 		var files atomic.Int64
 		w.cfg.Scratch = func(int64) (disk.File, error) { return w.fs.Create(fmt.Sprint("/scratch-", files.Add(1))) }
 		table, events := w.replicas[0], w.replicas[1]
-		table.Change(compactInTier)
+		table.ChangeSettings(compactInTier)
 		table.AddSegment(20, 200)
 		events.AddSegment(20, 200)
 		w.start()
@@ -59,13 +59,13 @@ func TestMaximumLagOverrulesTheCopyLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		r := w.replicas[0]
-		r.Change(compactInTier)
-		r.Change(func(t *config.Topic) { t.TierCopyLag, t.TierCopyLagBytes = config.Forever, -1 })
+		r.ChangeSettings(compactInTier)
+		r.ChangeSettings(func(t *config.Topic) { t.TierCopyLag, t.TierCopyLagBytes = config.Forever, -1 })
 		r.AddSegment(3, 10)
 		w.start()
 		w.pass(time.Minute)
 		require.Empty(t, w.live(r))
-		r.Change(func(t *config.Topic) { t.MaxCompactionLag = time.Hour })
+		r.ChangeSettings(func(t *config.Topic) { t.MaxCompactionLag = time.Hour })
 		w.pass(time.Minute)
 		require.Len(t, w.live(r), 1)
 	})
@@ -85,7 +85,7 @@ func TestImportJoinsEmptySegmentsAndStartsAgainInEachEpoch(t *testing.T) {
 		r.SetStart(s[1].Batches[0].NextOffset()) // in the gap at the end of a segment
 		r.SetStable(s[3].Next)
 		w.demandImport(r)
-		r.Change(func(t *config.Topic) { t.TierCopyLag, t.TierCopyLagBytes = config.Forever, -1 })
+		r.ChangeSettings(func(t *config.Topic) { t.TierCopyLag, t.TierCopyLagBytes = config.Forever, -1 })
 		var lost atomic.Bool
 		w.catalog.Refuse = func(req request.Request, done bool) error {
 			if _, ok := req.(request.BeginImport); ok && done && !lost.Swap(true) {
@@ -112,7 +112,7 @@ func TestImportJoinsEmptySegmentsAndStartsAgainInEachEpoch(t *testing.T) {
 		}
 
 		r.SetLeader(3, true)
-		r.Change(func(t *config.Topic) { t.TierCopyLag = 0 })
+		r.ChangeSettings(func(t *config.Topic) { t.TierCopyLag = 0 })
 		end := r.AddSegment(3, 10).Next
 		w.pass(time.Minute)
 		w.requireArchived(r, end)

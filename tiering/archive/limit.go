@@ -10,23 +10,23 @@ import (
 // awaitRateLimit waits until Config.Limit allows a segment's upload. It must come before the
 // intent, so that no deadline runs meanwhile. A wait can take hours. If the upload is no
 // longer due after it, it returns false and charges nothing, and the caller decides again.
-func (a *Archiver) admit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+func (a *Archiver) awaitRateLimit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
 	turn := a.cfg.Limit.Take(segment.Bytes)
 	if turn.HasBegun() {
 		return true
 	}
-	if turn.Wait(ctx) == nil && a.stillDue(tp, segment, epoch) {
+	if turn.Wait(ctx) == nil && a.uploadStillDue(tp, segment, epoch) {
 		return true
 	}
-	turn.Settle(0)
+	turn.ChargeActual(0)
 	return false
 }
 
-func (a *Archiver) stillDue(tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+func (a *Archiver) uploadStillDue(tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
 	r, hosted := a.replica(tp)
 	if !hosted {
 		return false
 	}
-	s := a.situationOf(r)
-	return decide(s) == send && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
+	s := a.uploadStateOf(r)
+	return nextAction(s) == actionUpload && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
 }

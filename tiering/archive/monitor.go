@@ -10,14 +10,14 @@ import (
 )
 
 // guardPollInterval is how often objstore.Guard is asked for hangs and traits. That sends no request.
-const watchEvery = 500 * time.Millisecond
+const guardPollInterval = 500 * time.Millisecond
 
 // readFailureProbeInterval spaces out the probes that failed reads trigger. A lost object fails every read.
-const doubtEvery = 30 * time.Second
+const readFailureProbeInterval = 30 * time.Second
 
 // inspectStore tests which features the store supports, once this cluster is known to
 // own it. Uploads do not wait for the result.
-func (h *health) inspect(ctx context.Context) {
+func (h *storeHealth) inspectStore(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
@@ -39,21 +39,21 @@ func (h *health) inspect(ctx context.Context) {
 }
 
 // pollGuard copies the hangs and traits that objstore.Guard observes into the status and the log.
-func (h *health) watch(ctx context.Context) {
+func (h *storeHealth) pollGuard(ctx context.Context) {
 	var (
 		failures int64
 		doubted  time.Time
 	)
-	for chans.Sleep(ctx, watchEvery) {
-		if h.readFailures != nil && h.readFailures() != failures && time.Since(doubted) >= doubtEvery {
+	for chans.Sleep(ctx, guardPollInterval) {
+		if h.readFailures != nil && h.readFailures() != failures && time.Since(doubted) >= readFailureProbeInterval {
 			failures, doubted = h.readFailures(), time.Now()
-			chans.Signal(h.again)
+			chans.Signal(h.probeNow)
 		}
 		err := h.guard.Hanging()
 		h.mu.Lock()
 		if err != nil || h.hanging {
 			h.hanging = err != nil
-			h.noteLocked(err)
+			h.recordOutcomeLocked(err)
 		}
 		h.mu.Unlock()
 		h.logTraits()
@@ -61,7 +61,7 @@ func (h *health) watch(ctx context.Context) {
 }
 
 // logTraits logs each new warning, and each change of the checksum.
-func (h *health) logTraits() {
+func (h *storeHealth) logTraits() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.guard.Traits()

@@ -114,7 +114,7 @@ func TestTheKeyOfAnUploadLeftBehindNeverBecomesLive(t *testing.T) {
 				return nil
 			}
 			left = key
-			return fmt.Errorf("%w; %w", unavailable(key), objstore.ErrUploadLeft)
+			return fmt.Errorf("%w; %w", unavailable(key), objstore.ErrUploadNotAborted)
 		}
 		w.replicas[0].AddSegment(3, 100)
 		w.start()

@@ -15,23 +15,23 @@ import (
 const (
 	// inFlightBytesTarget is the size of a partition's uploads that keeps every stream to the
 	// store busy. Beyond it only a second upload starts, to fill the pauses of the first.
-	flightBytesEnough = 1 << 30
+	inFlightBytesTarget = 1 << 30
 	// deadlineSafetyFactor limits a partition's uploads in flight to 1/8 of what the deadline allows.
-	deadlineShare = 8
+	deadlineSafetyFactor = 8
 )
 
 // uploadPipeline runs several uploads of one partition at once, and publishes them in
 // order (A2). Only the worker that runs the partition calls its methods.
-type pipeline struct {
+type uploadPipeline struct {
 	a         *Archiver
-	t         *task
+	t         *partitionTask
 	r         Replica
 	epoch     cluster.LeaderEpoch
 	importing bool
 
-	published cluster.Offset // end of the published records, where the oldest attempt starts
-	flights   []*flight      // uploads in flight; each but the first holds an extra upload slot
-	bytes     int64          // total size of the uploads in flight
+	published cluster.Offset   // end of the published records, where the oldest attempt starts
+	attempts  []*uploadAttempt // uploads in flight; each but the first holds an extra upload slot
+	bytes     int64            // total size of the uploads in flight
 	// budget is how many bytes may be in flight at the speed last seen (A10). It starts at
 	// zero, so the first segment is uploaded alone.
 	budget float64
@@ -39,93 +39,93 @@ type pipeline struct {
 
 // run uploads first and the segments that follow it. It ends at the first failure, when
 // nothing is left, or when another partition needs the worker.
-func (p *pipeline) run(ctx context.Context, first locallog.SegmentInfo) error {
+func (p *uploadPipeline) run(ctx context.Context, first locallog.SegmentInfo) error {
 	flying, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		for len(p.flights) > 0 {
-			p.keepIntent(ctx, p.land())
+		for len(p.attempts) > 0 {
+			p.keepIntent(ctx, p.awaitOldest())
 		}
 	}()
 	layout, err := p.a.cfg.Ownership.Check(ctx)
 	if err != nil {
-		p.a.health.failed(err)
+		p.a.health.ownershipCheckFailed(err)
 		return err
 	}
-	p.launch(flying, layout, first)
-	for len(p.flights) > 0 {
-		f := p.flights[0]
+	p.startUpload(flying, layout, first)
+	for len(p.attempts) > 0 {
+		f := p.attempts[0]
 		if <-f.done; f.err != nil {
-			p.t.stretch.Failed(f.err)
+			p.t.timeout.Failed(f.err)
 			return f.err
 		}
 		if err := p.publish(ctx); err != nil {
 			return err
 		}
-		p.fill(flying)
+		p.startDueUploads(flying)
 	}
 	return nil
 }
 
 // nextOffset returns the offset at which the next upload starts.
-func (p *pipeline) end() cluster.Offset {
-	if n := len(p.flights); n > 0 {
-		return p.flights[n-1].in.span.End
+func (p *uploadPipeline) nextOffset() cluster.Offset {
+	if n := len(p.attempts); n > 0 {
+		return p.attempts[n-1].in.span.End
 	}
 	return p.published
 }
 
 // startDueUploads starts as many due uploads as the limits allow. It stops silently at
 // any error, which the partition's next worker turn reports.
-func (p *pipeline) fill(ctx context.Context) {
+func (p *uploadPipeline) startDueUploads(ctx context.Context) {
 	a := p.a
-	if _, hosted := a.replica(p.t.tp); !hosted || a.contended() || a.health.Err() != nil || a.cfg.Permit() != nil {
+	if _, hosted := a.replica(p.t.tp); !hosted || a.workersContended() || a.health.Err() != nil || a.cfg.Permit() != nil {
 		return
 	}
 	layout, err := a.cfg.Ownership.Check(ctx)
-	s := a.situationOf(p.r)
-	if err != nil || len(s.offered) == 0 || s.epoch != p.epoch || s.summary.Importing() != p.importing {
+	s := a.uploadStateOf(p.r)
+	if err != nil || len(s.archivable) == 0 || s.epoch != p.epoch || s.summary.Importing() != p.importing {
 		return
 	}
-	s.tailBytes = tailBytes(p.r, s.offered[len(s.offered)-1].Next)
+	s.tailBytes = tailBytes(p.r, s.archivable[len(s.archivable)-1].Next)
 	for {
-		from := p.end()
-		for len(s.offered) > 0 && s.offered[0].Next <= from {
-			s.offered = s.offered[1:]
+		from := p.nextOffset()
+		for len(s.archivable) > 0 && s.archivable[0].Next <= from {
+			s.archivable = s.archivable[1:]
 		}
 		// An object is marked as imported when it is built, so no pipeline crosses an import's end.
-		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || decide(s) != send {
+		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || nextAction(s) != actionUpload {
 			return
 		}
-		segment, found, _ := firstWithBatches(p.r, s.offered, from)
-		if !found || len(p.flights) > 0 && !(p.hasRoom(segment.Bytes) && a.borrow(len(p.flights))) {
+		segment, found, _ := firstWithBatches(p.r, s.archivable, from)
+		if !found || len(p.attempts) > 0 && !(p.hasRoom(segment.Bytes) && a.acquireUploadSlot(len(p.attempts))) {
 			return
 		}
-		p.launch(ctx, layout, segment)
+		p.startUpload(ctx, layout, segment)
 	}
 }
 
 // hasRoom reports whether one more parallel upload of this size adds throughput and meets the deadline.
-func (p *pipeline) hasRoom(bytes int64) bool {
-	useful := len(p.flights) < 2 || p.a.cfg.Ahead() && p.bytes < flightBytesEnough
+func (p *uploadPipeline) hasRoom(bytes int64) bool {
+	useful := len(p.attempts) < 2 || p.a.cfg.AllowsOverlap() && p.bytes < inFlightBytesTarget
 	return useful && float64(p.bytes+bytes) <= p.budget
 }
 
 // startUpload starts the upload of [p.nextOffset(), segment.Next).
-func (p *pipeline) launch(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
+func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
 	p.bytes += segment.Bytes
-	f := &flight{
-		in: p.intentFor(ctx, layout, p.end(), segment.Next), segment: segment, imported: p.importing,
-		deadline: p.t.stretch.Of(p.a.cfg.UploadDeadline), began: time.Now(), load: p.bytes,
+	f := &uploadAttempt{
+		in: p.intentFor(ctx, layout, p.nextOffset(), segment.Next), segment: segment, imported: p.importing,
+		deadline: p.t.timeout.Scale(p.a.cfg.UploadDeadline), began: time.Now(), bytesInFlight: p.bytes,
 		admitted: make(chan struct{}), done: make(chan struct{}), published: make(chan struct{}),
 	}
-	if n := len(p.flights); n > 0 {
-		f.admitAfter = p.flights[n-1].admitted
-		if f.ahead = p.a.cfg.Ahead(); !f.ahead {
-			f.announceAfter = p.flights[n-1].published
+	if n := len(p.attempts); n > 0 {
+		f.admitAfter = p.attempts[n-1].admitted
+		if f.ahead = p.a.cfg.AllowsOverlap(); !f.ahead {
+			f.announceAfter = p.attempts[n-1].published
 		}
 	}
-	p.flights = append(p.flights, f)
+	p.attempts = append(p.attempts, f)
 	go func() {
 		defer close(f.done)
 		f.err = p.a.upload(ctx, p.r, f)
@@ -134,16 +134,16 @@ func (p *pipeline) launch(ctx context.Context, layout manifest.Layout, segment l
 
 // intentFor returns the intent that an earlier attempt left for these offsets, or a new
 // one. It abandons the other intents that start before end.
-func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *intent {
-	in := &intent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
+func (p *uploadPipeline) intentFor(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *uploadIntent {
+	in := &uploadIntent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
 		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: p.epoch, Location: layout.Location,
 	}}
-	if len(p.flights) > 0 && p.a.cfg.Ahead() {
-		in.span.ID = manifest.MarkAhead(in.span.ID)
+	if len(p.attempts) > 0 && p.a.cfg.AllowsOverlap() {
+		in.span.ID = manifest.MarkOverlappingUpload(in.span.ID)
 	}
 	in.span.Key = layout.SegmentKey(p.t.tp, base, in.span.ID)
-	var stale []*intent
-	p.t.intents = slices.DeleteFunc(p.t.intents, func(old *intent) bool {
+	var stale []*uploadIntent
+	p.t.intents = slices.DeleteFunc(p.t.intents, func(old *uploadIntent) bool {
 		switch {
 		case old.span.Base >= end:
 			return false
@@ -155,37 +155,37 @@ func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, 
 		}
 		return true
 	})
-	p.a.abandon(ctx, p.t.tp, stale...)
+	p.a.abandonIntents(ctx, p.t.tp, stale...)
 	return in
 }
 
 // awaitOldest waits for the oldest upload to end, and removes it from the pipeline.
-func (p *pipeline) land() *flight {
-	f := p.flights[0]
+func (p *uploadPipeline) awaitOldest() *uploadAttempt {
+	f := p.attempts[0]
 	<-f.done
-	p.flights, p.bytes = p.flights[1:], p.bytes-f.segment.Bytes
-	if len(p.flights) > 0 {
-		p.a.giveBack()
+	p.attempts, p.bytes = p.attempts[1:], p.bytes-f.segment.Bytes
+	if len(p.attempts) > 0 {
+		p.a.releaseUploadSlot()
 	}
 	return f
 }
 
 // keepIntent saves the intent of an unpublished upload for the next attempt, which
 // then finds the object if the store has it.
-func (p *pipeline) keepIntent(ctx context.Context, f *flight) {
+func (p *uploadPipeline) keepIntent(ctx context.Context, f *uploadAttempt) {
 	switch {
-	case f.spent:
-		p.a.abandon(ctx, p.t.tp, f.in)
-	case !f.in.giveUp.IsZero():
+	case f.intentUnusable:
+		p.a.abandonIntents(ctx, p.t.tp, f.in)
+	case !f.in.cancelAt.IsZero():
 		p.t.intents = append(p.t.intents, f.in)
 	}
 }
 
 // publish makes the oldest upload's segment live in the catalog, with the finished uploads
 // that follow it. A round trip for each would limit the throughput of small segments.
-func (p *pipeline) publish(ctx context.Context) error {
+func (p *uploadPipeline) publish(ctx context.Context) error {
 	var ready []request.PublishSegment
-	for _, f := range p.flights {
+	for _, f := range p.attempts {
 		if !f.uploaded() {
 			break
 		}
@@ -197,25 +197,25 @@ func (p *pipeline) publish(ctx context.Context) error {
 		req = request.PublishSegments{Segments: ready}
 	}
 	if err := p.a.submit(ctx, req); err != nil {
-		first := p.flights[0]
-		first.spent = !retriableOutcome(err)
+		first := p.attempts[0]
+		first.intentUnusable = !retriableOutcome(err)
 		return fmt.Errorf("publish %q: %w", first.in.span.Key, err)
 	}
 	for range ready {
 		p.a.cfg.Hook(StepPublish)
-		p.account(p.land())
+		p.recordPublished(p.awaitOldest())
 	}
 	return nil
 }
 
 // recordPublished updates the byte budget, the timeout and the metrics after a segment is published.
-func (p *pipeline) account(f *flight) {
+func (p *uploadPipeline) recordPublished(f *uploadAttempt) {
 	a, span, took := p.a, f.in.span, time.Since(f.began)
 	close(f.published)
 	p.published = span.End
-	p.budget = float64(f.load) * a.cfg.UploadDeadline.Seconds() / deadlineShare / max(took, time.Millisecond).Seconds()
-	p.t.stretch.Succeeded(took, f.deadline)
-	a.succeeded(p.t)
+	p.budget = float64(f.bytesInFlight) * a.cfg.UploadDeadline.Seconds() / deadlineSafetyFactor / max(took, time.Millisecond).Seconds()
+	p.t.timeout.Succeeded(took, f.deadline)
+	a.clearFailures(p.t)
 	a.counts.segments.Add(1)
 	a.counts.bytes.Add(f.object.ObjectBytes)
 	a.cfg.Logger.Debug("segment copied to the store", "topic", p.r.Topic(), "partition", p.t.tp.Partition,

@@ -99,7 +99,7 @@ func TestBacklogGoesUpSeveralSegmentsAtOnce(t *testing.T) {
 				w := newWorld(t, 1)
 				r := w.replicas[0]
 				last := backlog(r, 200)
-				w.cfg.Workers, w.cfg.Ahead = c.workers, func() bool { return c.ahead }
+				w.cfg.Workers, w.cfg.AllowsOverlap = c.workers, func() bool { return c.ahead }
 				w.cfg.Submitter = distantCatalog{w.catalog, 10 * time.Millisecond}
 				peak := w.onSegmentPut(func(ctx context.Context, _ string) error { return sleep(ctx, 40*time.Millisecond) })
 				w.start()
@@ -122,10 +122,10 @@ func TestFailureOfAnEarlierSegmentLeavesNoGapAndNoOrphan(t *testing.T) {
 		r := w.replicas[0]
 		last := backlog(r, 20)
 		bad := r.Segments()[3].Base
-		var mended atomic.Bool
+		var repaired atomic.Bool
 		w.cfg.Workers = 10
 		w.onSegmentPut(func(ctx context.Context, key string) error {
-			if base, _ := manifest.SegmentBase(key); base == bad && !mended.Load() {
+			if base, _ := manifest.SegmentBase(key); base == bad && !repaired.Load() {
 				_ = sleep(ctx, time.Second)
 				return unavailable(key)
 			}
@@ -138,7 +138,7 @@ func TestFailureOfAnEarlierSegmentLeavesNoGapAndNoOrphan(t *testing.T) {
 		require.Greater(t, len(w.keys()), 1+3, "later segments went ahead")
 		require.LessOrEqual(t, w.summary(r).StartedCount, int64(19), "retries add no intents")
 
-		mended.Store(true)
+		repaired.Store(true)
 		w.pass(time.Minute)
 		w.requireArchived(r, last.Next)
 		require.Zero(t, w.summary(r).StartedCount)
@@ -163,7 +163,7 @@ func TestRandomFailuresOfOverlappingUploads(t *testing.T) {
 				}
 				return nil
 			}
-			w.cfg.Workers, w.cfg.Ahead = 3, func() bool { return seed%4 > 0 }
+			w.cfg.Workers, w.cfg.AllowsOverlap = 3, func() bool { return seed%4 > 0 }
 			peak := w.onSegmentPut(func(ctx context.Context, key string) error {
 				if err := sleep(ctx, time.Duration(draw(100))*time.Millisecond); err != nil {
 					return err

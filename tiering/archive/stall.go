@@ -14,17 +14,17 @@ const stallTime = 500 * time.Millisecond
 
 // stallDetector notices that the end of a sealed segment stays undecided. Followers with
 // full disks cannot copy that end before the store has the records that they hold.
-type stall struct {
+type stallDetector struct {
 	at    cluster.Offset
 	since time.Time
 }
 
 // decidedPart returns the decided part of the next segment, once it is urgent and has
 // stopped growing. It is for a leader that has no whole segment to offer.
-func (w *stall) decidedPart(s situation, st partition.Status) []locallog.SegmentInfo {
+func (w *stallDetector) decidedPart(s uploadState, st partition.Status) []locallog.SegmentInfo {
 	from, end := max(s.summary.RemoteEnd, st.LogStartOffset), st.LastStableOffset
 	if w.at != end || s.now.Before(w.since) {
-		*w = stall{at: end, since: s.now}
+		*w = stallDetector{at: end, since: s.now}
 	}
 	if from >= min(end, s.urgentBelow) || s.now.Sub(w.since) < stallTime || s.summary.Importing() || st.LeaderEpoch != s.epoch {
 		return nil

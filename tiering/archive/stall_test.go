@@ -11,18 +11,18 @@ import (
 )
 
 func TestDecidedPartOfASegment(t *testing.T) {
-	for name, change := range map[string]func(*situation, *partition.Status){
-		"":                 func(*situation, *partition.Status) {},
-		"not urgent":       func(s *situation, _ *partition.Status) { s.urgentBelow = 0 },
-		"too early":        func(s *situation, _ *partition.Status) { s.now = s.now.Add(-time.Millisecond) },
-		"already uploaded": func(s *situation, _ *partition.Status) { s.summary.RemoteEnd = 6 },
-		"still growing":    func(_ *situation, st *partition.Status) { st.LastStableOffset++ },
-		"deleted":          func(_ *situation, st *partition.Status) { st.LogStartOffset = 6 },
-		"not flushed":      func(_ *situation, st *partition.Status) { st.FlushedOffset = 5 },
-		"another epoch":    func(_ *situation, st *partition.Status) { st.LeaderEpoch++ },
+	for name, change := range map[string]func(*uploadState, *partition.Status){
+		"":                 func(*uploadState, *partition.Status) {},
+		"not urgent":       func(s *uploadState, _ *partition.Status) { s.urgentBelow = 0 },
+		"too early":        func(s *uploadState, _ *partition.Status) { s.now = s.now.Add(-time.Millisecond) },
+		"already uploaded": func(s *uploadState, _ *partition.Status) { s.summary.RemoteEnd = 6 },
+		"still growing":    func(_ *uploadState, st *partition.Status) { st.LastStableOffset++ },
+		"deleted":          func(_ *uploadState, st *partition.Status) { st.LogStartOffset = 6 },
+		"not flushed":      func(_ *uploadState, st *partition.Status) { st.FlushedOffset = 5 },
+		"another epoch":    func(_ *uploadState, st *partition.Status) { st.LeaderEpoch++ },
 	} {
-		var w stall
-		s := situation{now: time.Unix(1, 0), urgentBelow: 10}
+		var w stallDetector
+		s := uploadState{now: time.Unix(1, 0), urgentBelow: 10}
 		st := partition.Status{LastStableOffset: 6, FlushedOffset: 10, Segments: []locallog.SegmentInfo{{Next: 10, Sealed: true}, {Base: 10, Next: 10}}}
 		require.Empty(t, w.decidedPart(s, st))
 		s.now = s.now.Add(stallTime)

@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-type counts struct{ segments, bytes, failures atomic.Int64 }
+type counters struct{ segments, bytes, failures atomic.Int64 }
 
 // StoreStatus is the last known state of the object store.
 type StoreStatus struct {
@@ -59,7 +59,7 @@ func (a *Archiver) Status() []PartitionStatus {
 			continue
 		}
 		st := r.Status()
-		if !st.Tiered || !st.Leading || r.Withheld() != nil {
+		if !st.Tiered || !st.Leading || r.CheckWritable() != nil {
 			continue
 		}
 		p := PartitionStatus{

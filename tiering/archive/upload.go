@@ -24,71 +24,71 @@ const submitTimeout = 30 * time.Second
 const uploadMinTime = 50 * time.Millisecond
 
 // segmentToKeyBlockRatio is the least ratio of a segment's size to its key block's.
-const keyBlockShare = 5
+const segmentToKeyBlockRatio = 5
 
 // errUploadNotPermitted wraps a refusal of Config.Permit.
-var errWithheld = errors.New("uploads wait")
+var errUploadNotPermitted = errors.New("uploads wait")
 
 // errNotDue means that an upload became unnecessary while it waited for Config.Limit.
 var errNotDue = errors.New("the upload is no longer due")
 
 // uploadIntent is the catalog's record of an upload, made before the upload begins.
-type intent struct {
+type uploadIntent struct {
 	span    request.SegmentSpan
 	epoch   cluster.LeaderEpoch
 	created time.Time
 	// cancelAt is when the upload is cancelled, by the monotonic clock. It is zero until
 	// the catalog has the intent.
-	giveUp time.Time
+	cancelAt time.Time
 }
 
 // usable tells whether the intent can still be carried out.
-func (i *intent) usable(epoch cluster.LeaderEpoch, location string) bool {
-	return i.epoch == epoch && i.span.Location == location && time.Until(i.giveUp) > uploadMinTime
+func (i *uploadIntent) usable(epoch cluster.LeaderEpoch, location string) bool {
+	return i.epoch == epoch && i.span.Location == location && time.Until(i.cancelAt) > uploadMinTime
 }
 
 // archivePartition carries out a partition's next action. more reports that work may be left.
-func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
+func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more bool, err error) {
 	r, ok := a.replica(t.tp)
 	if !ok {
 		return false, nil
 	}
-	s := a.situationOf(r)
+	s := a.uploadStateOf(r)
 	epoch := s.epoch
-	if len(s.offered) > 0 {
-		s.tailBytes = tailBytes(r, s.offered[len(s.offered)-1].Next)
+	if len(s.archivable) > 0 {
+		s.tailBytes = tailBytes(r, s.archivable[len(s.archivable)-1].Next)
 	} else if st := r.Status(); st.Leading && st.PendingSegments > 0 {
 		a.recheckSoon(t)
-		s.offered = t.stall.decidedPart(s, st)
+		s.archivable = t.stall.decidedPart(s, st)
 	}
 	if planted.On(planted.PublishUnderOldEpoch) {
 		if r.Status().Leading {
-			t.ledUnder = new(cluster.LeaderEpoch)
-			*t.ledUnder = epoch
-		} else if t.ledUnder == nil {
+			t.plantedEpoch = new(cluster.LeaderEpoch)
+			*t.plantedEpoch = epoch
+		} else if t.plantedEpoch == nil {
 			return false, nil
 		}
-		epoch = *t.ledUnder
+		epoch = *t.plantedEpoch
 	}
-	switch decide(s) {
-	case align:
-		return true, a.align(ctx, r, epoch, s.logStart)
-	case begin:
+	switch nextAction(s) {
+	case actionSetLogStart:
+		return true, a.submitLogStart(ctx, r, epoch, s.logStart)
+	case actionBeginImport:
 		return a.beginImport(ctx, t, r, s)
-	case refuse:
-		return false, errShortLeader(s)
-	case send:
+	case actionRefuseImport:
+		return false, errLeaderLacksLogStart(s)
+	case actionUpload:
 		if err := a.health.Err(); err != nil {
 			return false, err
 		}
 		if err := a.cfg.Permit(); err != nil {
-			return false, fmt.Errorf("%w: %w", errWithheld, err)
+			return false, fmt.Errorf("%w: %w", errUploadNotPermitted, err)
 		}
-		segment, found, err := firstWithBatches(r, s.offered, s.summary.RemoteEnd)
+		segment, found, err := firstWithBatches(r, s.archivable, s.summary.RemoteEnd)
 		if !found {
 			return false, err
 		}
-		p := pipeline{a: a, t: t, r: r, epoch: epoch, importing: s.summary.Importing(), published: s.summary.RemoteEnd}
+		p := uploadPipeline{a: a, t: t, r: r, epoch: epoch, importing: s.summary.Importing(), published: s.summary.RemoteEnd}
 		if err = p.run(ctx, segment); errors.Is(err, errNotDue) {
 			return true, nil
 		}
@@ -96,7 +96,7 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 			a.cfg.Logger.Debug("an upload ends with its leader epoch", "partition", t.tp, "why", err)
 			return false, nil // the next leader takes over
 		}
-		if err != nil && a.overtaken(t.tp, p.published) {
+		if err != nil && a.uploadIsObsolete(t.tp, p.published) {
 			a.cfg.Logger.Debug("a segment need not be copied any more", "partition", t.tp, "why", err)
 			return true, nil
 		}
@@ -105,22 +105,22 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	return false, nil
 }
 
-func (a *Archiver) situationOf(r Replica) situation {
-	s := situation{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
+func (a *Archiver) uploadStateOf(r Replica) uploadState {
+	s := uploadState{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
 	s.compactedBelow, s.tombstonesBelow = r.CompactedBelow(), r.CompactedTombstonesBelow()
 	s.summary, _ = a.cfg.Catalog.Summary(r.TopicPartition())
 	s.urgentBelow = a.urgentBelow(r.TopicPartition())
-	s.offered, s.epoch = r.Archivable(s.summary.RemoteEnd)
+	s.archivable, s.epoch = r.Archivable(s.summary.RemoteEnd)
 	epoch, leads := r.Leading()
 	if s.leading = leads; epoch != s.epoch { // leadership changed between the two reads
-		s.leading, s.offered = false, nil
+		s.leading, s.archivable = false, nil
 	}
 	return s
 }
 
 // uploadIsObsolete reports whether a planned upload has become unnecessary. Its
 // records or replica were deleted, or it was published and the response was lost.
-func (a *Archiver) overtaken(tp cluster.TopicPartition, from cluster.Offset) bool {
+func (a *Archiver) uploadIsObsolete(tp cluster.TopicPartition, from cluster.Offset) bool {
 	if _, hosted := a.replica(tp); !hosted {
 		return true
 	}
@@ -148,7 +148,7 @@ func (a *Archiver) submit(ctx context.Context, req request.Request) error {
 
 // submitLogStart tells the catalog the log start offset of a partition that was trimmed
 // before it became tiered. If nothing is remote yet, uploads begin at that offset.
-func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, start cluster.Offset) error {
+func (a *Archiver) submitLogStart(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, start cluster.Offset) error {
 	base, err := r.BatchBase(start)
 	if err != nil {
 		return err
@@ -162,14 +162,14 @@ func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpo
 
 // uploadAttempt is one attempt to upload a segment. Its goroutine owns the results
 // until it closes done.
-type flight struct {
-	in       *intent
+type uploadAttempt struct {
+	in       *uploadIntent
 	segment  locallog.SegmentInfo
 	imported bool
 	deadline time.Duration // the upload timeout, used if the intent is new
 	began    time.Time
 	// bytesInFlight is the size of the segment and of those that were in flight before it.
-	load int64
+	bytesInFlight int64
 	// ahead is set if this upload's intent may be submitted before the previous segment is published.
 	ahead bool
 	// These channels close when the upload has passed Config.Limit, has ended, and is published.
@@ -179,13 +179,13 @@ type flight struct {
 	admitAfter, announceAfter <-chan struct{}
 
 	// The results of the upload, valid once done is closed.
-	object request.ObjectSummary
-	err    error
-	spent  bool // a retry needs a new intent
+	object         request.ObjectSummary
+	err            error
+	intentUnusable bool // a retry needs a new intent
 }
 
 // uploaded reports whether the attempt has ended, and the store has its object.
-func (f *flight) uploaded() bool {
+func (f *uploadAttempt) uploaded() bool {
 	select {
 	case <-f.done:
 		return f.err == nil
@@ -195,11 +195,11 @@ func (f *flight) uploaded() bool {
 }
 
 // upload verifies a segment, announces it and puts its object into the store.
-func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
-	if err := await(ctx, f.admitAfter); err != nil {
+func (a *Archiver) upload(ctx context.Context, r Replica, f *uploadAttempt) error {
+	if err := awaitClosed(ctx, f.admitAfter); err != nil {
 		return err
 	}
-	if !a.admit(ctx, r.TopicPartition(), f.segment, f.in.epoch) {
+	if !a.awaitRateLimit(ctx, r.TopicPartition(), f.segment, f.in.epoch) {
 		return errNotDue
 	}
 	close(f.admitted)
@@ -214,24 +214,24 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
 	source := segmentobject.Source{Imported: f.imported}
 	compacted := r.Settings().TierCompacted
 	if compacted && a.cfg.Scratch != nil {
-		if scratch, err := a.cfg.Scratch(view.Bytes / keyBlockShare); err == nil {
+		if scratch, err := a.cfg.Scratch(view.Bytes / segmentToKeyBlockRatio); err == nil {
 			defer func() { _ = scratch.Close() }()
 			source.KeyScratch = scratch
 		}
 	}
-	object, err := a.build(ctx, r, view, f.in, source)
+	object, err := a.buildObject(ctx, r, view, f.in, source)
 	if err != nil {
 		return fmt.Errorf("upload of offsets %d to %d: %w", f.in.span.Base, f.in.span.End-1, err)
 	}
-	if err := await(ctx, f.announceAfter); err != nil {
+	if err := awaitClosed(ctx, f.announceAfter); err != nil {
 		return err
 	}
-	if f.in.giveUp.IsZero() {
-		if err := a.announce(ctx, r.TopicPartition(), f); err != nil {
+	if f.in.cancelAt.IsZero() {
+		if err := a.submitIntent(ctx, r.TopicPartition(), f); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithDeadline(ctx, f.in.giveUp)
+	ctx, cancel := context.WithDeadline(ctx, f.in.cancelAt)
 	defer cancel()
 	options := object.PutOptions()
 	options.DefaultClass = compacted
@@ -242,16 +242,16 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
 		// An upload left in the store can be aborted only under a key that never
 		// becomes live, so the next attempt takes a new one.
 		late := errors.Is(ctx.Err(), context.DeadlineExceeded)
-		f.spent = late || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadLeft)
+		f.intentUnusable = late || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadNotAborted)
 		return fmt.Errorf("upload %q: %w", f.in.span.Key, err)
 	}
-	a.health.uploaded()
+	a.health.putSucceeded()
 	f.object = object.Summary()
 	return nil
 }
 
 // awaitClosed waits until c is closed. A nil channel counts as closed.
-func await(ctx context.Context, c <-chan struct{}) error {
+func awaitClosed(ctx context.Context, c <-chan struct{}) error {
 	if c != nil {
 		select {
 		case <-c:
@@ -268,22 +268,22 @@ func retriableOutcome(err error) bool {
 }
 
 // submitIntent puts an upload's intent into the catalog (A1), and starts its deadline.
-func (a *Archiver) announce(ctx context.Context, tp cluster.TopicPartition, f *flight) error {
+func (a *Archiver) submitIntent(ctx context.Context, tp cluster.TopicPartition, f *uploadAttempt) error {
 	in, giveUp := f.in, time.Now().Add(f.deadline)
-	lasts := upload.IntentLasts(f.deadline)
+	lasts := upload.IntentTTL(f.deadline)
 	err := a.submit(ctx, request.StartSegment{
 		Partition: tp, LeaderEpoch: in.epoch, Span: in.span, Deadline: a.cfg.Now().Add(lasts), Lasts: lasts, Ahead: f.ahead,
 	})
 	if err != nil {
 		return fmt.Errorf("announce the upload of offsets %d to %d: %w", in.span.Base, in.span.End-1, err)
 	}
-	in.giveUp = giveUp
+	in.cancelAt = giveUp
 	return nil
 }
 
 // abandonIntents gives up intents. Where the catalog cannot be told, the sweeper finds
 // them by their deadlines.
-func (a *Archiver) abandon(ctx context.Context, tp cluster.TopicPartition, intents ...*intent) {
+func (a *Archiver) abandonIntents(ctx context.Context, tp cluster.TopicPartition, intents ...*uploadIntent) {
 	for _, in := range intents {
 		err := a.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: in.epoch, ID: in.span.ID})
 		if err != nil {
@@ -295,7 +295,7 @@ func (a *Archiver) abandon(ctx context.Context, tp cluster.TopicPartition, inten
 }
 
 // buildObject makes the object. It takes only KeyScratch and Imported from form.
-func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedView, in *intent, form segmentobject.Source) (*segmentobject.Object, error) {
+func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.SealedView, in *uploadIntent, form segmentobject.Source) (*segmentobject.Object, error) {
 	file := view.Handle.File()
 	position, err := positionOf(file, view.Bytes, max(in.span.Base, view.Base))
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	// that would ignore them, and so skip their records, refuses the object.
 	queuesVersion = 2
 	headerBytes   = len(magic) + 1
-	sumBytes      = 4
+	checksumBytes = 4
 )
 
 // Encode returns the object that holds a Snapshot or an Offsets.
@@ -40,7 +40,7 @@ func Encode[T Snapshot | Offsets](content *T) ([]byte, error) {
 
 // Decode reads an object. The key only names it in errors.
 func Decode[T Snapshot | Offsets](key string, b []byte) (*T, error) {
-	end := len(b) - sumBytes
+	end := len(b) - checksumBytes
 	switch {
 	case end < headerBytes || string(b[:len(magic)]) != magic:
 		return nil, &manifest.CorruptError{Key: key, Reason: "not a backup object"}

@@ -16,32 +16,32 @@ import (
 // metadata then has the setting of a broker that is down. Their range is empty, so no release
 // shows them to clients or lets them be finalised.
 const (
-	consents = "strandline.backup.credentials.on"
-	declines = "strandline.backup.credentials.off"
+	credentialsOnFeature  = "strandline.backup.credentials.on"
+	credentialsOffFeature = "strandline.backup.credentials.off"
 )
 
 // WithCredentialsFeature adds remote.backup.credentials.enable to the features that a broker registers.
-func WithConsent(features map[string]request.FeatureRange, b config.Broker) map[string]request.FeatureRange {
-	name := declines
+func WithCredentialsFeature(features map[string]request.FeatureRange, b config.Broker) map[string]request.FeatureRange {
+	name := credentialsOffFeature
 	if b.BackupCredentials {
-		name = consents
+		name = credentialsOnFeature
 	}
 	features[name] = request.FeatureRange{}
 	return features
 }
 
 // credentialSettings groups the brokers by remote.backup.credentials.enable. Older releases are unknown.
-type consent struct{ on, off, unknown []cluster.BrokerID }
+type credentialSettings struct{ on, off, unknown []cluster.BrokerID }
 
-func consentOf(img *image.Image, self config.Broker) (c consent) {
+func credentialSettingsOf(img *image.Image, self config.Broker) (c credentialSettings) {
 	for _, b := range img.Brokers() {
 		features := b.Features
 		if b.ID == cluster.BrokerID(self.NodeID) {
-			features = WithConsent(map[string]request.FeatureRange{}, self)
+			features = WithCredentialsFeature(map[string]request.FeatureRange{}, self)
 		}
-		if _, on := features[consents]; on {
+		if _, on := features[credentialsOnFeature]; on {
 			c.on = append(c.on, b.ID)
-		} else if _, off := features[declines]; off {
+		} else if _, off := features[credentialsOffFeature]; off {
 			c.off = append(c.off, b.ID)
 		} else {
 			c.unknown = append(c.unknown, b.ID)
@@ -52,8 +52,8 @@ func consentOf(img *image.Image, self config.Broker) (c consent) {
 
 // snapshotWithAllowedCredentials is SnapshotOf with only the credentials that may be
 // in the store (B7). last is the Access of the store's last snapshot.
-func describeAgreed(img *image.Image, self config.Broker, last []byte) *Snapshot {
-	s, c := Describe(img, self), consentOf(img, self)
+func snapshotWithAllowedCredentials(img *image.Image, self config.Broker, last []byte) *Snapshot {
+	s, c := SnapshotOf(img, self), credentialSettingsOf(img, self)
 	if !self.BackupCredentials || len(c.off)+len(c.unknown) == 0 {
 		return s
 	}
@@ -73,7 +73,7 @@ func (s *Snapshot) setAccess(tables access.Tables, only *access.Tables) {
 	if only != nil {
 		var leftOut []access.Row
 		for c := range tables.Credentials.All() {
-			if row := c.Row(); only.Stored(row) != row {
+			if row := c.Row(); only.StoredRow(row) != row {
 				leftOut, s.UserNames = append(leftOut, row.Deletion()), append(s.UserNames, c.User)
 			}
 		}
@@ -92,7 +92,7 @@ func CredentialsWarning(img *image.Image, self config.Broker) string {
 	list := func(ids []cluster.BrokerID) string {
 		return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 	}
-	switch c := consentOf(img, self); {
+	switch c := credentialSettingsOf(img, self); {
 	case len(c.on) == 0:
 	case len(c.off) > 0:
 		return fmt.Sprintf("SCRAM credentials stay out of the store, because remote.backup.credentials.enable is true on broker %s and false on broker %s; give all brokers the same value",

@@ -50,18 +50,18 @@ func TestCredentialsNeedEveryBrokersConsent(t *testing.T) {
 		for i, setting := range settings {
 			features := image.SupportedFeatures()
 			if setting != '?' {
-				features = WithConsent(features, config.Broker{BackupCredentials: setting == 'y'})
+				features = WithCredentialsFeature(features, config.Broker{BackupCredentials: setting == 'y'})
 			}
 			do(command.BrokerRegistered{ID: cluster.BrokerID(i + 1), Features: features})
 		}
 		self := config.Broker{NodeID: 1, BackupCredentials: settings[0] == 'y'}
-		s := describeAgreed(img, self, last.Export())
+		s := snapshotWithAllowedCredentials(img, self, last.Export())
 		require.ElementsMatch(t, want.leftOut, s.UserNames, settings)
 		stored, _ := access.Import(s.Access)
 		require.Len(t, stored, len(rows)-2*len(want.leftOut), settings)
 		require.Equal(t, len(rows)-len(stored), s.UsersLeftOut, settings)
 		require.Subset(t, rows, stored, settings)
-		require.Equal(t, s, describeAgreed(img, self, s.Access), "the next snapshot is the same")
+		require.Equal(t, s, snapshotWithAllowedCredentials(img, self, s.Access), "the next snapshot is the same")
 		require.Regexp(t, want.warning, CredentialsWarning(img, self), settings)
 	}
 }

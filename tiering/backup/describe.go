@@ -12,11 +12,11 @@ import (
 
 // SnapshotOf returns the snapshot of an image, with the defaults of one broker.
 // CreatedMs stays 0, so equal images give equal bytes.
-func Describe(img *image.Image, b config.Broker) *Snapshot {
+func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 	s := &Snapshot{
 		ClusterID: img.ClusterID(), Features: img.Features(), NextProducerID: img.NextProducerID(),
 		BrokerConfigs: maps.Clone(img.BrokerConfig(cluster.NoBroker)), GroupConfigs: map[string]map[string]string{},
-		TopicDefaults: map[string]string{}, Deleted: map[TopicID]image.DeletedTopic{}, RestWaits: img.RestWaits(), Settled: img.Settled(),
+		TopicDefaults: map[string]string{}, Deleted: map[TopicID]image.DeletedTopic{}, PartlyRecovered: img.HasUnrecoveredState(), Settled: img.RecoveryExclusions(),
 	}
 	maps.DeleteFunc(s.BrokerConfigs, func(name, _ string) bool {
 		key, known := config.BrokerKey(name)
@@ -38,7 +38,7 @@ func Describe(img *image.Image, b config.Broker) *Snapshot {
 		}
 	}
 	for t := range img.Topics() {
-		if !cluster.CoordinatorTopic(t.Name) {
+		if !cluster.IsCoordinatorTopic(t.Name) {
 			s.Topics = append(s.Topics, topicOf(t, inherited))
 		}
 	}
@@ -68,7 +68,7 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 }
 
 // offsetsOf reads a partition of the offsets topic. CreatedMs stays 0.
-func (k *Keeper) offsetsOf(partition int32) (*Offsets, error) {
+func (k *Writer) offsetsOf(partition int32) (*Offsets, error) {
 	all := &Offsets{}
 	if err := k.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, queueOf(q)) }); err != nil {
 		return all, err

@@ -24,13 +24,13 @@ const FlushPath = "/tier/flush"
 
 const (
 	// blockedItemTimeout is how long a flush waits for an open transaction, an election or a repair.
-	flushPatience = 5 * time.Second
+	blockedItemTimeout = 5 * time.Second
 	// flushRunTTL is how long a flush is remembered after its last request.
-	runKept = 5 * time.Minute
+	flushRunTTL = 5 * time.Minute
 )
 
 // FlushGap names records that a flush did not cover.
-type Gap struct {
+type FlushGap struct {
 	Topic string `json:"topic"`
 	// Partition is -1 for the whole topic.
 	Partition int32  `json:"partition"`
@@ -39,21 +39,21 @@ type Gap struct {
 	Offline bool `json:"offline,omitempty"`
 }
 
-type Flushed struct {
+type FlushProgress struct {
 	Done bool `json:"done"`
 	// Partitions counts the partitions that are wholly in the store.
-	Partitions int64 `json:"partitions"`
-	Bytes      int64 `json:"bytes"`
-	TotalBytes int64 `json:"totalBytes"`
-	NotCovered []Gap `json:"notCovered"`
+	Partitions int64      `json:"partitions"`
+	Bytes      int64      `json:"bytes"`
+	TotalBytes int64      `json:"totalBytes"`
+	NotCovered []FlushGap `json:"notCovered"`
 	// Left counts the unfinished flush items, and Waiting describes one of them.
 	Left    int    `json:"left,omitempty"`
 	Waiting string `json:"waiting,omitempty"`
 }
 
 // Flusher coordinates `tier flush` across all brokers. Each request advances its flush by one step.
-type Flushes struct {
-	Keeper *Keeper
+type Flusher struct {
+	Writer *Writer
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp func(context.Context) error
 	Mesh    *peer.Mesh
@@ -61,41 +61,41 @@ type Flushes struct {
 	OnFullDisks func() []partition.Status
 
 	mu   sync.Mutex
-	runs map[string]*flush
+	runs map[string]*flushRun
 }
 
-type flush struct {
-	asked time.Time // guarded by Flusher.mu
+type flushRun struct {
+	lastRequest time.Time // guarded by Flusher.mu
 
 	mu      sync.Mutex
 	planned bool
-	open    []Item
+	open    []FlushItem
 	// blockedSince records since when each item has been blocked or without a leader.
-	stuck map[Item]time.Time
-	state Flushed
+	blockedSince map[FlushItem]time.Time
+	state        FlushProgress
 }
 
 // Flush begins or continues the flush that the query names, and returns a FlushProgress.
-func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
-	run := f.run(query.Get("run"))
+func (f *Flusher) Flush(ctx context.Context, query url.Values) (any, error) {
+	run := f.runByID(query.Get("run"))
 	run.mu.Lock()
 	defer run.mu.Unlock()
 	if !run.planned {
-		if err := f.begin(ctx); err != nil {
+		if err := f.prepareFlush(ctx); err != nil {
 			return nil, fmt.Errorf("the flush cannot begin: %w", err)
 		}
-		if _, err := f.Keeper.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrForeign) || errors.Is(err, location.ErrCopy) {
+		if _, err := f.Writer.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrForeign) || errors.Is(err, location.ErrDiskCopy) {
 			return nil, err // the store belongs to someone else, so waiting does not help
 		}
-		if err := run.plan(f.Keeper, query.Get("topic")); err != nil {
+		if err := run.plan(f.Writer, query.Get("topic")); err != nil {
 			return nil, err
 		}
 	}
-	img := f.Keeper.cfg.Image()
+	img := f.Writer.cfg.Image()
 	if img.Recovering() {
 		return nil, errRecovering
 	}
-	run.settle(img, f.Keeper.cfg.OffsetsTopic, f.advance(ctx, img, run.open), f.Keeper.cfg.Now())
+	run.applyResults(img, f.Writer.cfg.OffsetsTopic, f.advanceOnBrokers(ctx, img, run.open), f.Writer.cfg.Now())
 	state := run.state
 	state.NotCovered = slices.Clone(state.NotCovered)
 	return state, nil
@@ -103,19 +103,19 @@ func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 
 // SaveRecovered writes all group offsets and then the snapshot, for a recovery that has
 // restored them (B6). It may be repeated.
-func (f *Flushes) SaveRecovered(ctx context.Context) error {
-	if err := f.begin(ctx); err != nil {
+func (f *Flusher) SaveRecovered(ctx context.Context) error {
+	if err := f.prepareFlush(ctx); err != nil {
 		return err
 	}
-	img := f.Keeper.cfg.Image()
-	var offsets []Item
-	if t, ok := img.Topic(f.Keeper.cfg.OffsetsTopic); ok {
+	img := f.Writer.cfg.Image()
+	var offsets []FlushItem
+	if t, ok := img.Topic(f.Writer.cfg.OffsetsTopic); ok {
 		for i := range t.Partitions {
-			offsets = append(offsets, Item{Series: Series(i), Recovery: true})
+			offsets = append(offsets, FlushItem{Series: Series(i), Recovery: true})
 		}
 	}
-	for _, items := range [][]Item{offsets, {{Series: Cluster, Recovery: true}}} {
-		for _, it := range f.advance(ctx, img, items) {
+	for _, items := range [][]FlushItem{offsets, {{Series: SnapshotSeries, Recovery: true}}} {
+		for _, it := range f.advanceOnBrokers(ctx, img, items) {
 			if !it.Done {
 				return errors.New(it.Why)
 			}
@@ -125,83 +125,83 @@ func (f *Flushes) SaveRecovered(ctx context.Context) error {
 }
 
 // prepareFlush brings the metadata up to date, or returns why a flush cannot succeed.
-func (f *Flushes) begin(ctx context.Context) error {
-	if err := f.Keeper.cfg.Guard.Ahead(); err != nil {
+func (f *Flusher) prepareFlush(ctx context.Context) error {
+	if err := f.Writer.cfg.Guard.Ahead(); err != nil {
 		return err
 	}
 	return f.CatchUp(ctx)
 }
 
-func (f *Flushes) run(id string) *flush {
+func (f *Flusher) runByID(id string) *flushRun {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := f.Keeper.cfg.Now()
+	now := f.Writer.cfg.Now()
 	if f.runs == nil {
-		f.runs = map[string]*flush{}
+		f.runs = map[string]*flushRun{}
 	}
-	maps.DeleteFunc(f.runs, func(_ string, run *flush) bool { return now.Sub(run.asked) > runKept })
+	maps.DeleteFunc(f.runs, func(_ string, run *flushRun) bool { return now.Sub(run.lastRequest) > flushRunTTL })
 	if f.runs[id] == nil {
-		f.runs[id] = &flush{stuck: map[Item]time.Time{}, state: Flushed{NotCovered: []Gap{}}}
+		f.runs[id] = &flushRun{blockedSince: map[FlushItem]time.Time{}, state: FlushProgress{NotCovered: []FlushGap{}}}
 	}
-	f.runs[id].asked = now
+	f.runs[id].lastRequest = now
 	return f.runs[id]
 }
 
-func (run *flush) plan(k *Keeper, only string) error {
+func (run *flushRun) plan(k *Writer, only string) error {
 	img := k.cfg.Image()
-	if t, ok := img.Topic(only); only != "" && (!ok || cluster.CoordinatorTopic(t.Name)) {
+	if t, ok := img.Topic(only); only != "" && (!ok || cluster.IsCoordinatorTopic(t.Name)) {
 		return fmt.Errorf("there is no topic %q to flush; see `strandline topic list`", only)
 	}
 	for t := range img.Topics() {
-		why := neverUploads(config.EffectiveTopic(k.layers(img, t)))
+		why := whyNeverUploads(config.EffectiveTopic(k.configLayers(img, t)))
 		switch {
 		case t.Name == k.cfg.OffsetsTopic:
 			for i := range t.Partitions {
-				run.open = append(run.open, Item{Series: Series(i)})
+				run.open = append(run.open, FlushItem{Series: Series(i)})
 			}
-		case cluster.CoordinatorTopic(t.Name):
+		case cluster.IsCoordinatorTopic(t.Name):
 		case only != "" && t.Name != only && (t.Name != cluster.SchemasTopic || why != ""): // a topic's records need their schemas
 		case why != "":
-			run.state.NotCovered = append(run.state.NotCovered, Gap{Topic: t.Name, Partition: -1, Reason: why})
+			run.state.NotCovered = append(run.state.NotCovered, FlushGap{Topic: t.Name, Partition: -1, Reason: why})
 		default:
 			for i := range t.Partitions {
-				run.open = append(run.open, Item{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
+				run.open = append(run.open, FlushItem{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
 			}
 		}
 	}
-	run.open, run.planned = append(run.open, Item{Series: Cluster}), true
+	run.open, run.planned = append(run.open, FlushItem{Series: SnapshotSeries}), true
 	return nil
 }
 
 // locate returns an item's name and its broker. The topic is "" for the snapshot and for a deleted topic.
-func (it Item) locate(img *image.Image, offsetsTopic string) (Gap, cluster.BrokerID) {
+func (it FlushItem) locate(img *image.Image, offsetsTopic string) (FlushGap, cluster.BrokerID) {
 	tp := it.Partition
-	if t, ok := img.Topic(offsetsTopic); tp.Topic.IsZero() && it.Series != Cluster && ok {
+	if t, ok := img.Topic(offsetsTopic); tp.Topic.IsZero() && it.Series != SnapshotSeries && ok {
 		tp = cluster.TopicPartition{Topic: t.ID, Partition: int32(it.Series)}
 	}
 	if t, p, ok := img.Partition(tp); ok {
-		return Gap{Topic: t.Name, Partition: tp.Partition}, p.Leader
+		return FlushGap{Topic: t.Name, Partition: tp.Partition}, p.Leader
 	}
-	return Gap{}, snapshotWriter(img)
+	return FlushGap{}, snapshotWriter(img)
 }
 
 // advanceOnBrokers sends each open item to its broker, in parallel, and returns the updated items.
-func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (after []Item) {
-	shares := map[cluster.BrokerID][]Item{}
+func (f *Flusher) advanceOnBrokers(ctx context.Context, img *image.Image, open []FlushItem) (after []FlushItem) {
+	shares := map[cluster.BrokerID][]FlushItem{}
 	for _, it := range open {
-		_, broker := it.locate(img, f.Keeper.cfg.OffsetsTopic)
+		_, broker := it.locate(img, f.Writer.cfg.OffsetsTopic)
 		shares[broker] = append(shares[broker], it)
 	}
-	ctx, cancel := context.WithTimeout(ctx, advanceMax+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, advanceTimeout+time.Second)
 	defer cancel()
-	peer.AskAll(maps.All(shares), func(broker cluster.BrokerID, items []Item) {
-		if broker == f.Keeper.self() {
-			f.Keeper.Advance(ctx, items)
+	peer.AskAll(maps.All(shares), func(broker cluster.BrokerID, items []FlushItem) {
+		if broker == f.Writer.self() {
+			f.Writer.AdvanceFlush(ctx, items)
 			return
 		}
 		why := "it has no leader; see `strandline cluster status`"
 		if broker != cluster.NoBroker {
-			answer, err := peer.CallBroker[[]Item](ctx, f.Mesh, broker, methodFlush, items)
+			answer, err := peer.CallBroker[[]FlushItem](ctx, f.Mesh, broker, methodFlush, items)
 			if err == nil {
 				copy(items, answer)
 				return
@@ -216,7 +216,7 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 		after = append(after, shares[broker]...)
 	}
 	for i := range after { // a leader may not have heard of a bad object yet, or run an older release
-		if it, damage := &after[i], f.Keeper.cfg.Damage(after[i].Partition); it.Done && damage != nil {
+		if it, damage := &after[i], f.Writer.cfg.Damage(after[i].Partition); it.Done && damage != nil {
 			it.Done, it.Held, it.Damaged, it.Why = false, true, true, damage.Error()
 		}
 	}
@@ -224,22 +224,22 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 }
 
 // applyResults updates the flush's progress and open items from the items that the brokers returned.
-func (run *flush) settle(img *image.Image, offsetsTopic string, items []Item, now time.Time) {
+func (run *flushRun) applyResults(img *image.Image, offsetsTopic string, items []FlushItem, now time.Time) {
 	s, left, cause := &run.state, int64(0), ""
 	run.open, s.Waiting = nil, ""
 	for _, it := range items {
 		gap, broker := it.locate(img, offsetsTopic)
-		id, records := Item{Partition: it.Partition, Series: it.Series}, !it.Partition.Topic.IsZero()
+		id, records := FlushItem{Partition: it.Partition, Series: it.Series}, !it.Partition.Topic.IsZero()
 		if !it.Held {
-			delete(run.stuck, id)
-		} else if run.stuck[id].IsZero() {
-			run.stuck[id] = now
+			delete(run.blockedSince, id)
+		} else if run.blockedSince[id].IsZero() {
+			run.blockedSince[id] = now
 		}
 		switch {
 		case it.Done && records:
 			s.Partitions++
 		case it.Done || records && gap.Topic == "":
-		case it.Held && gap.Topic != "" && now.Sub(run.stuck[id]) >= flushPatience:
+		case it.Held && gap.Topic != "" && now.Sub(run.blockedSince[id]) >= blockedItemTimeout:
 			gap.Reason, gap.Offline = it.Why, broker == cluster.NoBroker
 			s.NotCovered = append(s.NotCovered, gap)
 		default:

@@ -13,7 +13,7 @@ import (
 
 // FlushItem is one piece of a flush: a partition's records, the metadata snapshot or group offsets. The
 // broker that works on it keeps no state, so a new leader continues where the old one stopped.
-type Item struct {
+type FlushItem struct {
 	// Partition has a zero topic if the item is the snapshot or group offsets.
 	Partition cluster.TopicPartition `json:"partition"`
 	Series    Series                 `json:"series"`
@@ -39,23 +39,23 @@ type Item struct {
 const methodFlush = "backup.flush"
 
 // RegisterHandler starts serving the flush requests of other brokers.
-func (f *Flushes) Answer() {
-	peer.Handle(f.Mesh, methodFlush, peer.InterBroker, func(ctx context.Context, _ peer.Identity, items []Item) ([]Item, error) {
+func (f *Flusher) RegisterHandler() {
+	peer.Handle(f.Mesh, methodFlush, peer.InterBroker, func(ctx context.Context, _ peer.Identity, items []FlushItem) ([]FlushItem, error) {
 		if err := f.CatchUp(ctx); err != nil {
 			return nil, err
 		}
-		return f.Keeper.Advance(ctx, items), nil
+		return f.Writer.AdvanceFlush(ctx, items), nil
 	})
 }
 
-const advanceMax = 20 * time.Second
+const advanceTimeout = 20 * time.Second
 
 // AdvanceFlush takes each item one step further, and returns them in order. It does not wait for uploads.
-func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
-	ctx, cancel := context.WithTimeout(ctx, advanceMax)
+func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushItem {
+	ctx, cancel := context.WithTimeout(ctx, advanceTimeout)
 	defer cancel()
 	var steps errgroup.Group
-	steps.SetLimit(savesMax)
+	steps.SetLimit(concurrentSavesMax)
 	for i := range items {
 		it := &items[i]
 		it.Held, it.Why = false, ""
@@ -83,7 +83,7 @@ func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
 	return items
 }
 
-func (k *Keeper) advanceRecords(it *Item) error {
+func (k *Writer) advanceRecords(it *FlushItem) error {
 	r, ok := k.cfg.Replica(it.Partition)
 	if !ok {
 		return errNotWriter
@@ -120,14 +120,14 @@ func (k *Keeper) advanceRecords(it *Item) error {
 		}
 	}
 	if savedEnd(&s) < it.End {
-		k.cfg.Urge(it.Partition, it.End)
+		k.cfg.ExpediteUpload(it.Partition, it.End)
 	}
 	if it.Bytes > 0 || !held && savedEnd(&s) < it.End {
 		it.Why = k.cfg.UploadError(it.Partition)
 		return nil
 	}
 	if sum, _ = k.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
-		if written, err := k.cfg.Manifested(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
+		if written, err := k.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
 			return err
 		}
 	}

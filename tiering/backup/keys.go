@@ -12,10 +12,10 @@ import (
 type Series int32
 
 // SnapshotSeries is the series of metadata snapshots.
-const Cluster Series = -1
+const SnapshotSeries Series = -1
 
 // ObjectName identifies an object. Within a generation and a series, keys sort by epoch and sequence.
-type Name struct {
+type ObjectName struct {
 	// Generation is the owner generation of the cluster that wrote the object.
 	Generation uint64
 	Series     Series
@@ -28,21 +28,21 @@ type Name struct {
 func Prefix(l manifest.Layout) string { return l.Root() + "backup/" }
 
 // SeriesPrefix is the prefix of the objects of n's generation and series.
-func (n Name) SeriesPrefix(l manifest.Layout) string {
-	if n.Series == Cluster {
+func (n ObjectName) SeriesPrefix(l manifest.Layout) string {
+	if n.Series == SnapshotSeries {
 		return fmt.Sprintf("%s%020d/cluster-", Prefix(l), n.Generation)
 	}
 	return fmt.Sprintf("%s%020d/offsets-%d-", Prefix(l), n.Generation, n.Series)
 }
 
 // Key returns the object's key.
-func (n Name) Key(l manifest.Layout) string {
+func (n ObjectName) Key(l manifest.Layout) string {
 	return fmt.Sprintf("%s%020d-%020d", n.SeriesPrefix(l), n.Epoch, n.Sequence)
 }
 
 // ParseKey is the inverse of ObjectName.Key.
-func ParseKey(l manifest.Layout, key string) (Name, bool) {
-	n, rest := Name{Series: Cluster}, strings.TrimPrefix(key, Prefix(l))
+func ParseKey(l manifest.Layout, key string) (ObjectName, bool) {
+	n, rest := ObjectName{Series: SnapshotSeries}, strings.TrimPrefix(key, Prefix(l))
 	_, err := fmt.Sscanf(rest, "%d/cluster-%d-%d", &n.Generation, &n.Epoch, &n.Sequence)
 	if err != nil {
 		_, err = fmt.Sscanf(rest, "%d/offsets-%d-%d-%d", &n.Generation, &n.Series, &n.Epoch, &n.Sequence)

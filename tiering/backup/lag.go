@@ -14,14 +14,14 @@ const (
 	sealInterval = time.Second
 	// lagReserveDivisor keeps 1/60 of remote.copy.max.lag.ms in reserve. A new leader cannot
 	// know the age of the records that it inherits, and seals them within this reserve.
-	graceShare = 60
+	lagReserveDivisor = 60
 )
 
 // WhyLagUnbounded returns why remote.copy.max.lag.ms does not apply to a topic, or "".
-func Unbounded(s config.Topic) string {
+func WhyLagUnbounded(s config.Topic) string {
 	switch {
-	case neverUploads(s) != "":
-		return neverUploads(s)
+	case whyNeverUploads(s) != "":
+		return whyNeverUploads(s)
 	case s.TierCopyLag != 0 && s.TierCopyLagBytes != 0:
 		return "remote.copy.lag.ms and .bytes delay its uploads"
 	case s.TierCopyMaxLag == config.Forever:
@@ -30,7 +30,7 @@ func Unbounded(s config.Topic) string {
 	return ""
 }
 
-func neverUploads(s config.Topic) string {
+func whyNeverUploads(s config.Topic) string {
 	switch {
 	case !s.Tiered:
 		return "it is not tiered (remote.storage.enable)"
@@ -41,7 +41,7 @@ func neverUploads(s config.Topic) string {
 }
 
 // UnsavedRecords is the part of a partition's decided records that the store lacks.
-type Exposure struct {
+type UnsavedRecords struct {
 	// Records counts offsets, so it includes markers and aborted records.
 	Records int64
 	// Since is when the local segment with the first unsaved record was begun.
@@ -52,40 +52,40 @@ type Exposure struct {
 func savedEnd(s *partition.Status) cluster.Offset { return max(s.RemoteEndOffset, s.LogStartOffset) }
 
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
-func (k *Keeper) Exposure(s *partition.Status) Exposure {
+func (k *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
 	t, ok := k.cfg.Image().TopicByID(s.Partition.Topic)
 	if !ok {
-		return Exposure{}
+		return UnsavedRecords{}
 	}
-	return exposureOf(s, time.UnixMilli(t.CreatedMs))
+	return unsavedRecordsOf(s, time.UnixMilli(t.CreatedMs))
 }
 
 // unsavedRecordsOf needs topicCreated as a lower bound: after a restart, a producer's timestamp dates a segment.
-func exposureOf(s *partition.Status, topicCreated time.Time) Exposure {
+func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecords {
 	from := savedEnd(s)
 	for _, segment := range s.Segments {
 		if segment.Next > from && s.LastStableOffset > from {
-			e := Exposure{Records: int64(s.LastStableOffset - from), Since: segment.Created}
+			e := UnsavedRecords{Records: int64(s.LastStableOffset - from), Since: segment.Created}
 			if e.Since.Before(topicCreated) {
 				e.Since = topicCreated
 			}
 			return e
 		}
 	}
-	return Exposure{}
+	return UnsavedRecords{}
 }
 
 // SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
-func (k *Keeper) SealsBy(s *partition.Status, settings config.Topic) time.Time {
-	e := k.Exposure(s)
-	if e.Records == 0 || Unbounded(settings) != "" {
+func (k *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
+	e := k.UnsavedRecords(s)
+	if e.Records == 0 || WhyLagUnbounded(settings) != "" {
 		return time.Time{}
 	}
-	return (&tenure{lag: settings.TierCopyMaxLag}).due(savedEnd(s), e.Since)
+	return (&leadership{lag: settings.TierCopyMaxLag}).uploadDueAt(savedEnd(s), e.Since)
 }
 
 // leadership is what a leader remembers of a partition in one leader epoch.
-type tenure struct {
+type leadership struct {
 	epoch cluster.LeaderEpoch
 	began time.Time
 	// inherited is the log end offset when this leadership began.
@@ -94,8 +94,8 @@ type tenure struct {
 }
 
 // uploadDueAt returns when the unsaved records from an offset on must be uploaded (B3).
-func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
-	grace := t.lag / graceShare
+func (t *leadership) uploadDueAt(from cluster.Offset, since time.Time) time.Time {
+	grace := t.lag / lagReserveDivisor
 	at := since.Add(t.lag - grace - sealInterval)
 	if soon := t.began.Add(grace); from < t.inherited && soon.Before(at) {
 		return soon
@@ -104,44 +104,44 @@ func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
 }
 
 // sealDueSegments seals and uploads the records that are about to exceed remote.copy.max.lag.ms.
-func (k *Keeper) sealDue(ctx context.Context) {
+func (k *Writer) sealDueSegments(ctx context.Context) {
 	k.cfg.Due.Visit(k.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
 		if r, ok := k.cfg.Replica(tp); ok && ctx.Err() == nil {
 			epoch, leading := r.Leading()
-			if settings := r.Settings(); leading && Unbounded(settings) == "" {
+			if settings := r.Settings(); leading && WhyLagUnbounded(settings) == "" {
 				return k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
 			}
 		}
-		delete(k.tenures, tp)
+		delete(k.leaderships, tp)
 		return due.Never
 	})
 }
 
 // sealIfDue seals and uploads a partition's unsaved records if they are due, and returns their due time.
-func (k *Keeper) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
+func (k *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
 	tp, now := r.TopicPartition(), k.cfg.Now()
-	if r.Withheld() != nil {
-		delete(k.tenures, tp)
+	if r.CheckWritable() != nil {
+		delete(k.leaderships, tp)
 		return now
 	}
-	s, t := r.Status(), k.tenures[tp]
+	s, t := r.Status(), k.leaderships[tp]
 	if t == nil || t.epoch != epoch {
-		t = &tenure{epoch: epoch, began: now, inherited: s.LogEndOffset}
-		k.tenures[tp] = t
+		t = &leadership{epoch: epoch, began: now, inherited: s.LogEndOffset}
+		k.leaderships[tp] = t
 	}
 	t.lag = lag
-	e := k.Exposure(&s)
+	e := k.UnsavedRecords(&s)
 	if e.Records == 0 {
 		return due.Never
 	}
-	at := t.due(savedEnd(&s), e.Since)
+	at := t.uploadDueAt(savedEnd(&s), e.Since)
 	switch {
 	case now.Before(at):
 	case s.PendingSegments == 0:
 		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
 	case s.PendingSegments > s.HeldSegments:
 		// No further segment is sealed, or an outage of the store would leave thousands.
-		k.cfg.Urge(tp, savedEnd(&s)+1)
+		k.cfg.ExpediteUpload(tp, savedEnd(&s)+1)
 	}
 	return at
 }

@@ -14,12 +14,12 @@ import (
 func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
 	written := time.Unix(1e9, 0)
 	for _, lag := range []time.Duration{10 * time.Second, time.Hour} {
-		due := (&tenure{lag: lag, began: written}).due(0, written)
+		due := (&leadership{lag: lag, began: written}).uploadDueAt(0, written)
 		require.WithinRange(t, due, written.Add(lag*4/5), written.Add(lag-sealInterval))
 		// The successor takes office at the last moment, and takes the record for new.
-		successor := &tenure{lag: lag, began: due, inherited: 1}
-		require.False(t, successor.due(0, due).After(written.Add(lag)))
-		require.Equal(t, due.Sub(written), successor.due(1, due).Sub(due), "its own records get the whole lag")
+		successor := &leadership{lag: lag, began: due, inherited: 1}
+		require.False(t, successor.uploadDueAt(0, due).After(written.Add(lag)))
+		require.Equal(t, due.Sub(written), successor.uploadDueAt(1, due).Sub(due), "its own records get the whole lag")
 	}
 }
 
@@ -28,16 +28,16 @@ func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
 	s := &partition.Status{RemoteEndOffset: 4, LastStableOffset: 12, LogEndOffset: 20, Segments: []locallog.SegmentInfo{
 		{Base: 0, Next: 10, Created: time.Unix(1, 0)}, {Base: 10, Next: 20, Created: created.Add(time.Hour)},
 	}}
-	require.Equal(t, Exposure{8, created}, exposureOf(s, created))
+	require.Equal(t, UnsavedRecords{8, created}, unsavedRecordsOf(s, created))
 	s.LogStartOffset = 10
-	require.Equal(t, Exposure{2, created.Add(time.Hour)}, exposureOf(s, created))
+	require.Equal(t, UnsavedRecords{2, created.Add(time.Hour)}, unsavedRecordsOf(s, created))
 	s.RemoteEndOffset = 12
-	require.Zero(t, exposureOf(s, created))
+	require.Zero(t, unsavedRecordsOf(s, created))
 }
 
 func TestOtherSettingsWinOverTheLag(t *testing.T) {
 	why := func(key, value string) string {
-		return Unbounded(config.EffectiveTopic(config.Layers{Topic: map[string]string{key: value}, TieredByDefault: true}))
+		return WhyLagUnbounded(config.EffectiveTopic(config.Layers{Topic: map[string]string{key: value}, TieredByDefault: true}))
 	}
 	require.Empty(t, why("remote.copy.lag.bytes", "100"), "remote.copy.lag.ms=0 uploads at once")
 	for key, value := range map[string]string{
@@ -48,9 +48,9 @@ func TestOtherSettingsWinOverTheLag(t *testing.T) {
 }
 
 func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {
-	first := Name{}.next(100)
+	first := ObjectName{}.next(100)
 	again := first.next(100)
-	require.Equal(t, Name{Sequence: first.Sequence + 1}, again)
-	require.Equal(t, Name{Sequence: 101 << positionShift}, again.next(101))
-	require.Equal(t, Name{Epoch: 1, Sequence: 99 << positionShift}, again.next(99))
+	require.Equal(t, ObjectName{Sequence: first.Sequence + 1}, again)
+	require.Equal(t, ObjectName{Sequence: 101 << positionShift}, again.next(101))
+	require.Equal(t, ObjectName{Epoch: 1, Sequence: 99 << positionShift}, again.next(99))
 }

@@ -10,28 +10,28 @@ import (
 )
 
 // Collectors returns the metrics for the caller to register.
-func (k *Keeper) Collectors() []prometheus.Collector {
+func (k *Writer) Collectors() []prometheus.Collector {
 	gauge := func(name, help string, f func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
 	}
 	return []prometheus.Collector{
 		gauge("strandline_remote_unsaved_records", "Decided records of the tiered partitions led here that are not in the store.", func() float64 {
-			return float64(k.total().records)
+			return float64(k.sumUnsaved().records)
 		}),
 		gauge("strandline_remote_unsaved_seconds", "Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
-			return k.total().oldest.Seconds()
+			return k.sumUnsaved().oldest.Seconds()
 		}),
 		gauge("strandline_remote_overdue_seconds", "How far a record that is not in the store is past remote.copy.max.lag.ms, or how long writes of metadata or group offsets have failed.", func() float64 {
-			failing, _ := k.Behind()
-			return max(k.total().overdue, failing).Seconds()
+			failing, _ := k.FailingFor()
+			return max(k.sumUnsaved().overdue, failing).Seconds()
 		}),
 		gauge("strandline_remote_uncovered_topics", "Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.", func() float64 {
 			img, count := k.cfg.Image(), 0.0
-			if !k.Wanted() {
+			if !k.StoreInUse() {
 				return 0
 			}
 			for t := range img.Topics() {
-				if !cluster.CoordinatorTopic(t.Name) && Unbounded(config.EffectiveTopic(k.layers(img, t))) != "" {
+				if !cluster.IsCoordinatorTopic(t.Name) && WhyLagUnbounded(config.EffectiveTopic(k.configLayers(img, t))) != "" {
 					count++
 				}
 			}
@@ -40,22 +40,22 @@ func (k *Keeper) Collectors() []prometheus.Collector {
 	}
 }
 
-type total struct {
+type unsavedTotals struct {
 	records         int64
 	oldest, overdue time.Duration
 }
 
-func (k *Keeper) total() (sum total) {
+func (k *Writer) sumUnsaved() (sum unsavedTotals) {
 	for r := range k.cfg.Replicas() {
 		settings := r.Settings()
-		if _, leading := r.Leading(); !leading || !settings.Tiered || r.Withheld() != nil {
+		if _, leading := r.Leading(); !leading || !settings.Tiered || r.CheckWritable() != nil {
 			continue
 		}
 		s := r.Status()
-		if e := k.Exposure(&s); e.Records > 0 {
+		if e := k.UnsavedRecords(&s); e.Records > 0 {
 			age := k.cfg.Now().Sub(e.Since)
 			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
-			if Unbounded(settings) == "" {
+			if WhyLagUnbounded(settings) == "" {
 				sum.overdue = max(sum.overdue, age-settings.TierCopyMaxLag)
 			}
 		}

@@ -19,12 +19,12 @@ type Guard interface {
 }
 
 // StoreInUse reports whether the cluster uses its store. If not, only a flush writes there.
-func (k *Keeper) Wanted() bool {
+func (k *Writer) StoreInUse() bool {
 	return k.cfg.Gate.InUse() || k.cfg.Broker.Static["remote.store.url"] != "" && !k.cfg.Gate.TierIsOff()
 }
 
 // confirmMayWrite returns nil once the image is up to date and this broker may change the store.
-func (k *Keeper) confirm(ctx context.Context) error {
+func (k *Writer) confirmMayWrite(ctx context.Context) error {
 	if err := k.cfg.Guard.Problem(); err != nil || !k.cfg.Image().Clustered() {
 		return err
 	}

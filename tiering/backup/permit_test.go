@@ -35,35 +35,35 @@ func (p permits) ConfirmSweep(context.Context) error { return p.sweep }
 func (p permits) Problem() error                     { return p.problem }
 func (p permits) Ahead() error                       { return p.ahead }
 
-func (p permits) keeper(img *image.Image, url string) *Keeper {
-	return NewKeeper(Config{
+func (p permits) keeper(img *image.Image, url string) *Writer {
+	return NewWriter(Config{
 		Gate: p, Guard: p, Image: func() *image.Image { return img }, Broker: config.Broker{Static: map[string]string{"remote.store.url": url}},
 	})
 }
 
 func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
-	require.False(t, permits{}.keeper(nil, "").Wanted())
-	require.True(t, permits{inUse: true}.keeper(nil, "").Wanted())
-	require.True(t, permits{}.keeper(nil, "s3://b").Wanted())
-	require.False(t, permits{off: true}.keeper(nil, "s3://b").Wanted())
+	require.False(t, permits{}.keeper(nil, "").StoreInUse())
+	require.True(t, permits{inUse: true}.keeper(nil, "").StoreInUse())
+	require.True(t, permits{}.keeper(nil, "s3://b").StoreInUse())
+	require.False(t, permits{off: true}.keeper(nil, "s3://b").StoreInUse())
 }
 
 func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
 	no, ctx := errors.New("no"), t.Context()
 	lone, clustered := image.Empty(), imageWith(t, command.NodeRegistered{Node: request.Node{ID: 1}})
-	require.NoError(t, permits{upload: no, sweep: no}.keeper(lone, "").confirm(ctx))
-	require.ErrorIs(t, permits{problem: no}.keeper(lone, "").confirm(ctx), no)
-	require.NoError(t, permits{}.keeper(clustered, "").confirm(ctx))
+	require.NoError(t, permits{upload: no, sweep: no}.keeper(lone, "").confirmMayWrite(ctx))
+	require.ErrorIs(t, permits{problem: no}.keeper(lone, "").confirmMayWrite(ctx), no)
+	require.NoError(t, permits{}.keeper(clustered, "").confirmMayWrite(ctx))
 	for _, p := range []permits{{problem: no}, {upload: no}, {sweep: no}} {
-		require.ErrorIs(t, p.keeper(clustered, "").confirm(ctx), no)
+		require.ErrorIs(t, p.keeper(clustered, "").confirmMayWrite(ctx), no)
 	}
 }
 
 func TestAFlushWaitsForAComparisonButNotForARecovery(t *testing.T) {
 	no, caughtUp := errors.New("no"), 0
 	begin := func(p permits) error {
-		f := &Flushes{Keeper: p.keeper(nil, ""), CatchUp: func(context.Context) error { caughtUp++; return nil }}
-		return f.begin(t.Context())
+		f := &Flusher{Writer: p.keeper(nil, ""), CatchUp: func(context.Context) error { caughtUp++; return nil }}
+		return f.prepareFlush(t.Context())
 	}
 	require.ErrorIs(t, begin(permits{problem: no, ahead: no}), no)
 	require.NoError(t, begin(permits{problem: no}))

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	objectBytesMax = 256 << 20
-	readsMax       = 16
+	objectBytesMax     = 256 << 20
+	concurrentReadsMax = 16
 )
 
 // Backup is what the cluster of one owner generation left in the store.
@@ -26,12 +26,12 @@ type Backup struct {
 	// Offsets has the last intact object of each series.
 	Offsets []*Offsets
 	// Damaged lists the unreadable objects that were skipped.
-	Damaged []Damage
+	Damaged []DamagedObject
 }
 
 // DamagedObject is an object that cannot be read.
-type Damage struct {
-	Name
+type DamagedObject struct {
+	ObjectName
 	Key string
 	Err error
 	// Replaced says that an earlier object of the series stands in for it.
@@ -40,14 +40,14 @@ type Damage struct {
 
 // Read returns the backup of each owner generation, the latest first.
 func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
-	names := map[uint64]map[Series][]Name{}
+	names := map[uint64]map[Series][]ObjectName{}
 	for info, err := range store.List(ctx, Prefix(l), "") {
 		if err != nil {
 			return nil, err
 		}
 		if n, ok := ParseKey(l, info.Key); ok {
 			if names[n.Generation] == nil {
-				names[n.Generation] = map[Series][]Name{}
+				names[n.Generation] = map[Series][]ObjectName{}
 			}
 			names[n.Generation][n.Series] = append(names[n.Generation][n.Series], n)
 		}
@@ -76,13 +76,13 @@ func LastWriter(ctx context.Context, store objstore.Store, l manifest.Layout) (l
 	return location.Owner{}, err
 }
 
-func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]Name) (b Backup, _ error) {
-	offsets, damaged := make([]*Offsets, len(names)), make([][]Damage, len(names))
+func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]ObjectName) (b Backup, _ error) {
+	offsets, damaged := make([]*Offsets, len(names)), make([][]DamagedObject, len(names))
 	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(readsMax)
+	reads.SetLimit(concurrentReadsMax)
 	for i, series := range slices.Sorted(maps.Keys(names)) {
 		reads.Go(func() (err error) {
-			if series == Cluster {
+			if series == SnapshotSeries {
 				b.Snapshot, damaged[i], err = lastIntact[Snapshot](ctx, store, l, names[series])
 			} else {
 				offsets[i], damaged[i], err = lastIntact[Offsets](ctx, store, l, names[series])
@@ -96,7 +96,7 @@ func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout
 }
 
 // lastIntact returns the newest intact object of a series, and the damaged objects after it (B1).
-func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []Name) (content *T, damaged []Damage, _ error) {
+func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []ObjectName) (content *T, damaged []DamagedObject, _ error) {
 	for _, n := range slices.Backward(series) {
 		data, err := objstore.ReadAll(ctx, store, n.Key(l), objectBytesMax)
 		if err == nil {
@@ -108,7 +108,7 @@ func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store,
 			}
 			return content, damaged, err
 		}
-		damaged = append(damaged, Damage{Name: n, Key: n.Key(l), Err: err})
+		damaged = append(damaged, DamagedObject{ObjectName: n, Key: n.Key(l), Err: err})
 	}
 	return nil, damaged, nil
 }

@@ -13,7 +13,7 @@ import (
 func TestReadFallsBackPastDamage(t *testing.T) {
 	store := mem.New()
 	l := manifest.Layout{Store: store.Location(), Location: "here"}
-	put := func(n Name, data []byte, err error) {
+	put := func(n ObjectName, data []byte, err error) {
 		if err == nil {
 			_, err = store.Put(t.Context(), n.Key(l), objstore.NewBytesBody(data), objstore.PutOptions{})
 		}
@@ -23,12 +23,12 @@ func TestReadFallsBackPastDamage(t *testing.T) {
 	}
 	snapshot := &Snapshot{ClusterID: "c", Topics: []Topic{{ID: TopicID(cluster.NewUUID()), Name: "t", Partitions: 2}}}
 	data, err := Encode(snapshot)
-	put(Name{1, Cluster, 9, 10}, data, err)
-	put(Name{1, Cluster, 10, 1}, data[:len(data)-1], nil)
-	put(Name{2, 7, 1, 1}, nil, nil)
+	put(ObjectName{1, SnapshotSeries, 9, 10}, data, err)
+	put(ObjectName{1, SnapshotSeries, 10, 1}, data[:len(data)-1], nil)
+	put(ObjectName{2, 7, 1, 1}, nil, nil)
 	offsets := &Offsets{Groups: []Group{{ID: "g", Offsets: []Offset{{Topic: snapshot.Topics[0].ID, Offset: 5}}}}}
 	data, err = Encode(offsets)
-	put(Name{1, 12, 0, 1}, data, err)
+	put(ObjectName{1, 12, 0, 1}, data, err)
 
 	all, err := Read(t.Context(), store, l)
 	if err != nil || len(all) != 2 {

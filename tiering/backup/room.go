@@ -8,27 +8,27 @@ import (
 
 // freeableBytesMin is the least that uploads must be able to free before a full disk asks for
 // them. A disk that other files have filled would otherwise cause an object for every batch.
-const roomBytesMin = 1 << 20
+const freeableBytesMin = 1 << 20
 
 // FlushFullDisks takes a flush of this broker's replicas on full disks one step
 // further. A replica may remove only what the store has, and only its leader uploads.
-func (f *Flushes) MakeRoom(ctx context.Context) {
-	if items := unsaved(f.OnFullDisks()); len(items) > 0 {
-		f.advance(ctx, f.Keeper.cfg.Image(), items)
+func (f *Flusher) FlushFullDisks(ctx context.Context) {
+	if items := unsavedItems(f.OnFullDisks()); len(items) > 0 {
+		f.advanceOnBrokers(ctx, f.Writer.cfg.Image(), items)
 	}
 }
 
 // unsavedItems returns an item for each tiered replica with records that the store lacks. It
 // ends where that replica does, so repeating it seals no further segment on the leader.
-func unsaved(replicas []partition.Status) (items []Item) {
+func unsavedItems(replicas []partition.Status) (items []FlushItem) {
 	var bytes int64
 	for i := range replicas {
 		if s := &replicas[i]; s.Tiered && savedEnd(s) < s.LogEndOffset {
-			items = append(items, Item{Partition: s.Partition, Sealed: true, End: s.LogEndOffset})
+			items = append(items, FlushItem{Partition: s.Partition, Sealed: true, End: s.LogEndOffset})
 			bytes += s.LocalBytes
 		}
 	}
-	if bytes < roomBytesMin {
+	if bytes < freeableBytesMin {
 		return nil
 	}
 	return items

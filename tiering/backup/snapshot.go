@@ -30,8 +30,8 @@ type Snapshot struct {
 	Deleted map[TopicID]image.DeletedTopic `json:"deleted,omitempty"`
 	// PartlyRecovered is set if this cluster has recovered only part of a lost cluster.
 	// The lost cluster's snapshot then still applies, except for the items in Settled.
-	RestWaits bool         `json:"restWaits,omitempty"`
-	Settled   []image.Mark `json:"settled,omitempty"`
+	PartlyRecovered bool              `json:"restWaits,omitempty"`
+	Settled         []image.Exclusion `json:"settled,omitempty"`
 }
 
 // TopicID is a topic's id, in Kafka's text form in JSON.
@@ -78,7 +78,7 @@ type Queue struct {
 	Partition int32   `json:"partition"`
 	// Start is the share partition's start offset, or -1 if it is not initialized yet.
 	Start       cluster.Offset `json:"start"`
-	Runs        []Run          `json:"runs,omitempty"`
+	Runs        []QueueRun     `json:"runs,omitempty"`
 	Retries     int64          `json:"retries,omitempty"`
 	DeadLetters int64          `json:"deadLetters,omitempty"`
 	Expired     int64          `json:"expired,omitempty"`
@@ -86,7 +86,7 @@ type Queue struct {
 }
 
 // QueueRun is a range of offsets with one delivery state: the JSON form of group.Run.
-type Run struct {
+type QueueRun struct {
 	First      cluster.Offset `json:"first"`
 	Last       cluster.Offset `json:"last"`
 	State      group.RunState `json:"state"`
@@ -99,7 +99,7 @@ func queueOf(q group.StoredQueue) Queue {
 		Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired, Dropped: q.Dropped,
 	}
 	for _, r := range q.Runs {
-		saved.Runs = append(saved.Runs, Run(r))
+		saved.Runs = append(saved.Runs, QueueRun(r))
 	}
 	return saved
 }

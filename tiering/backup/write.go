@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	saveInterval = 30 * time.Second
-	saveMax      = 2 * time.Minute
-	savesMax     = 8
+	saveInterval       = 30 * time.Second
+	saveTimeout        = 2 * time.Minute
+	concurrentSavesMax = 8
 	// versionsKept leaves objects to fall back on if the last one is damaged.
 	versionsKept = 3
 	// A sequence is the writer's position, followed by this many bits that count the
@@ -36,37 +36,37 @@ var (
 )
 
 // saveTrigger says why a snapshot or group offsets are saved.
-type occasion int
+type saveTrigger int
 
 const (
-	onTick     occasion = iota // periodic: skips a series whose log has not advanced
-	onFlush                    // `tier flush`: always reads the series
-	onRecovery                 // `tier recover`: writes the series although the recovery has not ended
+	onTick     saveTrigger = iota // periodic: skips a series whose log has not advanced
+	onFlush                       // `tier flush`: always reads the series
+	onRecovery                    // `tier recover`: writes the series although the recovery has not ended
 )
 
 // mustAwaitRecovery reports whether a series must wait for a recovery (B6).
-func (o occasion) premature(img *image.Image, id Series) bool {
-	return o != onRecovery && (img.Recovering() || id == Cluster && len(img.Held(cluster.HoldOffline)) > 0)
+func (o saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
+	return o != onRecovery && (img.Recovering() || id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0)
 }
 
 // forcesWrite reports whether a series is written although it has not changed. A plan
 // shows the snapshot's date, and an old date after a flush would read as a failure.
-func (o occasion) renews(id Series) bool { return o == onFlush && id == Cluster }
+func (o saveTrigger) forcesWrite(id Series) bool { return o == onFlush && id == SnapshotSeries }
 
 type digest [sha256.Size]byte
 
 // seriesContent is a Snapshot or an Offsets, read at one position.
-type content struct {
+type seriesContent struct {
 	sum    digest
 	empty  bool
 	access []byte // Snapshot.Access; nil for group offsets
 	encode func(now time.Time) ([]byte, error)
 }
 
-func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) content {
+func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) seriesContent {
 	*createdMs = 0
 	text, _ := json.Marshal(c) // both types always encode
-	return content{sum: sha256.Sum256(text), empty: empty, encode: func(now time.Time) ([]byte, error) {
+	return seriesContent{sum: sha256.Sum256(text), empty: empty, encode: func(now time.Time) ([]byte, error) {
 		*createdMs = now.UnixMilli()
 		return Encode(c)
 	}}
@@ -74,20 +74,20 @@ func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) content
 
 // writerPosition says where the writer of a series stands. term changes whenever another
 // broker may have written. position is the metadata's index, or the offsets partition's end.
-type place struct {
+type writerPosition struct {
 	term     int64
 	position uint64
 }
 
 // seriesState is what this broker knows of the stored objects of one Series.
-type series struct {
-	turn chan struct{} // guards the fields up to checks
+type seriesState struct {
+	lock chan struct{} // guards the fields up to checks
 	// names, sum and access describe the store during at.term, if known is set.
 	known  bool
-	names  []Name
+	names  []ObjectName
 	sum    digest
 	access []byte // the Access field of the last stored snapshot
-	at     place
+	at     writerPosition
 	// checks counts the saves at this position. At the first save, the coordinator may still lag behind its log.
 	checks int
 
@@ -108,26 +108,26 @@ func snapshotWriter(img *image.Image) cluster.BrokerID {
 }
 
 // writerPositionOf returns this broker's position in a series, or false if another broker writes the series.
-func (k *Keeper) placeOf(id Series) (place, bool) {
+func (k *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	img := k.cfg.Image()
-	if id == Cluster {
-		return place{position: img.Index()}, snapshotWriter(img) == k.self()
+	if id == SnapshotSeries {
+		return writerPosition{position: img.Index()}, snapshotWriter(img) == k.self()
 	}
 	t, ok := img.Topic(k.cfg.OffsetsTopic)
 	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != k.self() {
-		return place{}, false
+		return writerPosition{}, false
 	}
 	r, ok := k.cfg.Replica(cluster.TopicPartition{Topic: t.ID, Partition: int32(id)})
 	if !ok {
-		return place{}, false
+		return writerPosition{}, false
 	}
 	s := r.Status()
-	return place{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
+	return writerPosition{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
 }
 
-func (k *Keeper) read(id Series, s *series) (content, error) {
-	if id == Cluster {
-		snapshot := describeAgreed(k.cfg.Image(), k.cfg.Broker, s.access)
+func (k *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
+	if id == SnapshotSeries {
+		snapshot := snapshotWithAllowedCredentials(k.cfg.Image(), k.cfg.Broker, s.access)
 		c := contentOf(snapshot, &snapshot.CreatedMs, false)
 		c.access = snapshot.Access
 		return c, nil
@@ -137,8 +137,8 @@ func (k *Keeper) read(id Series, s *series) (content, error) {
 }
 
 // saveAll brings the series that this broker writes up to date.
-func (k *Keeper) saveAll(ctx context.Context) {
-	if !k.Wanted() {
+func (k *Writer) saveAll(ctx context.Context) {
+	if !k.StoreInUse() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for _, s := range k.series {
@@ -147,24 +147,24 @@ func (k *Keeper) saveAll(ctx context.Context) {
 		return
 	}
 	save := func(id Series) error {
-		ctx, cancel := context.WithTimeout(ctx, saveMax)
+		ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 		defer cancel()
 		return k.save(ctx, id, onTick)
 	}
 	var saves errgroup.Group
-	saves.SetLimit(savesMax)
+	saves.SetLimit(concurrentSavesMax)
 	if t, ok := k.cfg.Image().Topic(k.cfg.OffsetsTopic); ok {
 		for i := range t.Partitions {
 			saves.Go(func() error { return save(Series(i)) })
 		}
 	}
 	_ = saves.Wait() // FailingFor reports the errors
-	_ = save(Cluster)
+	_ = save(SnapshotSeries)
 }
 
 // saveFirstSnapshot writes a snapshot at a new cluster's first upload, if that
 // precedes the first tick. A recovery takes records without a snapshot for a loss.
-func (k *Keeper) saveFirst(ctx context.Context) {
+func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 	if k.hasUploads() {
 		return
 	}
@@ -173,7 +173,7 @@ func (k *Keeper) saveFirst(ctx context.Context) {
 		if !chans.Sleep(ctx, pause) {
 			return
 		}
-		if k.hasUploads() && !onTick.premature(k.cfg.Image(), Cluster) {
+		if k.hasUploads() && !onTick.mustAwaitRecovery(k.cfg.Image(), SnapshotSeries) {
 			k.saveAll(ctx)
 			return
 		}
@@ -182,8 +182,8 @@ func (k *Keeper) saveFirst(ctx context.Context) {
 
 // saveNewQueues saves created and reset queues without waiting for the tick. After a recovery
 // without them, their groups would skip records. It does the same for the configs of groups.
-func (k *Keeper) saveNewQueues(ctx context.Context) {
-	due, failures := map[Series]occasion{}, 0
+func (k *Writer) saveNewQueues(ctx context.Context) {
+	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
 	for {
 		select {
@@ -192,16 +192,16 @@ func (k *Keeper) saveNewQueues(ctx context.Context) {
 		case p := <-k.cfg.NewQueues:
 			due[Series(p)] = onFlush
 		case <-k.groupConfigs:
-			due[Cluster] = onTick
+			due[SnapshotSeries] = onTick
 		case <-pause:
 			pause = nil
 		}
 		if pause != nil || len(due) == 0 {
 			continue
 		}
-		round, cancel := context.WithTimeout(ctx, saveMax)
-		maps.DeleteFunc(due, func(id Series, on occasion) bool {
-			if !k.Wanted() || on.premature(k.cfg.Image(), id) { // a recovery saves what it restores
+		round, cancel := context.WithTimeout(ctx, saveTimeout)
+		maps.DeleteFunc(due, func(id Series, on saveTrigger) bool {
+			if !k.StoreInUse() || on.mustAwaitRecovery(k.cfg.Image(), id) { // a recovery saves what it restores
 				return true
 			}
 			err := k.save(round, id, on)
@@ -216,13 +216,13 @@ func (k *Keeper) saveNewQueues(ctx context.Context) {
 }
 
 // MetadataChanged schedules a snapshot if group configs have changed. It does not block.
-func (k *Keeper) Follow(_ *image.Image, d *image.Delta) {
+func (k *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	if len(d.Groups) > 0 && d.From.Index() > 0 { // the first delta has the whole image
 		chans.Signal(k.groupConfigs)
 	}
 }
 
-func (k *Keeper) hasUploads() bool {
+func (k *Writer) hasUploads() bool {
 	for tp := range k.cfg.Catalog.Partitions() {
 		if s, _ := k.cfg.Catalog.Summary(tp); s.LiveCount > 0 {
 			return true
@@ -232,22 +232,22 @@ func (k *Keeper) hasUploads() bool {
 }
 
 // save returns nil once the store has the present content of a series.
-func (k *Keeper) save(ctx context.Context, id Series, on occasion) error {
+func (k *Writer) save(ctx context.Context, id Series, on saveTrigger) error {
 	k.mu.Lock()
 	s := k.series[id]
 	if s == nil {
-		s = &series{turn: make(chan struct{}, 1)}
+		s = &seriesState{lock: make(chan struct{}, 1)}
 		k.series[id] = s
 	}
 	k.mu.Unlock()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	began := k.cfg.Now()
-	err := k.update(ctx, id, s, on)
+	err := k.updateSeries(ctx, id, s, on)
 	if err != nil {
 		s.known = false // a failed put may have been carried out
 	}
@@ -267,12 +267,12 @@ func (k *Keeper) save(ctx context.Context, id Series, on occasion) error {
 	return err
 }
 
-func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) error {
-	at, writes := k.placeOf(id)
+func (k *Writer) updateSeries(ctx context.Context, id Series, s *seriesState, on saveTrigger) error {
+	at, writes := k.writerPositionOf(id)
 	switch {
 	case !writes:
 		return errNotWriter
-	case on.premature(k.cfg.Image(), id):
+	case on.mustAwaitRecovery(k.cfg.Image(), id):
 		return errRecovering
 	case at != s.at:
 		s.known, s.at, s.checks = s.known && at.term == s.at.term, at, 0
@@ -280,39 +280,39 @@ func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) 
 		return nil
 	}
 	s.checks++
-	if c, err := k.read(id, s); err != nil || s.known && c.sum == s.sum && !on.renews(id) || c.empty && at.position == 0 {
+	if c, err := k.readContent(id, s); err != nil || s.known && c.sum == s.sum && !on.forcesWrite(id) || c.empty && at.position == 0 {
 		return err
 	}
 	layout, err := k.cfg.Ownership.Check(ctx)
 	if err != nil {
 		return err
 	}
-	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.write(ctx, layout, id, s, on) })
+	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.writeIfChanged(ctx, layout, id, s, on) })
 }
 
 // writeIfChanged adds an object unless the last one has the same content. The listing
 // precedes the confirmation, so an object past this broker's position is not a successor's.
-func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s *series, on occasion) error {
-	first := Name{Generation: k.cfg.Ownership.Generation(), Series: id}
+func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, on saveTrigger) error {
+	first := ObjectName{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
-		if err := k.learn(ctx, layout, first, s); err != nil {
+		if err := k.loadSeries(ctx, layout, first, s); err != nil {
 			return err
 		}
 	}
-	if err := k.confirm(ctx); err != nil {
+	if err := k.confirmMayWrite(ctx); err != nil {
 		return err
 	}
-	at, writes := k.placeOf(id)
+	at, writes := k.writerPositionOf(id)
 	if !writes || at.term != s.at.term {
 		return errNotWriter
-	} else if on.premature(k.cfg.Image(), id) {
+	} else if on.mustAwaitRecovery(k.cfg.Image(), id) {
 		return errRecovering
 	}
-	c, err := k.read(id, s)
+	c, err := k.readContent(id, s)
 	if err != nil {
 		return err
 	}
-	if c.sum == s.sum && !on.renews(id) || c.empty && len(s.names) == 0 {
+	if c.sum == s.sum && !on.forcesWrite(id) || c.empty && len(s.names) == 0 {
 		s.known, s.sum = true, c.sum
 		return nil
 	}
@@ -335,13 +335,13 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 		return err
 	}
 	s.known, s.sum, s.access = true, c.sum, c.access
-	s.names = append(slices.DeleteFunc(s.names, func(n Name) bool { return n.Epoch != name.Epoch }), name)
+	s.names = append(slices.DeleteFunc(s.names, func(n ObjectName) bool { return n.Epoch != name.Epoch }), name)
 	k.prune(ctx, layout, s)
 	return nil
 }
 
 // next names the object after n. A writer that is behind n begins a new epoch (B4).
-func (n Name) next(position uint64) Name {
+func (n ObjectName) next(position uint64) ObjectName {
 	if n.Sequence>>positionShift > position {
 		n.Epoch, n.Sequence = n.Epoch+1, 0
 	}
@@ -350,7 +350,7 @@ func (n Name) next(position uint64) Name {
 }
 
 // prune deletes old objects. After a failure, the next write tries again.
-func (k *Keeper) prune(ctx context.Context, layout manifest.Layout, s *series) {
+func (k *Writer) prune(ctx context.Context, layout manifest.Layout, s *seriesState) {
 	var keys []string
 	for _, n := range s.names[:max(0, len(s.names)-versionsKept)] {
 		keys = append(keys, n.Key(layout))
@@ -361,7 +361,7 @@ func (k *Keeper) prune(ctx context.Context, layout manifest.Layout, s *series) {
 }
 
 // loadSeries lists a series and reads its last object. A damaged one equals no content.
-func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, s *series) error {
+func (k *Writer) loadSeries(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
 	s.names, s.sum, s.access = nil, digest{}, nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
 		if err != nil {
@@ -372,7 +372,7 @@ func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, 
 		}
 	}
 	last := s.names[max(0, len(s.names)-1):]
-	if first.Series == Cluster {
+	if first.Series == SnapshotSeries {
 		c, _, err := lastIntact[Snapshot](ctx, k.cfg.Store, layout, last)
 		if c != nil {
 			s.sum, s.access = contentOf(c, &c.CreatedMs, false).sum, c.Access
@@ -387,7 +387,7 @@ func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, 
 }
 
 // FailingFor returns for how long this broker has failed to write metadata or group offsets, and why.
-func (k *Keeper) Behind() (longest time.Duration, err error) {
+func (k *Writer) FailingFor() (longest time.Duration, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, s := range k.series {

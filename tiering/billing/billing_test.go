@@ -52,7 +52,7 @@ func TestProjectionSkipsTheStartAndForgetsOldDays(t *testing.T) {
 		require.Nil(t, m.Read().PerMonth)
 		m.Started()
 		answer(&m, "PUT /b/k", 200)
-		time.Sleep(settling)
+		time.Sleep(warmUpTime)
 		require.Equal(t, Reading{SinceStart: Amounts{Put: 2}}, m.Read())
 
 		hourly := func(hours, requests int) {
@@ -84,7 +84,7 @@ func TestEstimateSumsBrokersAndNamesItsGaps(t *testing.T) {
 
 	readings[3], readings[4] = nil, &Reading{SinceStart: Amounts{Put: 4}}
 	e = NewEstimate(0, readings, config.DefaultPrices())
-	require.Equal(t, Line{Put, 7, 2e6, 0.005, 10}, e.Items[1])
+	require.Equal(t, LineItem{Put, 7, 2e6, 0.005, 10}, e.Items[1])
 	require.Equal(t, [][]cluster.BrokerID{{3}, {4}}, [][]cluster.BrokerID{e.Missing, e.Starting})
 	require.True(t, e.Rough)
 }

@@ -11,8 +11,8 @@ import (
 
 // Estimate is a month's bill. Scripts rely on the field names.
 type Estimate struct {
-	DollarsPerMonth float64 `json:"dollarsPerMonth"`
-	Items           []Line  `json:"items"`
+	DollarsPerMonth float64    `json:"dollarsPerMonth"`
+	Items           []LineItem `json:"items"`
 	Coverage
 }
 
@@ -30,19 +30,21 @@ type Coverage struct {
 
 // observe records for how many seconds a broker has measured its usage.
 func (c *Coverage) observe(id cluster.BrokerID, seconds float64) {
-	if seconds < observedMin.Seconds() {
+	if seconds < minObservationTime.Seconds() {
 		c.Starting = append(c.Starting, id)
 	} else if c.ObservedSeconds == 0 || seconds < c.ObservedSeconds {
 		c.ObservedSeconds = math.Floor(seconds)
 	}
 }
 
-func (c *Coverage) finish() { c.Rough = c.ObservedSeconds < window.Seconds() || !c.Complete() }
+func (c *Coverage) setRough() {
+	c.Rough = c.ObservedSeconds < projectionWindow.Seconds() || !c.Complete()
+}
 
 // Complete reports whether the projection has every broker.
 func (c Coverage) Complete() bool { return len(c.Missing)+len(c.Starting) == 0 }
 
-type Line struct {
+type LineItem struct {
 	Item            string  `json:"item"`
 	SinceStart      float64 `json:"sinceStart"` // requests or bytes; 0 for storage
 	PerMonth        float64 `json:"perMonth"`   // for storage, the bytes stored now
@@ -66,9 +68,9 @@ func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, pric
 			perMonth[item] += r.PerMonth[item]
 		}
 	}
-	e.finish()
+	e.setRough()
 	for _, item := range Items() {
-		e.Items = append(e.Items, Line{Item: item, SinceStart: sinceStart[item], PerMonth: math.Round(perMonth[item])})
+		e.Items = append(e.Items, LineItem{Item: item, SinceStart: sinceStart[item], PerMonth: math.Round(perMonth[item])})
 	}
 	e.Reprice(prices)
 	return e
@@ -78,7 +80,7 @@ func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, pric
 func (e *Estimate) StorageCost(bytes int64) float64 {
 	for _, l := range e.Items {
 		if l.Item == Storage {
-			return float64(bytes) / pricedPer(Storage) * l.Price
+			return float64(bytes) / pricingUnit(Storage) * l.Price
 		}
 	}
 	return 0
@@ -92,7 +94,7 @@ func (e *Estimate) Reprice(prices config.Prices) {
 		if price, ok := prices[l.Item]; ok {
 			l.Price = price
 		}
-		l.DollarsPerMonth = l.PerMonth / pricedPer(l.Item) * l.Price
+		l.DollarsPerMonth = l.PerMonth / pricingUnit(l.Item) * l.Price
 		e.DollarsPerMonth += l.DollarsPerMonth
 	}
 }

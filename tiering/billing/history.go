@@ -9,18 +9,18 @@ const (
 	// month is the 730 hours by which AWS calculates.
 	month = 730 * time.Hour
 	// warmUpTime is how long after the broker is ready its requests still count as start-up traffic.
-	settling = 5 * time.Second
+	warmUpTime = 5 * time.Second
 	// minObservationTime covers one round of an idle broker's periodic requests.
-	observedMin = 10 * time.Second
+	minObservationTime = 10 * time.Second
 	// projectionWindow is how far a projection looks back. It moves in steps of sampleInterval.
-	window    = 24 * time.Hour
-	markEvery = time.Hour
+	projectionWindow = 24 * time.Hour
+	sampleInterval   = time.Hour
 )
 
 // history holds the earlier totals of some counters, oldest first. A projection starts at the first.
-type history[K comparable] []mark[K]
+type history[K comparable] []sample[K]
 
-type mark[K comparable] struct {
+type sample[K comparable] struct {
 	at    time.Time
 	total map[K]float64
 }
@@ -35,9 +35,9 @@ func (h *history[K]) advance(from, now time.Time, total map[K]float64) {
 	if len(marks) == 0 {
 		marks = history[K]{{from, maps.Clone(total)}}
 	}
-	for next := marks[len(marks)-1].at.Add(markEvery); !next.After(now); next = next.Add(markEvery) {
-		marks = append(marks, mark[K]{next, maps.Clone(total)})
-		if next.Sub(marks[0].at) > window {
+	for next := marks[len(marks)-1].at.Add(sampleInterval); !next.After(now); next = next.Add(sampleInterval) {
+		marks = append(marks, sample[K]{next, maps.Clone(total)})
+		if next.Sub(marks[0].at) > projectionWindow {
 			marks = marks[1:]
 		}
 	}
@@ -51,7 +51,7 @@ func (h history[K]) project(now time.Time, total map[K]float64) (perMonth map[K]
 		return nil, 0
 	}
 	observed := now.Sub(h[0].at)
-	if observed < observedMin {
+	if observed < minObservationTime {
 		return nil, observed.Seconds()
 	}
 	perMonth = map[K]float64{}

@@ -22,7 +22,7 @@ func InBytes(item string) bool { return item == Storage || item == Download || i
 type Amounts map[string]float64
 
 // pricingUnit is the amount that an item's price buys.
-func pricedPer(item string) float64 {
+func pricingUnit(item string) float64 {
 	if InBytes(item) {
 		return 1 << 30
 	}

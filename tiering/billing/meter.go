@@ -18,10 +18,10 @@ type Reading struct {
 
 // Meter counts billed requests. Its zero value is ready for concurrent use.
 type Meter struct {
-	mu    sync.Mutex
-	total Amounts
-	from  time.Time // when the observation begins; zero while the broker starts
-	marks history[string]
+	mu      sync.Mutex
+	total   Amounts
+	from    time.Time // when the observation begins; zero while the broker starts
+	samples history[string]
 }
 
 // Started tells the meter that the broker is ready. The requests of a start do not
@@ -29,7 +29,7 @@ type Meter struct {
 func (m *Meter) Started() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.from = time.Now().Add(settling)
+	m.from = time.Now().Add(warmUpTime)
 }
 
 // Count counts an answered request. S3 does not bill its own failures.
@@ -40,18 +40,18 @@ func (m *Meter) Count(req *http.Request, resp *http.Response) {
 	item := itemOf(req)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.advance(time.Now())
+	m.advanceHistory(time.Now())
 	m.total[item]++
 	if item == Get && req.Method == http.MethodGet && resp.StatusCode/100 == 2 {
 		m.total[Download] += float64(max(resp.ContentLength, 0))
 	}
 }
 
-func (m *Meter) advance(now time.Time) {
+func (m *Meter) advanceHistory(now time.Time) {
 	if m.total == nil {
 		m.total = Amounts{}
 	}
-	m.marks.advance(m.from, now, m.total)
+	m.samples.advance(m.from, now, m.total)
 }
 
 // Read returns the counts and their projection.
@@ -59,8 +59,8 @@ func (m *Meter) Read() Reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	m.advance(now)
+	m.advanceHistory(now)
 	r := Reading{SinceStart: maps.Clone(m.total)}
-	r.PerMonth, r.ObservedSeconds = m.marks.project(now, m.total)
+	r.PerMonth, r.ObservedSeconds = m.samples.project(now, m.total)
 	return r
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // referenceSizeRatio is the size of a bundle reference divided by that of a 16 KiB batch.
-const referenceShare = 0.01
+const referenceSizeRatio = 0.01
 
 // The reasons why a topic would write no bundle.
 const (
@@ -50,7 +50,7 @@ func (s *Saving) reprice(prices config.Prices) {
 }
 
 // topicTraffic describes an ordinary topic. Its amounts are bytes a month.
-type load struct {
+type topicTraffic struct {
 	brokers  []cluster.BrokerID // brokers with replicas; empty if no partition spans two zones
 	produced float64            // produced bytes, not counting untuned
 	untuned  float64            // bytes from producers that would bypass bundles
@@ -59,24 +59,24 @@ type load struct {
 }
 
 // savingEstimator estimates what switching topics to write.path=bucket would save in a cluster.
-type planner struct {
+type savingEstimator struct {
 	bucket   config.Bucket
 	racks    map[cluster.BrokerID]string
 	zones    int
 	received map[cluster.BrokerID]float64 // bytes a month of the present bucket topics
 }
 
-func newPlanner(img *image.Image, bucket config.Bucket) planner {
-	p := planner{bucket: bucket, racks: map[cluster.BrokerID]string{}, received: map[cluster.BrokerID]float64{}}
+func newSavingEstimator(img *image.Image, bucket config.Bucket) savingEstimator {
+	p := savingEstimator{bucket: bucket, racks: map[cluster.BrokerID]string{}, received: map[cluster.BrokerID]float64{}}
 	var all []cluster.BrokerID
 	for _, b := range img.Brokers() {
 		p.racks[b.ID], all = b.Rack, append(all, b.ID)
 	}
-	p.zones = p.zonesOf(all)
+	p.zones = p.countZones(all)
 	return p
 }
 
-func (p planner) zonesOf(brokers []cluster.BrokerID) int {
+func (p savingEstimator) countZones(brokers []cluster.BrokerID) int {
 	var zones []string
 	for _, id := range brokers {
 		if rack := p.racks[id]; rack != "" && !slices.Contains(zones, rack) {
@@ -86,10 +86,10 @@ func (p planner) zonesOf(brokers []cluster.BrokerID) int {
 	return len(zones)
 }
 
-func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
+func (p savingEstimator) trafficOf(t *image.Topic, flows []FlowBytes) (l topicTraffic) {
 	near := 0.0 // the share of clients outside the leader's zone that have a replica in theirs
 	for _, partition := range t.Partitions {
-		if zones := p.zonesOf(partition.Replicas); zones > 1 {
+		if zones := p.countZones(partition.Replicas); zones > 1 {
 			near += float64(zones-1) / float64(p.zones-1) / float64(len(t.Partitions))
 			l.brokers = append(l.brokers, partition.Replicas...)
 		}
@@ -103,7 +103,7 @@ func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
 		switch {
 		case f.Cause == traffic.Untuned && p.bucket.Adaptive:
 			l.untuned += f.PerMonth
-		case f.Reach != traffic.Across:
+		case f.Reach != traffic.CrossZone:
 		case f.Cause == traffic.Consume:
 			l.steered += near * f.PerMonth
 		case f.Cause == traffic.Produce:
@@ -120,7 +120,7 @@ func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
 }
 
 // bundlesPerMonth returns how many bundles a broker writes for the given monthly bytes.
-func (p planner) bundles(bytes float64) float64 {
+func (p savingEstimator) bundlesPerMonth(bytes float64) float64 {
 	n := max(month.Seconds()/max(p.bucket.Linger, time.Millisecond).Seconds(), bytes/float64(p.bucket.MaxBytes))
 	if bytes == 0 || bytes/n < float64(p.bucket.MinBytes) {
 		return 0
@@ -129,7 +129,7 @@ func (p planner) bundles(bytes float64) float64 {
 }
 
 // saving estimates the effect of switching all these topics at once. A broker's topics share its bundles.
-func (p planner) saving(loads ...load) *Saving {
+func (p savingEstimator) saving(loads ...topicTraffic) *Saving {
 	added, readers := map[cluster.BrokerID]float64{}, map[cluster.BrokerID]int{}
 	for _, l := range loads {
 		for _, id := range l.brokers {
@@ -142,7 +142,7 @@ func (p planner) saving(loads ...load) *Saving {
 		s.NoBundles = SmallBundles
 	}
 	for id, bytes := range added {
-		more := p.bundles(p.received[id]+bytes) - p.bundles(p.received[id])
+		more := p.bundlesPerMonth(p.received[id]+bytes) - p.bundlesPerMonth(p.received[id])
 		s.Store[Put] += more
 		s.Store[Get] += more * float64(readers[id])
 	}
@@ -151,9 +151,9 @@ func (p planner) saving(loads ...load) *Saving {
 		untuned, all = untuned+l.untuned, all+l.untuned+l.produced
 		s.AvoidedBytes += l.steered
 		for _, id := range l.brokers {
-			if p.bundles(p.received[id]+added[id]) > 0 {
+			if p.bundlesPerMonth(p.received[id]+added[id]) > 0 {
 				s.NoBundles = ""
-				s.AvoidedBytes += (1 - referenceShare) * l.bundled / float64(len(l.brokers))
+				s.AvoidedBytes += (1 - referenceSizeRatio) * l.bundled / float64(len(l.brokers))
 				s.Store[Download] += l.bundled / float64(len(l.brokers))
 			}
 		}

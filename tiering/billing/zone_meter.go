@@ -13,7 +13,7 @@ import (
 
 // reportedClientsMax is how many clients a broker reports. The cluster's ten largest
 // are among them unless many clients are about as large.
-const clientsSent = 100
+const reportedClientsMax = 100
 
 // Bytes is a byte count since the broker's start, and its projection to a month.
 type Bytes struct {
@@ -62,16 +62,16 @@ type ZoneMeter struct {
 
 // Run reads the counters every sampleInterval until ctx ends. Call it once the broker is ready.
 func (m *ZoneMeter) Run(ctx context.Context) {
-	next := time.Now().Add(settling)
+	next := time.Now().Add(warmUpTime)
 	m.mu.Lock()
 	m.from = next
 	m.mu.Unlock()
-	for ; ; next = next.Add(markEvery) {
+	for ; ; next = next.Add(sampleInterval) {
 		if !chans.Sleep(ctx, time.Until(next)) {
 			return
 		}
 		m.Read()
-		m.Traffic.Age()
+		m.Traffic.DecayClientWeights()
 	}
 }
 
@@ -84,11 +84,11 @@ func (m *ZoneMeter) Read() ZoneReading {
 	clients, _ := m.clients.read(m.from, now, m.Traffic.Clients())
 	heldBack, _ := m.heldBack.read(m.from, now, m.Traffic.HeldBack())
 	direct, _ := m.direct.read(m.from, now, m.Direct())
-	r := ZoneReading{Clients: largestClients(clients, clientsSent), HeldBack: largestClients(heldBack, clientsSent), Direct: direct}
+	r := ZoneReading{Clients: largestClients(clients, reportedClientsMax), HeldBack: largestClients(heldBack, reportedClientsMax), Direct: direct}
 	for flow, bytes := range flows {
 		r.Flows = append(r.Flows, FlowBytes{flow, bytes})
 	}
-	if observed >= observedMin.Seconds() {
+	if observed >= minObservationTime.Seconds() {
 		r.ObservedSeconds = observed
 	}
 	return r

@@ -15,23 +15,23 @@ import (
 const Zone = "zone"
 
 // UnknownCause labels the traffic of clients whose zone is unknown. It may or may not cross zones.
-const Unknown = "unknown"
+const UnknownCause = "unknown"
 
 // listedClientsMax is how many clients each list of an estimate names.
-const clientsNamed = 10
+const listedClientsMax = 10
 
 // ZoneCauses lists the causes of bytes between zones, in the order of a bill.
 func ZoneCauses() []string {
-	return []string{traffic.Produce.String(), traffic.Consume.String(), traffic.Replication.String(), traffic.Forward.String(), Unknown}
+	return []string{traffic.Produce.String(), traffic.Consume.String(), traffic.Replication.String(), traffic.Forward.String(), UnknownCause}
 }
 
 // CauseOf returns the cause under which a flow is billed, or "" if it stays in its zone.
 func CauseOf(f traffic.Flow) string {
 	switch f.Reach {
-	case traffic.Across:
+	case traffic.CrossZone:
 		return f.Cause.String()
-	case traffic.Unknown:
-		return Unknown
+	case traffic.UnknownZone:
+		return UnknownCause
 	}
 	return ""
 }
@@ -84,7 +84,7 @@ type ZoneEstimate struct {
 func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings map[cluster.BrokerID]*ZoneReading, bucket config.Bucket, prices config.Prices) *ZoneEstimate {
 	e := &ZoneEstimate{ZoneCost: newZoneCost(), Topics: []*ZoneTopic{}, Direct: map[string]Bytes{}, Prices: config.Prices{}}
 	flows, clients, heldBack := map[cluster.TopicID][]FlowBytes{}, map[traffic.Identity]Bytes{}, map[traffic.Identity]Bytes{}
-	plan := newPlanner(img, bucket)
+	plan := newSavingEstimator(img, bucket)
 	for _, b := range img.Brokers() {
 		r := readings[b.ID]
 		switch {
@@ -113,10 +113,10 @@ func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings m
 			addTo(e.Direct, reason, bytes)
 		}
 	}
-	e.finish()
+	e.setRough()
 	maps.DeleteFunc(e.Direct, func(_ string, b Bytes) bool { return b.SinceStart == 0 })
-	e.Clients, e.HeldBack = largestClients(clients, clientsNamed), largestClients(heldBack, clientsNamed)
-	var loads []load
+	e.Clients, e.HeldBack = largestClients(clients, listedClientsMax), largestClients(heldBack, listedClientsMax)
+	var loads []topicTraffic
 	for t := range img.Topics() {
 		if !shown(t) || !slices.ContainsFunc(flows[t.ID], func(f FlowBytes) bool { return CauseOf(f.Flow) != "" }) {
 			continue
@@ -131,11 +131,11 @@ func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings m
 		if t.Bucket() {
 			row.WritePath = config.WritePathBucket
 		} else if !t.Internal && e.Complete() {
-			l := plan.loadOf(t, flows[t.ID])
+			l := plan.trafficOf(t, flows[t.ID])
 			row.Switch, loads = plan.saving(l), append(loads, l)
 			if tuned := plan; l.untuned > 0 {
 				tuned.bucket.Adaptive = false
-				row.Switch.Tuned = tuned.saving(tuned.loadOf(t, flows[t.ID]))
+				row.Switch.Tuned = tuned.saving(tuned.trafficOf(t, flows[t.ID]))
 			}
 		}
 		e.Topics = append(e.Topics, row)
@@ -186,7 +186,7 @@ func (c *ZoneCost) reprice(prices config.Prices) {
 	c.DollarsPerMonth = 0
 	for _, cause := range ZoneCauses() {
 		p := c.Causes[cause]
-		if p.reprice(prices); cause != Unknown {
+		if p.reprice(prices); cause != UnknownCause {
 			c.DollarsPerMonth += p.DollarsPerMonth
 		}
 	}
@@ -201,5 +201,5 @@ func (p *Priced) reprice(prices config.Prices) {
 }
 
 func dollars(item string, amount float64, prices config.Prices) float64 {
-	return amount / pricedPer(item) * prices[item]
+	return amount / pricingUnit(item) * prices[item]
 }

@@ -34,7 +34,7 @@ func newZoned(t *testing.T, racks ...string) *zoned {
 	z.apply(command.ControllerStarted{Node: 1})
 	for i, rack := range racks {
 		z.apply(command.BrokerRegistered{ID: cluster.BrokerID(i + 1), Rack: rack})
-		z.readings[cluster.BrokerID(i+1)] = &ZoneReading{ObservedSeconds: window.Seconds()}
+		z.readings[cluster.BrokerID(i+1)] = &ZoneReading{ObservedSeconds: projectionWindow.Seconds()}
 	}
 	return z
 }
@@ -53,7 +53,7 @@ func (z *zoned) create(name, path string, replicas ...cluster.BrokerID) cluster.
 }
 
 // flow spreads a rate in MiB/s over the brokers.
-func (z *zoned) flow(topic cluster.TopicID, cause traffic.Cause, reach traffic.Reach, rate float64) {
+func (z *zoned) flow(topic cluster.TopicID, cause traffic.Cause, reach traffic.Locality, rate float64) {
 	for _, r := range z.readings {
 		f := traffic.Flow{Topic: topic, Cause: cause, Reach: reach}
 		r.Flows = append(r.Flows, FlowBytes{f, Bytes{1, rate * mibps / float64(len(z.readings))}})
@@ -63,9 +63,9 @@ func (z *zoned) flow(topic cluster.TopicID, cause traffic.Cause, reach traffic.R
 // ordinary adds a topic with a producer in each of three zones.
 func (z *zoned) ordinary(name string, rate float64, replicas ...cluster.BrokerID) cluster.TopicID {
 	id := z.create(name, config.WritePathDirect, replicas...)
-	z.flow(id, traffic.Produce, traffic.Inside, rate/3)
-	z.flow(id, traffic.Produce, traffic.Across, 2*rate/3)
-	z.flow(id, traffic.Replication, traffic.Across, rate*float64(len(replicas)-1))
+	z.flow(id, traffic.Produce, traffic.SameZone, rate/3)
+	z.flow(id, traffic.Produce, traffic.CrossZone, 2*rate/3)
+	z.flow(id, traffic.Replication, traffic.CrossZone, rate*float64(len(replicas)-1))
 	return id
 }
 
@@ -77,13 +77,13 @@ func (z *zoned) estimate() *ZoneEstimate {
 func TestTheBusyClustersTraffic(t *testing.T) {
 	z := newZoned(t, "a", "b", "c")
 	z.ordinary("hidden", 50, 1, 2, 3)
-	z.flow(z.create("inside", config.WritePathDirect, 1), traffic.Consume, traffic.Inside, 1)
-	z.flow(z.ordinary("orders", 10, 1, 2, 3), traffic.Consume, traffic.Unknown, 10)
+	z.flow(z.create("inside", config.WritePathDirect, 1), traffic.Consume, traffic.SameZone, 1)
+	z.flow(z.ordinary("orders", 10, 1, 2, 3), traffic.Consume, traffic.UnknownZone, 10)
 	e := z.estimate()
 	require.Len(t, e.Topics, 1)
 	require.False(t, e.Rough)
 	require.InDelta(t, 1369, e.DollarsPerMonth, 1)
-	for cause, want := range map[string]float64{"produce": 342, "replication": 1027, "consume": 0, "forward": 0, Unknown: 513} {
+	for cause, want := range map[string]float64{"produce": 342, "replication": 1027, "consume": 0, "forward": 0, UnknownCause: 513} {
 		require.InDelta(t, want, e.Topics[0].Causes[cause].DollarsPerMonth, 1, cause)
 	}
 	s := e.Topics[0].Switch
@@ -107,14 +107,14 @@ func TestWhatASwitchSaves(t *testing.T) {
 		"one replica":          {func(z *zoned) { z.ordinary("t", 10, 1) }, 0, OneZone},
 		// Half of the crossing producers have a replica in their zone. Two brokers write, and one reads each bundle.
 		"two replicas":         {func(z *zoned) { z.ordinary("t", 10, 1, 2) }, 0.99*(513+171) - 113.5, ""},
-		"half would go direct": {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 5) }, 5*135.5 - 183, ""},
-		"all would go direct":  {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 10) }, 0, SmallBundles},
+		"half would go direct": {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 5) }, 5*135.5 - 183, ""},
+		"all would go direct":  {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 10) }, 0, SmallBundles},
 		"consumers are steered without bundles": {func(z *zoned) {
-			z.flow(z.ordinary("t", 1, 1, 2, 3), traffic.Consume, traffic.Across, 2)
+			z.flow(z.ordinary("t", 1, 1, 2, 3), traffic.Consume, traffic.CrossZone, 2)
 		}, 102.7, SmallBundles},
 		"a bucket topic already pays for the bundles": {func(z *zoned) {
 			z.ordinary("t", 1, 1, 2, 3)
-			z.flow(z.create("hidden", config.WritePathBucket, 1, 2, 3), traffic.Produce, traffic.Inside, 10)
+			z.flow(z.create("hidden", config.WritePathBucket, 1, 2, 3), traffic.Produce, traffic.SameZone, 10)
 		}, 135.5, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestSmallTopicsSaveTogether(t *testing.T) {
 	for i := range 10 {
 		z.ordinary(fmt.Sprint(i), 1, 1, 2, 3)
 	}
-	z.flow(z.create("switched", config.WritePathBucket, 1, 2, 3), traffic.Forward, traffic.Across, 0.1)
+	z.flow(z.create("switched", config.WritePathBucket, 1, 2, 3), traffic.Forward, traffic.CrossZone, 0.1)
 	e := z.estimate()
 	require.Zero(t, e.Topics[0].Switch.DollarsPerMonth)
 	require.InDelta(t, 1369-14-183, e.Switch.DollarsPerMonth, 1)
@@ -151,11 +151,11 @@ func TestAnEstimateOfTrafficNamesWhatItLacks(t *testing.T) {
 	}
 	z.readings[1].Direct, z.readings[5].Direct = map[string]Bytes{"small": {1, 2}, "put_failed": {}}, map[string]Bytes{"small": {1, 2}}
 	e := z.estimate()
-	require.Equal(t, Coverage{window.Seconds(), true, []cluster.BrokerID{3}, []cluster.BrokerID{2}}, e.Coverage)
+	require.Equal(t, Coverage{projectionWindow.Seconds(), true, []cluster.BrokerID{3}, []cluster.BrokerID{2}}, e.Coverage)
 	require.Equal(t, []cluster.BrokerID{4}, e.WithoutRack)
 	require.Nil(t, e.Topics[0].Switch, "a part of the traffic would give the wrong advice")
 	require.Equal(t, map[string]Bytes{"small": {2, 4}}, e.Direct)
-	require.Len(t, e.Clients, clientsNamed)
+	require.Len(t, e.Clients, listedClientsMax)
 	require.Equal(t, ZoneClient{traffic.Identity{ClientID: "11"}, Priced{Bytes{2, 22 << 30}, 0.44}}, e.Clients[0])
 }
 
@@ -168,7 +168,7 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 		defer cancel()
 		go m.Run(ctx)
 		m.Traffic.Sent(traffic.Replication, topic, 2, 1e6) // part of the start
-		time.Sleep(settling + time.Second)
+		time.Sleep(warmUpTime + time.Second)
 		require.Zero(t, m.Read().ObservedSeconds)
 		for hour := range 48 { // without a status page meanwhile
 			m.Traffic.Sent(traffic.Replication, topic, 2, 100*(1+hour/24))
@@ -182,7 +182,7 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 
 func TestWhatTunedProducersWouldSave(t *testing.T) {
 	z := newZoned(t, "a", "b", "c")
-	z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.Inside, 9)
+	z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 9)
 	s := z.estimate().Topics[0].Switch
 	require.InDelta(t, 0.9, s.UntunedShare, 0.001)
 	require.InDelta(t, 10*135.5-183, s.Tuned.DollarsPerMonth, 2)

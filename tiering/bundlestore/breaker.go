@@ -9,22 +9,22 @@ import (
 const (
 	// The first probe after a failure waits between these bounds. The wait doubles each time
 	// that the store fails again before it has served successesToResetBackoff requests in a row.
-	holdMin    = 500 * time.Millisecond
-	holdMax    = time.Minute
-	trustAfter = 8
+	probeBackoffMin         = 500 * time.Millisecond
+	probeBackoffMax         = time.Minute
+	successesToResetBackoff = 8
 	// probeEvery is the pause after a failed probe.
 	probeEvery = time.Second
 	// refusalMetricWindow is how long the metric reports the breaker as refusing after a refused call.
-	wantedFor = time.Minute
+	refusalMetricWindow = time.Minute
 )
 
 // circuitBreaker decides whether requests of one verb are sent (U2). Its zero value sends them.
-type breaker struct {
+type circuitBreaker struct {
 	cause error // why requests are not sent; nil while they are
 	// period counts the changes of state. The outcome of a request counts only within the
 	// period in which it began.
 	period    int
-	strikes   int
+	trips     int
 	successes int // consecutive successful requests
 	probing   bool
 	probeAt   time.Time
@@ -32,30 +32,30 @@ type breaker struct {
 }
 
 // record notes the outcome of a request, and reports whether that trips the breaker.
-func (b *breaker) record(period int, err error, now time.Time) (tripped bool) {
+func (b *circuitBreaker) record(period int, err error, now time.Time) (tripped bool) {
 	switch {
 	case period != b.period:
 	case err != nil:
-		b.cause, b.refused, b.probeAt = err, now, now.Add(backoff.Pause(b.strikes, holdMin, holdMax))
-		b.period, b.strikes, b.successes = b.period+1, b.strikes+1, 0
+		b.cause, b.refused, b.probeAt = err, now, now.Add(backoff.Pause(b.trips, probeBackoffMin, probeBackoffMax))
+		b.period, b.trips, b.successes = b.period+1, b.trips+1, 0
 		return true
 	default:
-		if b.successes++; b.successes >= trustAfter {
-			b.strikes = 0
+		if b.successes++; b.successes >= successesToResetBackoff {
+			b.trips = 0
 		}
 	}
 	return false
 }
 
 // recordRefusal notes a refused call, and reports whether the caller must start a probe.
-func (b *breaker) refuse(now time.Time) (probe bool) {
+func (b *circuitBreaker) recordRefusal(now time.Time) (probe bool) {
 	b.refused = now
 	probe = !b.probing && !now.Before(b.probeAt)
 	b.probing = b.probing || probe
 	return probe
 }
 
-func (b *breaker) probed(err error, now time.Time) {
+func (b *circuitBreaker) recordProbe(err error, now time.Time) {
 	b.probing, b.probeAt = false, now.Add(probeEvery)
 	if b.cause = err; err == nil {
 		b.period++
@@ -63,6 +63,6 @@ func (b *breaker) probed(err error, now time.Time) {
 }
 
 // refusing reports whether calls were refused lately, and still would be.
-func (b *breaker) refusing(now time.Time) bool {
-	return b.cause != nil && now.Sub(b.refused) < wantedFor
+func (b *circuitBreaker) refusing(now time.Time) bool {
+	return b.cause != nil && now.Sub(b.refused) < refusalMetricWindow
 }

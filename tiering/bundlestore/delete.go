@@ -18,18 +18,18 @@ import (
 const (
 	// While bundles exist, they are listed this many times within their retention.
 	passesPerRetention = 10
-	passEveryMin       = 500 * time.Millisecond
+	passIntervalMin    = 500 * time.Millisecond
 	// idleListIntervalMin bounds the listings of an idle cluster with a short retention.
-	idleEveryMin = 10 * time.Second
+	idleListIntervalMin = 10 * time.Second
 	// claimCheckEvery is how often a broker without the right to delete checks for it. That sends no request.
 	claimCheckEvery = time.Second
 	// modTimePrecision is the coarsest unit of a store's modification times.
-	stampPrecision = time.Second
-	deleteBatch    = 1000
+	modTimePrecision = time.Second
+	deleteBatch      = 1000
 	// listAllEvery is how often a listing includes the per-minute prefixes that were already emptied.
 	listAllEvery = 24 * time.Hour
 	// deletionErrorDelay is how long deletion must fail before DeletionError says so.
-	reportAfter = 10 * time.Second
+	deletionErrorDelay = 10 * time.Second
 )
 
 var errRecoveryBegan = errors.New("a recovery began during the listing")
@@ -99,29 +99,29 @@ func (s *Store) StartDeleter(cfg DeleterConfig) (stop func()) {
 }
 
 func (d *deleter) run(ctx context.Context) {
-	every := max(d.s.cfg.Settings.Retention/passesPerRetention, passEveryMin)
+	every := max(d.s.cfg.Settings.Retention/passesPerRetention, passIntervalMin)
 	for wait := min(every, claimCheckEvery); ; {
 		if !chans.Sleep(ctx, wait) {
 			return
 		}
 		switch wait = every; {
-		case !d.due():
+		case !d.listingDue():
 		case d.Claim.MayDelete() != nil:
 			wait = min(every, claimCheckEvery)
-			d.report(nil) // another broker takes over, or the claim's failure is reported
+			d.reportOutcome(nil) // another broker takes over, or the claim's failure is reported
 		case !d.Used() || d.Responsible():
-			if err := d.pass(ctx); ctx.Err() == nil && !errors.Is(err, errRecoveryBegan) {
-				d.report(err)
+			if err := d.deleteExpired(ctx); ctx.Err() == nil && !errors.Is(err, errRecoveryBegan) {
+				d.reportOutcome(err)
 			}
 		default:
 			d.from, d.keepUntil = 0, time.Time{}
-			d.report(nil)
+			d.reportOutcome(nil)
 		}
 	}
 }
 
 // reportOutcome logs the first of a series of failures, and sets DeletionError if they last.
-func (d *deleter) report(err error) {
+func (d *deleter) reportOutcome(err error) {
 	var lasting error
 	switch {
 	case err == nil:
@@ -129,7 +129,7 @@ func (d *deleter) report(err error) {
 	case d.failing.IsZero():
 		d.failing = time.Now()
 		d.s.cfg.Logger.Warn("old bundles cannot be deleted; the broker keeps trying", "error", err)
-	case d.found && time.Since(d.failing) >= reportAfter:
+	case d.found && time.Since(d.failing) >= deletionErrorDelay:
 		lasting = fmt.Errorf("old bundles cannot be deleted, so erased records may stay in the store; the brokers must be able to list and delete under bundles/: %w", err)
 	}
 	d.s.mu.Lock()
@@ -139,9 +139,9 @@ func (d *deleter) report(err error) {
 
 // listingDue reports whether the store may hold bundles. Brokers write some that this
 // one never reads, so even an idle one lists now and then.
-func (d *deleter) due() bool {
+func (d *deleter) listingDue() bool {
 	return d.listed.IsZero() || d.uses != d.s.uses.Load() ||
-		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleEveryMin)
+		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin)
 }
 
 // startAfter returns the key after which the next listing starts.
@@ -157,7 +157,7 @@ func (d *deleter) startAfter(prefix string) string {
 }
 
 // updateRecoveryHold sets keepUntil during a recovery, so that earlier bundles stay, and clears it afterwards.
-func (d *deleter) noteRecovery(ctx context.Context) (err error) {
+func (d *deleter) updateRecoveryHold(ctx context.Context) (err error) {
 	if !d.Recovering() {
 		d.keepUntil = time.Time{}
 	} else if d.keepUntil.IsZero() {
@@ -167,12 +167,12 @@ func (d *deleter) noteRecovery(ctx context.Context) (err error) {
 }
 
 // deleteExpired lists the bundles and deletes the old ones.
-func (d *deleter) pass(ctx context.Context) error {
-	store, age := d.s.cfg.Store, d.s.cfg.Settings.Retention+stampPrecision
+func (d *deleter) deleteExpired(ctx context.Context) error {
+	store, age := d.s.cfg.Store, d.s.cfg.Settings.Retention+modTimePrecision
 	prefix, began := manifest.BundlePrefix(store.Location()), time.Now()
 	uses := d.s.uses.Load()
 	d.listed, d.uses, d.found = time.Time{}, uses, d.found || uses != d.uses
-	if err := d.noteRecovery(ctx); err != nil {
+	if err := d.updateRecoveryHold(ctx); err != nil {
 		return err
 	}
 	// Recent minutes may still get bundles, from a slow PUT or a writer whose clock is behind.
@@ -200,9 +200,9 @@ func (d *deleter) pass(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			d.clock.saw(reached, time.Now())
+			d.clock.addSample(reached, time.Now())
 		}
-		if d.clock.reached(began).Sub(info.Modified) < age {
+		if d.clock.lowerBound(began).Sub(info.Modified) < age {
 			if kept = true; info.Modified.After(newest) {
 				newest = info.Modified
 			}
@@ -214,13 +214,13 @@ func (d *deleter) pass(ctx context.Context) error {
 		}
 	}
 	if !newest.IsZero() {
-		d.clock.saw(newest, time.Now())
+		d.clock.addSample(newest, time.Now())
 	}
 	err := d.delete(ctx, old)
 	if d.found = kept || err != nil; err == nil && d.Used() {
 		d.from = next
 	}
-	if d.clock.forget(began, age); err == nil && !kept {
+	if d.clock.dropOldSamples(began, age); err == nil && !kept {
 		d.listed, d.clock = began, nil
 	}
 	return err
@@ -247,14 +247,14 @@ func (d *deleter) delete(ctx context.Context, old []objstore.Info) error {
 
 // storeClock bounds the store's time from below. It adds local durations to the store's own
 // stamps, so no broker's wall clock affects a bundle's age (U5).
-type storeClock []sighting
+type storeClock []clockSample
 
-type sighting struct{ stamp, at time.Time }
+type clockSample struct{ stamp, at time.Time }
 
 // addSample notes that the store's clock had reached stamp at a local time.
-func (c *storeClock) saw(stamp, at time.Time) { *c = append(*c, sighting{stamp, at}) }
+func (c *storeClock) addSample(stamp, at time.Time) { *c = append(*c, clockSample{stamp, at}) }
 
-func (c storeClock) reached(now time.Time) (latest time.Time) {
+func (c storeClock) lowerBound(now time.Time) (latest time.Time) {
 	for _, s := range c {
 		if t := s.stamp.Add(now.Sub(s.at)); t.After(latest) {
 			latest = t
@@ -265,6 +265,6 @@ func (c storeClock) reached(now time.Time) (latest time.Time) {
 
 // dropOldSamples drops the samples of expired objects. So a timestamp from the future
 // shortens the life of bundles for one retention only.
-func (c *storeClock) forget(now time.Time, age time.Duration) {
-	*c = slices.DeleteFunc(*c, func(s sighting) bool { return now.Sub(s.at) >= age })
+func (c *storeClock) dropOldSamples(now time.Time, age time.Duration) {
+	*c = slices.DeleteFunc(*c, func(s clockSample) bool { return now.Sub(s.at) >= age })
 }

@@ -53,7 +53,7 @@ func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention
 		Confirm: func(context.Context) error {
 			b.behind.Store(false)
 			if b.overruled.Load() {
-				return location.ErrUnsettled
+				return location.ErrClaimUncertain
 			}
 			return nil
 		},
@@ -153,7 +153,7 @@ func TestOnlyTheResponsibleBrokerDeletesUnderItsClaim(t *testing.T) {
 		require.Equal(t, 1, b.logged("WARN"))
 
 		b.overruled.Store(false)
-		require.LessOrEqual(t, until(t, noBundles(t, store)), passEveryMin)
+		require.LessOrEqual(t, until(t, noBundles(t, store)), passIntervalMin)
 		require.Zero(t, foreign.faults.AllCalls())
 	})
 }
@@ -165,7 +165,7 @@ func TestDeletionGoesOnAfterEachFailure(t *testing.T) {
 				shared := faultstore.New(mem.New(), 1)
 				b, writer := newSweeping(t, shared, "c", time.Second), newBroker(t, 2, shared)
 				writer.mustWrite(10)
-				pass(passEveryMin / 2)
+				pass(passIntervalMin / 2)
 				writer.mustWrite(10)
 				count := shared.Add(faultstore.Rule{From: i, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: afterEffect})
 				pass(4 * time.Second)
@@ -182,11 +182,11 @@ func TestDeletionGoesOnAfterEachFailure(t *testing.T) {
 func TestAStampFromTheFutureIsForgotten(t *testing.T) {
 	var c storeClock
 	now := time.Now()
-	c.saw(now.Add(time.Hour), now)
-	c.saw(now.Add(time.Second), now.Add(time.Second))
-	require.Equal(t, time.Hour, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
-	c.forget(now.Add(time.Minute), time.Minute)
-	require.Zero(t, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
+	c.addSample(now.Add(time.Hour), now)
+	c.addSample(now.Add(time.Second), now.Add(time.Second))
+	require.Equal(t, time.Hour, c.lowerBound(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
+	c.dropOldSamples(now.Add(time.Minute), time.Minute)
+	require.Zero(t, c.lowerBound(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
 }
 
 // watched notes where the listings of bundles start, and can refuse requests for bundles.
@@ -262,7 +262,7 @@ func TestLastingFailuresOfDeletionAreReported(t *testing.T) {
 		for _, refuse := range []*atomic.Bool{&w.noDelete, &w.noList} {
 			refuse.Store(true)
 			b.mustWrite(10)
-			pass(reportAfter / 2)
+			pass(deletionErrorDelay / 2)
 			require.NoError(t, b.DeletionError())
 			pass(5 * time.Minute)
 			require.ErrorIs(t, b.DeletionError(), objstore.ErrUnavailable)

@@ -22,7 +22,7 @@ func keyOf(where objstore.Location, id bundle.ID) string {
 }
 
 // assemble copies the parts into a bundle, which has no ID yet.
-func assemble(parts []bundle.Part) *bundle.Written {
+func assemble(parts []bundle.Part) *bundle.StoredBundle {
 	size, order, sets := len(header), make([]int, len(parts)), make([][]cluster.BrokerID, len(parts))
 	for i, p := range parts {
 		size += len(p.Records)
@@ -30,7 +30,7 @@ func assemble(parts []bundle.Part) *bundle.Written {
 		slices.Sort(sets[i])
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return slices.Compare(sets[a], sets[b]) })
-	w := &bundle.Written{
+	w := &bundle.StoredBundle{
 		Bytes: append(make([]byte, 0, size), header...), Positions: make([]int, len(parts)), Spans: map[cluster.BrokerID]bundle.Span{},
 	}
 	for _, i := range order {

@@ -30,11 +30,11 @@ func (s *Store) admitPut() (period int, _ error) {
 		s.writes.refused = time.Now()
 		return 0, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	return s.writes.period, s.admit(&s.writes)
+	return s.writes.period, s.admitRequest(&s.writes)
 }
 
 // Put implements bundle.Store. It fails at once while the store is not Writable.
-func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.Written, error) {
+func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.StoredBundle, error) {
 	period, err := s.admitPut()
 	if err != nil {
 		return nil, err
@@ -47,8 +47,8 @@ func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.Written, 
 	probeBytes := int64(min(len(w.Bytes), probeBytesMax))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.record(&s.writes, period, err, func(ctx context.Context) error {
-		_, err := s.putOnce(ctx, objstore.NewReaderBody(zeros{}, 0, probeBytes))
+	s.recordOutcome(&s.writes, period, err, func(ctx context.Context) error {
+		_, err := s.putOnce(ctx, objstore.NewReaderBody(zeroReader{}, 0, probeBytes))
 		return err
 	})
 	if err != nil {
@@ -118,15 +118,15 @@ func (s *Store) hedgeAfter() time.Duration {
 func (s *Store) putOnce(ctx context.Context, body objstore.Body) (bundle.ID, error) {
 	id := bundle.ID{Minute: s.cfg.Now().Unix() / 60, Broker: s.cfg.Broker, Incarnation: s.incarnation, Number: s.number.Add(1)}
 	_, err := s.cfg.Store.Put(ctx, keyOf(s.cfg.Store.Location(), id), body, objstore.PutOptions{DefaultClass: true})
-	s.used(id)
+	s.recordUse(id)
 	s.cfg.Metrics.count(objstore.VerbPut, 1, body.Size(), err)
 	return id, err
 }
 
 // zeroReader supplies the zero bytes that a probe uploads.
-type zeros struct{}
+type zeroReader struct{}
 
-func (zeros) ReadAt(p []byte, _ int64) (int, error) {
+func (zeroReader) ReadAt(p []byte, _ int64) (int, error) {
 	clear(p)
 	return len(p), nil
 }

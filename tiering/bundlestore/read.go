@@ -18,7 +18,7 @@ const missesMax = 16
 func (s *Store) Readable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.admit(&s.reads) == nil
+	return s.admitRequest(&s.reads) == nil
 }
 
 // Prefetch implements bundle.Store.
@@ -48,7 +48,7 @@ func (s *Store) Read(ctx context.Context, dst []byte, r bundle.Ref) ([]byte, err
 }
 
 // fetch returns the entry that has or will have the span's bytes.
-func (s *Store) fetch(span bundle.Span) (*entry, error) {
+func (s *Store) fetch(span bundle.Span) (*cacheEntry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, key := range [...]bundle.Span{{Bundle: span.Bundle}, span} {
@@ -56,7 +56,7 @@ func (s *Store) fetch(span bundle.Span) (*entry, error) {
 			return e, nil
 		}
 	}
-	if err := s.admit(&s.reads); err != nil {
+	if err := s.admitRequest(&s.reads); err != nil {
 		return nil, err
 	}
 	if span.Position < 0 || span.Length <= 0 {
@@ -71,9 +71,9 @@ func (s *Store) fetch(span bundle.Span) (*entry, error) {
 	return e, nil
 }
 
-func (s *Store) download(e *entry, period int) {
+func (s *Store) download(e *cacheEntry, period int) {
 	span, got := e.span, make(chan []byte, 1)
-	err := s.bounded(func(ctx context.Context) error {
+	err := s.runWithTimeout(func(ctx context.Context) error {
 		b, err := s.get(ctx, span, span.Length)
 		got <- b
 		return err
@@ -84,7 +84,7 @@ func (s *Store) download(e *entry, period int) {
 	case err == nil:
 		s.misses = 0
 		e.finish(<-got, nil)
-	case missing(err):
+	case isMissing(err):
 		// The entry stays, so that the span's other references cost no GET.
 		s.cache.resize(e, 0)
 		e.finish(nil, err)
@@ -95,9 +95,9 @@ func (s *Store) download(e *entry, period int) {
 		s.cache.remove(e)
 		e.finish(nil, err)
 	}
-	s.record(&s.reads, period, err, func(ctx context.Context) error {
+	s.recordOutcome(&s.reads, period, err, func(ctx context.Context) error {
 		// The bundle may have expired by now, but "not found" also shows that the store works.
-		if _, err := s.get(ctx, span, min(span.Length, probeBytesMax)); !missing(err) {
+		if _, err := s.get(ctx, span, min(span.Length, probeBytesMax)); !isMissing(err) {
 			return err
 		}
 		return nil
@@ -106,13 +106,13 @@ func (s *Store) download(e *entry, period int) {
 
 func (s *Store) get(ctx context.Context, span bundle.Span, length int) ([]byte, error) {
 	b, err := objstore.ReadRange(ctx, s.cfg.Store, keyOf(s.cfg.Store.Location(), span.Bundle), int64(span.Position), int64(length))
-	s.used(span.Bundle)
+	s.recordUse(span.Bundle)
 	s.cfg.Metrics.count(objstore.VerbGet, 1, int64(length), err)
 	return b, err
 }
 
 // isMissing reports whether the store answered that the object is absent or too short.
-func missing(err error) bool {
+func isMissing(err error) bool {
 	var failure *objstore.Error
 	if !errors.As(err, &failure) {
 		return errors.Is(err, io.ErrUnexpectedEOF)
@@ -121,15 +121,15 @@ func missing(err error) bool {
 }
 
 // reserve adds an entry to the cache, or returns nil if there is no room. mu is held.
-func (s *Store) reserve(span bundle.Span, bytes int) *entry {
+func (s *Store) reserve(span bundle.Span, bytes int) *cacheEntry {
 	e := s.cache.add(span, bytes, time.Now())
 	if e != nil && s.cache.timer == nil && s.ctx.Err() == nil {
-		s.cache.timer = time.AfterFunc(keepFor, s.expire)
+		s.cache.timer = time.AfterFunc(cacheTTL, s.expireCache)
 	}
 	return e
 }
 
-func (s *Store) expire() {
+func (s *Store) expireCache() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if wait, left := s.cache.expire(time.Now()); left && s.ctx.Err() == nil {

@@ -43,8 +43,8 @@ type Config struct {
 }
 
 // verbBreaker is the circuit breaker and the probe of either PUTs or GETs.
-type side struct {
-	breaker
+type verbBreaker struct {
+	circuitBreaker
 	verb objstore.Verb
 	// probe repeats the request that failed, in a form that changes nothing.
 	probe func(context.Context) error
@@ -61,7 +61,7 @@ type Store struct {
 	running     sync.WaitGroup
 
 	mu            sync.Mutex
-	writes, reads side
+	writes, reads verbBreaker
 	forbidden     bool          // Config.Permit refused the last write
 	usualPut      time.Duration // moving average of the PUT latency
 	misses        int           // downloads in a row that found no bundle
@@ -74,9 +74,9 @@ var _ bundle.Store = (*Store)(nil)
 
 // New returns a Store that has sent no request.
 func New(cfg Config) *Store {
-	s := &Store{cfg: cfg, incarnation: rand.Uint64(), writes: side{verb: objstore.VerbPut}, reads: side{verb: objstore.VerbGet}}
+	s := &Store{cfg: cfg, incarnation: rand.Uint64(), writes: verbBreaker{verb: objstore.VerbPut}, reads: verbBreaker{verb: objstore.VerbGet}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.cache = cache{limit: cfg.Settings.BufferBytes / 2, entries: map[bundle.Span]*entry{}}
+	s.cache = cache{limit: cfg.Settings.BufferBytes / 2, entries: map[bundle.Span]*cacheEntry{}}
 	cfg.Metrics.store.Store(s)
 	return s
 }
@@ -93,7 +93,7 @@ func (s *Store) Close() {
 }
 
 // recordUse tells the deleter that a bundle may exist.
-func (s *Store) used(id bundle.ID) {
+func (s *Store) recordUse(id bundle.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.oldestUsed = min(s.oldestUsed, id.Minute)
@@ -109,7 +109,7 @@ func (s *Store) spawn(f func()) {
 
 // runWithTimeout runs a request, and returns at the timeout even if the request does
 // not (U1). Only a goroutine from spawn may call it.
-func (s *Store) bounded(request func(context.Context) error) error {
+func (s *Store) runWithTimeout(request func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	done, timeout := make(chan error, 1), time.NewTimer(s.cfg.Settings.Timeout)
@@ -124,19 +124,19 @@ func (s *Store) bounded(request func(context.Context) error) error {
 }
 
 // admitRequest returns why no request may be sent now, and starts a probe if one is due. mu is held.
-func (s *Store) admit(d *side) error {
+func (s *Store) admitRequest(d *verbBreaker) error {
 	if s.ctx.Err() != nil {
 		return objstore.ErrClosed
 	}
 	if d.cause == nil {
 		return nil
 	}
-	if probe := d.probe; d.refuse(time.Now()) {
+	if probe := d.probe; d.recordRefusal(time.Now()) {
 		s.spawn(func() {
-			err := s.bounded(probe)
+			err := s.runWithTimeout(probe)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if d.probed(err, time.Now()); err == nil {
+			if d.recordProbe(err, time.Now()); err == nil {
 				s.cfg.Logger.Info("bucket topics use the object store again", "verb", d.verb)
 			}
 		})
@@ -145,7 +145,7 @@ func (s *Store) admit(d *side) error {
 }
 
 // recordOutcome notes the outcome of a request that began in the given period. mu is held.
-func (s *Store) record(d *side, period int, err error, probe func(context.Context) error) {
+func (s *Store) recordOutcome(d *verbBreaker, period int, err error, probe func(context.Context) error) {
 	if s.ctx.Err() == nil && d.record(period, err, time.Now()) {
 		d.probe = probe
 		s.cfg.Logger.Warn("bucket topics go direct until the object store works again, and their traffic between zones is billed", "verb", d.verb, "error", err)

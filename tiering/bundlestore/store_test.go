@@ -91,7 +91,7 @@ func part(size int, fill byte, replicas ...cluster.BrokerID) bundle.Part {
 	return bundle.Part{Records: bytes.Repeat([]byte{fill}, size), Replicas: replicas}
 }
 
-func refTo(w *bundle.Written, parts []bundle.Part, i int, reader cluster.BrokerID) bundle.Ref {
+func refTo(w *bundle.StoredBundle, parts []bundle.Part, i int, reader cluster.BrokerID) bundle.Ref {
 	return bundle.Ref{Span: w.Spans[reader], Position: w.Positions[i], Length: len(parts[i].Records), CRC: bundle.Checksum(parts[i].Records)}
 }
 
@@ -316,7 +316,7 @@ func TestAStoreTooSlowForBundlesDelaysFewWrites(t *testing.T) {
 
 			store.limit.Store(1 << 30)
 			until(t, b.Writable)
-			for range trustAfter {
+			for range successesToResetBackoff {
 				b.mustWrite(100)
 			}
 			b.faults.Add(faultstore.Rule{Class: objstore.ErrUnavailable, Count: 2})
@@ -328,11 +328,11 @@ func TestAStoreTooSlowForBundlesDelaysFewWrites(t *testing.T) {
 }
 
 func TestAFailureFromBeforeARecoveryDoesNotCount(t *testing.T) {
-	var b breaker
+	var b circuitBreaker
 	now, failure := time.Now(), errors.New("down")
 	require.True(t, b.record(0, failure, now))
 	require.False(t, b.record(0, failure, now))
-	b.probed(nil, now)
+	b.recordProbe(nil, now)
 	require.False(t, b.record(0, failure, now))
 	require.NoError(t, b.cause)
 }
@@ -417,7 +417,7 @@ func TestDownloadsStayWithinTheirMemory(t *testing.T) {
 		store := mem.New()
 		writer, reader := newBroker(t, 1, store), newBroker(t, 2, store)
 		a, b, c, huge := writer.mustWrite(size), writer.mustWrite(size), writer.mustWrite(size), writer.mustWrite(3*size)
-		require.EqualValues(t, 2*(size+len(header)+entryBytes), writer.metric("cache_bytes"))
+		require.EqualValues(t, 2*(size+len(header)+entryOverheadBytes), writer.metric("cache_bytes"))
 		require.NoError(t, writer.read(a), "an evicted bundle of its own is downloaded")
 
 		reader.faults.Add(faultstore.Rule{Delay: time.Second})
@@ -435,7 +435,7 @@ func TestDownloadsStayWithinTheirMemory(t *testing.T) {
 			require.Equal(t, step.gets, reader.faults.AllCalls(), i)
 		}
 
-		pass(keepFor)
+		pass(cacheTTL)
 		for _, idle := range []*broker{writer, reader} {
 			require.Zero(t, idle.metric("cache_bytes"))
 			require.Nil(t, idle.cache.timer)
@@ -447,7 +447,7 @@ func TestBundlesAndTheTierDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		faults := faultstore.New(mem.New(), 1)
 		tier := objstore.NewGuard(faults, objstore.DefaultGuard())
-		b := newBroker(t, 1, objstore.Apart(tier), func(cfg *Config) { cfg.Settings.Timeout = 20 * time.Second })
+		b := newBroker(t, 1, objstore.WithSeparateLimits(tier), func(cfg *Config) { cfg.Settings.Timeout = 20 * time.Second })
 		upload := func(ctx context.Context) error {
 			_, err := tier.Put(ctx, "segment", objstore.NewBytesBody([]byte("x")), objstore.PutOptions{})
 			return err

@@ -23,7 +23,7 @@ import (
 
 // The partitions that are due are scanned every log.cleaner.backoff.ms, but within these bounds.
 // A scan reads only memory.
-const scanMin, scanMax = 10 * time.Millisecond, time.Second
+const scanIntervalMin, scanIntervalMax = 10 * time.Millisecond, time.Second
 
 // Compactor compacts the objects of the partitions that this broker leads.
 type Compactor struct {
@@ -34,13 +34,13 @@ type Compactor struct {
 	counts struct{ rewrites, failures, records, indexed, downloaded, uploaded, removed atomic.Int64 }
 
 	mu      sync.Mutex
-	tasks   map[cluster.TopicPartition]*task
-	awake   map[cluster.TopicPartition]*task // the tasks that run or wait for a worker
+	tasks   map[cluster.TopicPartition]*partitionTask
+	active  map[cluster.TopicPartition]*partitionTask // the tasks that run or wait for a worker
 	workers background.Workers
 }
 
 // leadership is the leader state under which a task runs. Any change of it ends the task.
-type tenure struct {
+type leadership struct {
 	replica Replica
 	epoch   cluster.LeaderEpoch
 	// held: a recovery allows only indexing. withheld: no work is allowed. Erasure can be overdue in both.
@@ -48,8 +48,8 @@ type tenure struct {
 }
 
 // partitionTask is the compaction state of one partition during one leadership.
-type task struct {
-	tenure
+type partitionTask struct {
+	leadership
 	tp    cluster.TopicPartition
 	since time.Time // when this broker began to lead in this epoch
 	// compactedBelow bounds the tombstones that any replica may have removed from its log.
@@ -58,8 +58,8 @@ type task struct {
 	cancel         context.CancelFunc
 
 	// readFailures holds the objects whose last read failed. Only the running worker uses it and uploadTimeout.
-	unread  map[cluster.SegmentID]unread
-	stretch upload.Stretch
+	readFailures  map[cluster.SegmentID]readFailure
+	uploadTimeout upload.AdaptiveTimeout
 
 	// The fields below are guarded by Compactor.mu.
 	running bool
@@ -67,17 +67,17 @@ type task struct {
 	interrupt context.CancelFunc
 	// summary and settings are from the start of the last worker turn. While they are
 	// unchanged and more is false, the next turn waits until planSummary.wake.
-	summary  catalog.Summary
-	settings config.Topic
-	more     bool
-	ended    time.Time // when the last worker turn ended, by the monotonic clock
-	pause    time.Duration
-	failures int // consecutive failed worker turns
-	failure  *Failure
-	outlook  outlook
+	summary     catalog.Summary
+	settings    config.Topic
+	more        bool
+	ended       time.Time // when the last worker turn ended, by the monotonic clock
+	pause       time.Duration
+	failures    int // consecutive failed worker turns
+	failure     *Failure
+	planSummary planSummary
 }
 
-type unread struct {
+type readFailure struct {
 	failures int
 	retryAt  time.Time
 }
@@ -85,7 +85,7 @@ type unread struct {
 // New returns a Compactor that does nothing before Start.
 func New(cfg Config) *Compactor {
 	cfg.setDefaults()
-	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*task{}, awake: map[cluster.TopicPartition]*task{}}
+	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*partitionTask{}, active: map[cluster.TopicPartition]*partitionTask{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -114,8 +114,8 @@ func (c *Compactor) schedule() {
 			return
 		case <-ended:
 		case <-timer.C:
-			c.cfg.Due.Visit(c.cfg.Now(), c.look)
-			timer.Reset(min(max(c.cfg.Cleaner().Backoff, scanMin), scanMax))
+			c.cfg.Due.Visit(c.cfg.Now(), c.checkPartition)
+			timer.Reset(min(max(c.cfg.Cleaner().Backoff, scanIntervalMin), scanIntervalMax))
 		}
 		if now := c.dispatch(ended) > 0; now != busy {
 			busy = now
@@ -126,20 +126,20 @@ func (c *Compactor) schedule() {
 
 // checkPartition creates, replaces or drops a partition's task, so that each
 // compacted, tiered partition led here has one. It returns when to check again.
-func (c *Compactor) look(tp cluster.TopicPartition) time.Time {
-	var led tenure
+func (c *Compactor) checkPartition(tp cluster.TopicPartition) time.Time {
+	var led leadership
 	if r, ok := c.cfg.Replica(tp); ok {
 		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
-			led = tenure{r, epoch, c.cfg.held(tp), r.Withheld() != nil}
+			led = leadership{r, epoch, c.cfg.heldByRecovery(tp), r.CheckWritable() != nil}
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.awake, tp)
+	delete(c.active, tp)
 	t := c.tasks[tp]
 	switch {
-	case led.replica != nil && (t == nil || t.tenure != led):
-		t = c.succeed(t, tp, led)
+	case led.replica != nil && (t == nil || t.leadership != led):
+		t = c.replaceTask(t, tp, led)
 		c.tasks[tp] = t
 	case t == nil:
 		return due.Never
@@ -150,18 +150,18 @@ func (c *Compactor) look(tp cluster.TopicPartition) time.Time {
 	}
 	summary, _ := c.cfg.Catalog.Summary(tp)
 	switch now := c.cfg.Now(); {
-	case t.running || t.wants(summary, t.replica.Settings(), now):
-		c.awake[tp] = t
+	case t.running || t.hasWork(summary, t.replica.Settings(), now):
+		c.active[tp] = t
 		return now
 	case t.held:
 		return due.Never
 	}
-	return t.outlook.wake
+	return t.planSummary.wake
 }
 
 // replaceTask cancels old, which may be nil, and returns a task for the new leadership. c.mu is held.
-func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *task {
-	t := &task{tenure: now, tp: tp, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
+func (c *Compactor) replaceTask(old *partitionTask, tp cluster.TopicPartition, now leadership) *partitionTask {
+	t := &partitionTask{leadership: now, tp: tp, since: c.cfg.Now(), more: true, readFailures: map[cluster.SegmentID]readFailure{}}
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
 	t.compactedBelow = now.replica.CompactedTombstonesBelow()
 	if c.cfg.replicated(tp) {
@@ -170,20 +170,20 @@ func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *t
 	if old != nil {
 		old.cancel()
 		if old.replica == now.replica && old.epoch == now.epoch {
-			t.since, t.outlook = old.since, old.outlook // an overdue erasure stays overdue
+			t.since, t.planSummary = old.since, old.planSummary // an overdue erasure stays overdue
 		}
 	}
 	return t
 }
 
 // due reports whether an idle task should get a worker now. c.mu is held.
-func (t *task) due(summary catalog.Summary, settings config.Topic, now time.Time) bool {
-	return !t.withheld && !summary.Importing() && time.Since(t.ended) >= t.pause && t.wants(summary, settings, now)
+func (t *partitionTask) due(summary catalog.Summary, settings config.Topic, now time.Time) bool {
+	return !t.withheld && !summary.Importing() && time.Since(t.ended) >= t.pause && t.hasWork(summary, settings, now)
 }
 
 // hasWork reports whether a task has work, even if it must wait. A withheld task never ran, so it has work.
-func (t *task) wants(summary catalog.Summary, settings config.Topic, now time.Time) bool {
-	woken := !t.held && !t.outlook.wake.IsZero() && !t.outlook.wake.After(now)
+func (t *partitionTask) hasWork(summary catalog.Summary, settings config.Topic, now time.Time) bool {
+	woken := !t.held && !t.planSummary.wake.IsZero() && !t.planSummary.wake.After(now)
 	return t.more || summary != t.summary || settings != t.settings || woken
 }
 
@@ -198,8 +198,8 @@ func (c *Compactor) dispatch(ended chan<- struct{}) int {
 	if !cleaner.Enabled || threads == 0 {
 		return c.workers.Running()
 	}
-	for _, t := range slices.SortedFunc(maps.Values(c.awake), func(a, b *task) int { return a.ended.Compare(b.ended) }) {
-		if t.interrupt == nil && (t.running || !c.workers.Free(threads, true)) {
+	for _, t := range slices.SortedFunc(maps.Values(c.active), func(a, b *partitionTask) int { return a.ended.Compare(b.ended) }) {
+		if t.interrupt == nil && (t.running || !c.workers.CanStart(threads, true)) {
 			continue
 		}
 		summary, _ := c.cfg.Catalog.Summary(t.tp)
@@ -207,43 +207,43 @@ func (c *Compactor) dispatch(ended chan<- struct{}) int {
 		if !t.running && !t.due(summary, settings, c.cfg.Now()) {
 			continue
 		}
-		switch pressed := c.pressed(t, summary, settings); {
-		case t.running && pressed:
+		switch urgent := c.erasureIsUrgent(t, summary, settings); {
+		case t.running && urgent:
 			t.interrupt()
-		case !t.running && c.workers.Free(threads, pressed):
+		case !t.running && c.workers.CanStart(threads, urgent):
 			t.summary, t.settings = summary, settings
-			c.begin(t, cleaner, pressed, ended)
+			c.startTurn(t, cleaner, urgent, ended)
 		}
 	}
 	return c.workers.Running()
 }
 
 // startTurn runs a task on a new worker goroutine. c.mu is held.
-func (c *Compactor) begin(t *task, cleaner config.Cleaner, pressed bool, ended chan<- struct{}) {
+func (c *Compactor) startTurn(t *partitionTask, cleaner config.Cleaner, urgent bool, ended chan<- struct{}) {
 	ctx, cancel := context.WithCancel(t.ctx)
-	if t.running = true; !pressed {
+	if t.running = true; !urgent {
 		t.interrupt = cancel
 	}
-	c.workers.Begin(pressed)
+	c.workers.Begin(urgent)
 	c.done.Go(func() {
 		defer cancel()
-		if !pressed {
+		if !urgent {
 			c.cfg.LowerPriority()
 		}
-		turn := &turn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
+		turn := &workerTurn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
 		err := turn.run(ctx)
 		if err != nil && ctx.Err() != nil {
-			err = errors.Join(errOvertaken, err)
+			err = errors.Join(errObsolete, err)
 		}
-		c.finish(turn, err, cleaner.Backoff)
+		c.finishTurn(turn, err, cleaner.Backoff)
 		chans.Signal(ended)
 	})
 }
 
-func (c *Compactor) publish(t *task, out outlook) {
+func (c *Compactor) setPlanSummary(t *partitionTask, out planSummary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t.outlook = out
+	t.planSummary = out
 }
 
 // retryPause is the pause after so many failures in a row. An attempt that downloads
@@ -254,50 +254,50 @@ func retryPause(failures int, downloaded int64) time.Duration {
 }
 
 // isObsolete reports whether err only means that the partition's leadership, topic or log has changed.
-func overtaken(err error) bool {
-	return errors.Is(err, errOvertaken) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
+func isObsolete(err error) bool {
+	return errors.Is(err, errObsolete) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
 }
 
 // finishTurn records the outcome of a worker turn, and when the partition may run again.
-func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
+func (c *Compactor) finishTurn(turn *workerTurn, err error, backoff time.Duration) {
 	t := turn.task
-	failed := err != nil && !overtaken(err)
+	failed := err != nil && !isObsolete(err)
 	if failed {
-		c.cfg.Index.Failed(err)
+		c.cfg.Index.ResetIfCorrupt(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.workers.End(t.interrupt == nil)
 	t.running, t.interrupt, t.ended, t.more = false, nil, time.Now(), err != nil || turn.worked || turn.waits
-	t.pause = max(min(backoff, t.settings.MaxCompactionLag/8), scanMin)
+	t.pause = max(min(backoff, t.settings.MaxCompactionLag/8), scanIntervalMin)
 	switch {
 	case failed:
-		c.fail(turn, err)
+		c.recordFailure(turn, err)
 		return
 	case err != nil:
-		t.pause = min(t.pause, scanMax)
+		t.pause = min(t.pause, scanIntervalMax)
 		c.cfg.Logger.Debug("compaction of objects was overtaken", "partition", t.tp, "why", err)
 		return
 	case turn.worked:
 		t.pause = 0
 	default:
 		// Forget the read failures of objects that were due for a retry and are no longer needed.
-		maps.DeleteFunc(t.unread, func(_ cluster.SegmentID, u unread) bool { return !u.retryAt.After(turn.s.now) })
+		maps.DeleteFunc(t.readFailures, func(_ cluster.SegmentID, u readFailure) bool { return !u.retryAt.After(turn.s.now) })
 	}
 	t.failures = 0
-	for _, u := range t.unread {
-		if t.outlook.wake = due.First(t.outlook.wake, u.retryAt); !turn.worked {
+	for _, u := range t.readFailures {
+		if t.planSummary.wake = due.Earliest(t.planSummary.wake, u.retryAt); !turn.worked {
 			t.pause = min(t.pause, u.retryAt.Sub(turn.s.now))
 		}
 	}
-	if len(t.unread) == 0 {
+	if len(t.readFailures) == 0 {
 		t.failure = nil
 	}
 }
 
 // recordFailure records a failed worker turn; c.mu is held. An object that could not be read
 // waits longer than its partition, so that it does not hold up the other objects.
-func (c *Compactor) fail(turn *turn, err error) {
+func (c *Compactor) recordFailure(turn *workerTurn, err error) {
 	t := turn.task
 	c.counts.failures.Add(1)
 	t.failures++
@@ -307,12 +307,12 @@ func (c *Compactor) fail(turn *turn, err error) {
 		f.Count += t.failure.Count
 	}
 	if read := (*objectError)(nil); errors.As(err, &read) {
-		failures := t.unread[read.id].failures + 1
-		t.unread[read.id] = unread{failures, f.At.Add(t.pause + 2*retryPause(failures, turn.downloaded))}
+		failures := t.readFailures[read.id].failures + 1
+		t.readFailures[read.id] = readFailure{failures, f.At.Add(t.pause + 2*retryPause(failures, turn.downloaded))}
 		f.Object = read.key
-		if c.cfg.Suspect != nil && read.damaged() {
+		if c.cfg.ReportBadObject != nil && read.damaged() {
 			seg, _, _ := c.cfg.Catalog.Find(t.tp, read.id)
-			c.cfg.Suspect(t.tp, seg, read)
+			c.cfg.ReportBadObject(t.tp, seg, read)
 		}
 	}
 	if f.Count&(f.Count-1) == 0 { // log only when the count is a power of two

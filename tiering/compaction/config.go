@@ -26,8 +26,8 @@ type Replica interface {
 	Settings() config.Topic
 	Leading() (cluster.LeaderEpoch, bool)
 	Status() partition.Status
-	// Withheld returns why the catalog may not describe the store, or nil.
-	Withheld() error
+	// CheckWritable returns why the catalog may not describe the store, or nil.
+	CheckWritable() error
 	// CompactedTombstonesBelow bounds the tombstones that local compaction has removed.
 	CompactedTombstonesBelow() cluster.Offset
 	// Roll seals the active segment.
@@ -74,11 +74,11 @@ type Config struct {
 	// Permit returns why this broker may not upload now, or nil.
 	Permit func() error
 	// ReportBadObject is called for each input object that is damaged or missing. It may be nil.
-	Suspect func(cluster.TopicPartition, catalog.Segment, error)
+	ReportBadObject func(cluster.TopicPartition, catalog.Segment, error)
 	// CheckCatalog returns why a partition's catalog may not describe the store, or nil.
 	CheckCatalog func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
 	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
-	Urge func(tp cluster.TopicPartition, below cluster.Offset)
+	ExpediteUpload func(tp cluster.TopicPartition, below cluster.Offset)
 	// Pace waits until the rate limit allows a transfer of the given size.
 	Pace func(ctx context.Context, bytes int64) error
 	// IndexRoom reports whether the key index may grow.
@@ -94,8 +94,8 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.Urge == nil {
-		c.Urge = func(cluster.TopicPartition, cluster.Offset) {}
+	if c.ExpediteUpload == nil {
+		c.ExpediteUpload = func(cluster.TopicPartition, cluster.Offset) {}
 	}
 	if c.LowerPriority == nil {
 		c.LowerPriority = background.Enter

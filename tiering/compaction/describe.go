@@ -8,7 +8,7 @@ import (
 )
 
 // planSummary is a partition's compaction status and next deadlines, as the planner last computed them.
-type outlook struct {
+type planSummary struct {
 	status Status
 	// wake is the next time at which the plan changes by itself; zero: never.
 	wake time.Time
@@ -18,37 +18,37 @@ type outlook struct {
 
 // summarize counts the partition's bytes, and says which rewrite is due or why none
 // is.
-func (s *situation) describe() outlook {
-	out := outlook{status: Status{Indexed: s.position}}
+func (s *planner) summarize() planSummary {
+	out := planSummary{status: Status{Indexed: s.position}}
 	st := &out.status
 	var eraseAt time.Time
 	for i := range s.objects {
 		o := &s.objects[i]
 		if at, ok := s.supersededAt(o); ok && s.hasMaxLag() {
-			out.eraseBy = due.First(out.eraseBy, erasureDeadline(s.settings, at))
+			out.eraseBy = due.Earliest(out.eraseBy, erasureDeadline(s.settings, at))
 		}
-		for _, at := range []time.Time{s.oldAt(o), o.retryAt} {
+		for _, at := range []time.Time{s.minLagEndsAt(o), o.retryAt} {
 			if at.After(s.now) {
-				out.wake = due.First(out.wake, at)
+				out.wake = due.Earliest(out.wake, at)
 			}
 		}
 		if o.End > s.position {
 			st.UnindexedBytes += o.bytes()
 			continue
 		}
-		dead := s.dead(o)
+		dead := s.deadBytes(o)
 		st.DeadBytes, st.LiveBytes = st.DeadBytes+dead, st.LiveBytes+o.bytes()-dead
 		st.Tombstones += o.counts.Tombstones
 		st.UnreadableBatches += o.counts.Object.Unreadable
 		if at, ok := s.eraseAt(o); ok && at.After(s.now) {
-			eraseAt = due.First(eraseAt, at)
+			eraseAt = due.Earliest(eraseAt, at)
 		}
 	}
-	out.wake = due.First(out.wake, eraseAt)
+	out.wake = due.Earliest(out.wake, eraseAt)
 	if at, waiting := s.purgeAt(); waiting {
-		out.wake = due.First(out.wake, at)
+		out.wake = due.Earliest(out.wake, at)
 	}
-	st.Activity, st.Until, st.Detail = s.wait(st, eraseAt)
+	st.Activity, st.Until, st.Detail = s.waitReason(st, eraseAt)
 	if st.UnreadableBatches > 0 {
 		st.Detail += fmt.Sprintf("; %d batches with malformed records are kept whole", st.UnreadableBatches)
 	}
@@ -56,10 +56,10 @@ func (s *situation) describe() outlook {
 }
 
 // waitReason returns the main reason why compaction of the partition waits, and until when.
-func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
-	next := s.holder(s.position)
+func (s *planner) waitReason(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
+	next := s.objectIndexAt(s.position)
 	purgeAt, purging := s.purgeAt()
-	switch due, _ := s.toRewrite(); {
+	switch due, _ := s.dueRewrites(); {
 	case len(due) > 0:
 		return Rewriting, until, "a rewrite is next, because " + due[0].reason.String()
 	case len(s.objects) == 0:
@@ -68,12 +68,12 @@ func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.
 		return WaitingForRoom, until, "metadata.log.dir has no room for the key index to grow"
 	case !eraseAt.IsZero():
 		return WaitingForMaxLag, eraseAt, "dead records are removed in time for max.compaction.lag.ms"
-	case next < len(s.objects) && s.oldAt(&s.objects[next]).After(s.now):
-		return WaitingForMinLag, s.oldAt(&s.objects[next]), fmt.Sprintf("the records from offset %d on are younger than min.compaction.lag.ms", s.position)
+	case next < len(s.objects) && s.minLagEndsAt(&s.objects[next]).After(s.now):
+		return WaitingForMinLag, s.minLagEndsAt(&s.objects[next]), fmt.Sprintf("the records from offset %d on are younger than min.compaction.lag.ms", s.position)
 	case purging:
 		return WaitingForPurge, purgeAt, fmt.Sprintf("tombstones and markers below offset %d stay for delete.retention.ms", s.summary.CleanPoint)
 	case st.DeadBytes > 0:
-		return TooLittleIsDead, until, fmt.Sprintf("no object is %.0f%% dead, which is two thirds of min.cleanable.dirty.ratio", 100*s.payShare())
+		return TooLittleIsDead, until, fmt.Sprintf("no object is %.0f%% dead, which is two thirds of min.cleanable.dirty.ratio", 100*s.minDeadRatio())
 	}
 	return Clean, until, "no record in the store is dead"
 }

@@ -114,7 +114,7 @@ func TestErasureDoesNotWaitForItsOwnTurnWithALowPriority(t *testing.T) {
 func TestErasureDoesNotWaitForAnotherTurnWithALowPriority(t *testing.T) {
 	inWorld(t, func(w *world) {
 		other := tiertest.NewReplica(w.fs, w.catalog, "other", 1)
-		other.Change(func(s *config.Topic) { *s = settings() })
+		other.ChangeSettings(func(s *config.Topic) { *s = settings() })
 		var both atomic.Bool
 		w.cfg.Replica = func(tp cluster.TopicPartition) (Replica, bool) {
 			if tp == other.TP {
@@ -142,7 +142,7 @@ func TestFirstRewriteOfAReplicatedPartitionWaitsForTheLeadersLog(t *testing.T) {
 		end := w.replica.AddSegment(50, 1).Next
 		var urged atomic.Int64
 		w.cfg.Topic = topicWith(2, nil)
-		w.cfg.Urge = func(_ cluster.TopicPartition, below cluster.Offset) { urged.Store(int64(below)) }
+		w.cfg.ExpediteUpload = func(_ cluster.TopicPartition, below cluster.Offset) { urged.Store(int64(below)) }
 		w.object(values("a", 20)...)
 		w.object(values("a", 20)...)
 		w.start()

@@ -14,7 +14,7 @@ import (
 )
 
 // recordFilter decides which records of a rewrite's inputs stay. It sees every batch, in order.
-type filter struct {
+type recordFilter struct {
 	base            cluster.Offset // base offset of the first input object
 	logStart, purge cluster.Offset
 	dead            func(cluster.Offset) (bool, error)
@@ -24,12 +24,12 @@ type filter struct {
 	// needsMarker says for a producer whether its transaction in progress still has a
 	// batch in the output or before the inputs. For a producer that is not listed,
 	// producersUnknown is the answer.
-	needsMarker map[cluster.ProducerID]bool
-	blind       bool
-	preceded    bool                                        // a live object precedes the inputs
-	markers     map[cluster.Offset]bool                     // the abort markers of the output
-	aborted     map[cluster.Offset]producerstate.AbortedTxn // keyed by the offset of the abort marker
-	decoder     recordbatch.Decoder
+	needsMarker      map[cluster.ProducerID]bool
+	producersUnknown bool
+	preceded         bool                                        // a live object precedes the inputs
+	markers          map[cluster.Offset]bool                     // the abort markers of the output
+	aborted          map[cluster.Offset]producerstate.AbortedTxn // keyed by the offset of the abort marker
+	decoder          recordbatch.Decoder
 
 	counts  keyindex.Segment // record counts of the output object
 	dropped int64            // number of records dropped
@@ -38,9 +38,9 @@ type filter struct {
 
 // setPrecedingProducers tells the filter that a live object precedes the inputs. snapshot is
 // that object's producer state. Without one, each producer's first marker stays.
-func (f *filter) follows(snapshot []byte) {
+func (f *recordFilter) setPrecedingProducers(snapshot []byte) {
 	producers := producerstate.New(producerstate.Config{})
-	f.preceded, f.blind = true, producers.Load(snapshot, time.Time{}) != nil
+	f.preceded, f.producersUnknown = true, producers.Load(snapshot, time.Time{}) != nil
 	for _, e := range producers.Entries() {
 		if e.CurrentTxnFirst != cluster.NoOffset {
 			f.needsMarker[e.ProducerID] = true
@@ -48,7 +48,7 @@ func (f *filter) follows(snapshot []byte) {
 	}
 }
 
-func (f *filter) enter(aborted []producerstate.AbortedTxn) {
+func (f *recordFilter) addAbortedTxns(aborted []producerstate.AbortedTxn) {
 	for _, t := range aborted {
 		f.aborted[t.Last] = t
 	}
@@ -56,7 +56,7 @@ func (f *filter) enter(aborted []producerstate.AbortedTxn) {
 
 // abortedTxns returns the output's entries of aborted transactions. It keeps an entry only if
 // its marker is in the output or after it. An earlier release may have dropped the marker alone.
-func (f *filter) abortedTxns(end cluster.Offset) []producerstate.AbortedTxn {
+func (f *recordFilter) abortedTxns(end cluster.Offset) []producerstate.AbortedTxn {
 	maps.DeleteFunc(f.aborted, func(marker cluster.Offset, _ producerstate.AbortedTxn) bool {
 		return marker < end && !f.markers[marker]
 	})
@@ -66,14 +66,14 @@ func (f *filter) abortedTxns(end cluster.Offset) []producerstate.AbortedTxn {
 // append appends what stays of a batch to dst. The last batch always stays, so that
 // a consumer reaches the object's end. A marker stays whole, since not every client
 // reads an empty control batch.
-func (f *filter) append(dst []byte, b recordbatch.Batch, aborted, last bool) (_ []byte, err error) {
+func (f *recordFilter) append(dst []byte, b recordbatch.Batch, aborted, last bool) (_ []byte, err error) {
 	at := len(dst)
 	switch {
 	case b.RecordCount() == 0:
 	case b.IsControl():
 		dst = f.appendMarker(dst, b, last)
 	case aborted:
-		f.drop(int(b.RecordCount()))
+		f.countDropped(int(b.RecordCount()))
 	default:
 		dst, err = f.appendData(dst, b)
 	}
@@ -84,29 +84,29 @@ func (f *filter) append(dst []byte, b recordbatch.Batch, aborted, last bool) (_ 
 	return dst, err
 }
 
-func (f *filter) drop(records int) {
+func (f *recordFilter) countDropped(records int) {
 	f.dropped += int64(records)
 	f.changed = f.changed || records > 0
 }
 
-func (f *filter) appendMarker(dst []byte, b recordbatch.Batch, last bool) []byte {
+func (f *recordFilter) appendMarker(dst []byte, b recordbatch.Batch, last bool) []byte {
 	needed, known := f.needsMarker[b.ProducerID()]
 	f.needsMarker[b.ProducerID()] = false
 	// The snapshot of an imported object may lack a transaction that the object has an entry for.
 	entry, aborts := f.aborted[b.BaseOffset()]
 	needed = needed || aborts && f.preceded && entry.First < f.base
-	if needed || !known && f.blind || last || b.NextOffset() > f.purge {
+	if needed || !known && f.producersUnknown || last || b.NextOffset() > f.purge {
 		if aborts {
 			f.markers[b.BaseOffset()] = true
 		}
 		f.counts.Count(keyindex.Entry{Offset: b.BaseOffset(), Kind: keyindex.Marker})
 		return append(dst, b...)
 	}
-	f.drop(1)
+	f.countDropped(1)
 	return dst
 }
 
-func (f *filter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
+func (f *recordFilter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
 	var failed error
 	seen, at := false, len(dst)
 	dst, result, err := f.decoder.AppendFiltered(dst, b, recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool {
@@ -114,12 +114,12 @@ func (f *filter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
 		seen, failed = true, cmp.Or(failed, err)
 		return keep
 	}})
-	f.drop(result.Dropped)
+	f.countDropped(result.Dropped)
 	switch {
 	case seen: // otherwise the batch's records do not parse, and the batch was kept whole
 	case b.NextOffset() <= f.logStart:
 		dst = dst[:at]
-		f.drop(result.Kept)
+		f.countDropped(result.Kept)
 	default:
 		f.counts.Count(keyindex.Entry{Offset: b.LastOffset(), Kind: keyindex.Unreadable, Bytes: len(b)})
 	}
@@ -129,7 +129,7 @@ func (f *filter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
 	return dst, errors.Join(err, failed)
 }
 
-func (f *filter) keeps(r recordbatch.KeyedRecord) (bool, error) {
+func (f *recordFilter) keeps(r recordbatch.KeyedRecord) (bool, error) {
 	if dead, err := f.dead(r.Offset); dead || err != nil || r.Key == nil {
 		return false, err
 	}

@@ -8,23 +8,23 @@ import (
 
 // merger decides which adjacent objects are rewritten into one.
 type merger struct {
-	*situation
+	*planner
 	clean cluster.Offset
 	taken []bool // for each object, whether a job already includes it
 }
 
 // objectGroup is the adjacent objects[first:next], which may be merged into one object.
-type group struct {
+type objectGroup struct {
 	first, next    int
 	bytes, dead    int64
 	oldest, newest int64 // record timestamps in ms
 }
 
-func (g group) kept() int64 { return g.bytes - g.dead }
+func (g objectGroup) keptBytes() int64 { return g.bytes - g.dead }
 
-func (m merger) single(i int) group {
+func (m merger) groupOf(i int) objectGroup {
 	o := &m.objects[i]
-	g := group{first: i, next: i + 1, bytes: o.bytes(), dead: m.dead(o), oldest: math.MaxInt64, newest: o.Object.MaxTimestamp}
+	g := objectGroup{first: i, next: i + 1, bytes: o.bytes(), dead: m.deadBytes(o), oldest: math.MaxInt64, newest: o.Object.MaxTimestamp}
 	if o.counts.Records > 0 {
 		g.oldest = o.Object.MinTimestamp
 	}
@@ -33,19 +33,19 @@ func (m merger) single(i int) group {
 
 // extendGroup adds the object before or after a group, and reports whether one rewrite
 // may take them all.
-func (m merger) with(g group, i int) (group, bool) {
-	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position || !m.usable(&m.objects[i]) {
+func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
+	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position || !m.isEligible(&m.objects[i]) {
 		return g, false
 	}
-	n := m.single(i)
+	n := m.groupOf(i)
 	seam := m.objects[max(g.first, i)].Base
-	g = group{
+	g = objectGroup{
 		first: min(g.first, i), next: max(g.next, i+1), bytes: g.bytes + n.bytes, dead: g.dead + n.dead,
 		oldest: min(g.oldest, n.oldest), newest: max(g.newest, n.newest),
 	}
 	_, waiting := m.purgeAt()
 	switch limit := m.settings.SegmentBytes; {
-	case g.next-g.first > maxInputs, g.kept() > min(limit, m.outputRoom), g.bytes > rawFactor*limit:
+	case g.next-g.first > maxInputs, g.keptBytes() > min(limit, m.outputRoom), g.bytes > maxDownloadFactor*limit:
 		return g, false
 	case waiting && seam == m.summary.CleanPoint:
 		return g, false // the counts cannot show the tombstones in a part of an object
@@ -58,17 +58,17 @@ func (m merger) with(g group, i int) (group, bool) {
 	return g, true
 }
 
-func (m merger) small(bytes int64) bool {
-	return bytes < min(smallBytes, m.settings.SegmentBytes/4)
+func (m merger) isSmall(bytes int64) bool {
+	return bytes < min(smallObjectBytes, m.settings.SegmentBytes/4)
 }
 
 // jobAround returns a job for objects[seed]. It adds neighbours that need a rewrite
 // too, and small neighbours while the job stays worth its cost.
-func (m merger) around(seed int, reasons []reason) job {
-	g := m.single(seed)
+func (m merger) jobAround(seed int, reasons []rewriteReason) rewriteJob {
+	g := m.groupOf(seed)
 	take := func(i int) bool {
-		wider, ok := m.with(g, i)
-		if ok = ok && (reasons[i] != noReason || m.small(wider.kept()-g.kept()) && m.pays(wider.dead, wider.bytes)); ok {
+		wider, ok := m.extendGroup(g, i)
+		if ok = ok && (reasons[i] != noReason || m.isSmall(wider.keptBytes()-g.keptBytes()) && m.worthRewriting(wider.dead, wider.bytes)); ok {
 			g = wider
 		}
 		return ok
@@ -79,20 +79,20 @@ func (m merger) around(seed int, reasons []reason) job {
 	for i := g.first; i < g.next; i++ {
 		m.taken[i] = true
 	}
-	return job{g.first, g.next, reasons[seed]}
+	return rewriteJob{g.first, g.next, reasons[seed]}
 }
 
 // smallObjectMerges returns the runs of small objects that are worth merging by themselves.
-func (m merger) smallRuns() (jobs []job) {
-	for i, indexed := 0, len(m.indexed()); i < indexed; i++ {
-		var best job
-		g, ok := m.single(i), m.usable(&m.objects[i])
+func (m merger) smallObjectMerges() (jobs []rewriteJob) {
+	for i, indexed := 0, len(m.indexedObjects()); i < indexed; i++ {
+		var best rewriteJob
+		g, ok := m.groupOf(i), m.isEligible(&m.objects[i])
 		var total, largest int64
-		for ; ok && m.small(m.objects[g.next-1].bytes()); g, ok = m.with(g, g.next) {
-			weight := max(m.objects[g.next-1].bytes(), tinyBytes)
+		for ; ok && m.isSmall(m.objects[g.next-1].bytes()); g, ok = m.extendGroup(g, g.next) {
+			weight := max(m.objects[g.next-1].bytes(), tinyObjectBytes)
 			total, largest = total+weight, max(largest, weight)
-			if g.next-g.first >= mergeCount && total >= mergeGrowth*largest {
-				best = job{g.first, g.next, toMerge}
+			if g.next-g.first >= minMergeObjects && total >= minMergeGrowth*largest {
+				best = rewriteJob{g.first, g.next, toMerge}
 			}
 		}
 		if best.reason != noReason {

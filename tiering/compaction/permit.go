@@ -7,7 +7,7 @@ import (
 )
 
 // heldByRecovery reports whether a recovery has paused a partition's rewrites. Indexing goes on.
-func (c *Config) held(tp cluster.TopicPartition) bool {
+func (c *Config) heldByRecovery(tp cluster.TopicPartition) bool {
 	t, ok := c.Topic(tp.Topic)
 	return ok && t.Hold != cluster.NoHold
 }

@@ -13,30 +13,30 @@ const (
 	// One indexing step reads at most indexStepObjects objects or indexStepBytes of
 	// batches, so that other work gets a worker too. Each step plans all objects again, so
 	// a large partition may read 1/indexStepDivisor of its objects instead.
-	feedObjects = 1024
-	feedShare   = 4
-	feedBytes   = 4 << 30
+	indexStepObjects = 1024
+	indexStepDivisor = 4
+	indexStepBytes   = 4 << 30
 
 	// maxInputs bounds the objects of one rewrite.
 	maxInputs = 64
 	// maxDownloadFactor is how many times segment.bytes one rewrite downloads at most.
-	rawFactor = 8
+	maxDownloadFactor = 8
 	// An object is small below smallObjectBytes and a quarter of segment.bytes. Merging
 	// larger ones would save few requests.
-	smallBytes = 8 << 20
+	smallObjectBytes = 8 << 20
 	// Objects below tinyObjectBytes count as equally large.
-	tinyBytes = 64 << 10
+	tinyObjectBytes = 64 << 10
 	// Small objects without dead records are merged only if there are minMergeObjects of
 	// them and the output is minMergeGrowth times the largest. So a byte is copied only a
 	// few times.
-	mergeCount, mergeGrowth = 4, 3
+	minMergeObjects, minMergeGrowth = 4, 3
 )
 
-func (s *situation) toIndex() []object {
-	rest := s.objects[s.holder(s.position):]
-	most := min(len(rest), max(feedObjects, len(s.objects)/feedShare+1))
+func (s *planner) objectsToIndex() []liveObject {
+	rest := s.objects[s.objectIndexAt(s.position):]
+	most := min(len(rest), max(indexStepObjects, len(s.objects)/indexStepDivisor+1))
 	n, bytes := 0, int64(0)
-	for ; s.indexRoom && n < most && bytes < feedBytes && s.usable(&rest[n]); n++ {
+	for ; s.indexRoom && n < most && bytes < indexStepBytes && s.isEligible(&rest[n]); n++ {
 		bytes += rest[n].bytes()
 	}
 	return rest[:n]
@@ -45,13 +45,13 @@ func (s *situation) toIndex() []object {
 // cleanPointToRecord returns the clean point to send to the catalog, if that would
 // move the clean point or the purge point. A clean point that frees no tombstone or
 // marker is not recorded, since it would delay the next one.
-func (s *situation) toRecord() (cluster.Offset, bool) {
+func (s *planner) cleanPointToRecord() (cluster.Offset, bool) {
 	at, waiting := s.purgeAt()
 	if waiting && at.After(s.now) || s.purgeWait() == config.Forever {
 		return 0, false
 	}
 	recorded, point := s.summary.CleanPoint, s.cleanPoint()
-	frees := func(o object) bool {
+	frees := func(o liveObject) bool {
 		return o.End > recorded && o.End <= point && o.counts.Tombstones+o.counts.Markers > 0
 	}
 	if slices.ContainsFunc(s.objects, frees) {
@@ -61,36 +61,36 @@ func (s *situation) toRecord() (cluster.Offset, bool) {
 }
 
 // rewriteReason says why objects are rewritten. A higher one is more urgent.
-type reason int
+type rewriteReason int
 
 const (
-	noReason reason = iota
+	noReason rewriteReason = iota
 	toMerge
 	toFreeTombstones
 	toSaveSpace
 	toErase
 )
 
-func (r reason) String() string {
+func (r rewriteReason) String() string {
 	return [...]string{
 		"", "the objects are small", "tombstones or markers wait for these objects", "enough is dead", "max.compaction.lag.ms requires it",
 	}[r]
 }
 
 // rewriteReasons says for each indexed object why it needs a rewrite by itself.
-func (s *situation) reasons() []reason {
-	objects := s.indexed()
-	reasons := make([]reason, len(objects))
-	cleanTo := s.worthCleaning()
+func (s *planner) rewriteReasons() []rewriteReason {
+	objects := s.indexedObjects()
+	reasons := make([]rewriteReason, len(objects))
+	cleanTo := s.cleanPointTarget()
 	for i := range objects {
 		o := &objects[i]
 		at, erase := s.eraseAt(o)
 		from, superseded := o.supersededFrom()
 		switch {
-		case !s.usable(o):
+		case !s.isEligible(o):
 		case erase && !at.After(s.now):
 			reasons[i] = toErase
-		case s.pays(s.dead(o), o.bytes()):
+		case s.worthRewriting(s.deadBytes(o), o.bytes()):
 			reasons[i] = toSaveSpace
 		case superseded && from < cleanTo:
 			reasons[i] = toFreeTombstones
@@ -102,7 +102,7 @@ func (s *situation) reasons() []reason {
 // cleanPointTarget returns the highest offset to which raising the clean point is
 // worth the cost, or 0. The cost is to rewrite the objects that hold the clean point
 // back, and later the objects that consist largely of tombstones and markers.
-func (s *situation) worthCleaning() (to cluster.Offset) {
+func (s *planner) cleanPointTarget() (to cluster.Offset) {
 	if s.purgeWait() == config.Forever {
 		return 0
 	}
@@ -110,27 +110,27 @@ func (s *situation) worthCleaning() (to cluster.Offset) {
 		from        cluster.Offset
 		dead, bytes int64
 	}
-	objects := s.indexed()
+	objects := s.indexedObjects()
 	var blockers []blocker
 	for i := range objects {
 		if from, ok := objects[i].supersededFrom(); ok {
-			blockers = append(blockers, blocker{from, s.dead(&objects[i]), objects[i].bytes()})
+			blockers = append(blockers, blocker{from, s.deadBytes(&objects[i]), objects[i].bytes()})
 		}
 	}
 	slices.SortFunc(blockers, func(a, b blocker) int { return cmp.Compare(a.from, b.from) })
 	var removed, rewritten int64
-	for i := s.holder(s.cleanPoint()); i < len(objects); i++ {
+	for i := s.objectIndexAt(s.cleanPoint()); i < len(objects); i++ {
 		o := &objects[i]
-		dead := s.removable(o, false)
-		waiting := s.removable(o, true) - dead
-		if !s.pays(waiting, o.bytes()-dead) {
+		dead := s.removableBytes(o, false)
+		waiting := s.removableBytes(o, true) - dead
+		if !s.worthRewriting(waiting, o.bytes()-dead) {
 			continue
 		}
 		removed, rewritten = removed+waiting, rewritten+o.bytes()-dead
 		for ; len(blockers) > 0 && blockers[0].from < o.End; blockers = blockers[1:] {
 			removed, rewritten = removed+blockers[0].dead, rewritten+blockers[0].bytes
 		}
-		if s.pays(removed, rewritten) {
+		if s.worthRewriting(removed, rewritten) {
 			to = o.End
 		}
 	}
@@ -138,17 +138,17 @@ func (s *situation) worthCleaning() (to cluster.Offset) {
 }
 
 // rewriteJob is a rewrite of objects[first:next].
-type job struct {
+type rewriteJob struct {
 	first, next int
-	reason      reason
+	reason      rewriteReason
 }
 
 // smallestOutput returns the least disk space that lets one of the due rewrites run.
-func (s *situation) smallestOutput() int64 {
+func (s *planner) smallestOutput() int64 {
 	least := int64(math.MaxInt64)
-	for i, r := range s.reasons() {
+	for i, r := range s.rewriteReasons() {
 		if o := &s.objects[i]; r != noReason {
-			least = min(least, o.bytes()-s.dead(o))
+			least = min(least, o.bytes()-s.deadBytes(o))
 		}
 	}
 	return least
@@ -156,33 +156,33 @@ func (s *situation) smallestOutput() int64 {
 
 // dueRewrites returns the due rewrites, the most urgent first. No two share an object.
 // Without any, noRoom says whether one is due that does not fit on the disk.
-func (s *situation) toRewrite() (jobs []job, cramped bool) {
+func (s *planner) dueRewrites() (jobs []rewriteJob, noRoom bool) {
 	type seed struct {
 		at   int
 		rank float64
 	}
-	reasons := s.reasons()
+	reasons := s.rewriteReasons()
 	var inOrder []seed
 	for i, r := range reasons {
 		o := &s.objects[i]
 		switch {
 		case r == noReason:
-		case o.bytes()-s.dead(o) > s.outputRoom:
-			cramped = true
+		case o.bytes()-s.deadBytes(o) > s.outputRoom:
+			noRoom = true
 		case r == toErase:
 			at, _ := s.eraseAt(o)
 			inOrder = append(inOrder, seed{i, -float64(at.UnixMilli())})
 		default:
-			inOrder = append(inOrder, seed{i, float64(s.dead(o)) / float64(o.bytes())})
+			inOrder = append(inOrder, seed{i, float64(s.deadBytes(o)) / float64(o.bytes())})
 		}
 	}
-	m := merger{situation: s, clean: s.cleanPoint(), taken: make([]bool, len(s.objects))}
+	m := merger{planner: s, clean: s.cleanPoint(), taken: make([]bool, len(s.objects))}
 	if len(inOrder) == 0 {
-		return m.smallRuns(), cramped
+		return m.smallObjectMerges(), noRoom
 	}
 	plan := func(i int) {
 		if !m.taken[i] {
-			jobs = append(jobs, m.around(i, reasons))
+			jobs = append(jobs, m.jobAround(i, reasons))
 		}
 	}
 	byUrgency := slices.SortedStableFunc(slices.Values(inOrder), func(a, b seed) int {

@@ -47,13 +47,13 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 		c.mu.Unlock()
 		return Status{}, false
 	}
-	out, failure, running, retryIn := t.outlook, t.failure, t.running, t.pause-time.Since(t.ended)
+	out, failure, running, retryIn := t.planSummary, t.failure, t.running, t.pause-time.Since(t.ended)
 	c.mu.Unlock()
 
 	s := out.status
 	summary, _ := c.cfg.Catalog.Summary(tp)
 	s.UnindexedBytes = max(0, summary.LiveSegmentBytes-s.LiveBytes-s.DeadBytes)
-	s.Failure, s.Overdue = failure, c.overdue(t, summary, out)
+	s.Failure, s.Overdue = failure, c.erasureOverdue(t, summary, out)
 	is := func(a Activity, until time.Time, detail string) { s.Activity, s.Until, s.Detail = a, until, detail }
 	switch cleaner := c.cfg.Cleaner(); {
 	case t.withheld:
@@ -75,7 +75,7 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 }
 
 // unindexedSince is the upload time of the first object that is not indexed, or zero.
-func (c *Compactor) unindexedSince(t *task, summary catalog.Summary, out outlook) time.Time {
+func (c *Compactor) unindexedSince(t *partitionTask, summary catalog.Summary, out planSummary) time.Time {
 	if next := max(out.status.Indexed, summary.LogStart); next < summary.RemoteEnd {
 		if s, ok, _ := c.cfg.Catalog.FindOffset(t.tp, next); ok {
 			return time.UnixMilli(s.UploadedMs)
@@ -86,13 +86,13 @@ func (c *Compactor) unindexedSince(t *task, summary catalog.Summary, out outlook
 
 // erasureIsUrgent reports whether a record in the tier must be erased within half of
 // max.compaction.lag.ms. c.mu is held.
-func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.Topic) bool {
+func (c *Compactor) erasureIsUrgent(t *partitionTask, summary catalog.Summary, settings config.Topic) bool {
 	if settings.MaxCompactionLag == config.Forever {
 		return false
 	}
-	deadline := t.outlook.eraseBy
-	if since := c.unindexedSince(t, summary, t.outlook); !since.IsZero() {
-		deadline = due.First(deadline, erasureDeadline(settings, since))
+	deadline := t.planSummary.eraseBy
+	if since := c.unindexedSince(t, summary, t.planSummary); !since.IsZero() {
+		deadline = due.Earliest(deadline, erasureDeadline(settings, since))
 	}
 	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
 }
@@ -100,15 +100,15 @@ func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.To
 // erasureOverdue is the time since the earliest deadline of erasure. Records that are
 // not indexed yet count as if they superseded others. A new leader gets half the lag
 // to find out.
-func (c *Compactor) overdue(t *task, summary catalog.Summary, out outlook) time.Duration {
+func (c *Compactor) erasureOverdue(t *partitionTask, summary catalog.Summary, out planSummary) time.Duration {
 	settings := t.replica.Settings()
 	if settings.MaxCompactionLag == config.Forever {
 		return 0
 	}
-	sealed := due.First(t.replica.Status().OldestPending, c.unindexedSince(t, summary, out))
+	sealed := due.Earliest(t.replica.Status().OldestPending, c.unindexedSince(t, summary, out))
 	deadline := out.eraseBy
 	if !sealed.IsZero() {
-		deadline = due.First(deadline, slices.MaxFunc(
+		deadline = due.Earliest(deadline, slices.MaxFunc(
 			[]time.Time{erasureDeadline(settings, sealed), t.since.Add(settings.MaxCompactionLag / 2)}, time.Time.Compare))
 	}
 	if deadline.IsZero() {

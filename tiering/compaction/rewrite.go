@@ -26,30 +26,30 @@ import (
 
 const (
 	// writeBufferBytes is how much output is gathered for one write.
-	writeBytes = 256 << 10
+	writeBufferBytes = 256 << 10
 	// swapAttempts is how often a swap is sent while its answer is lost.
 	swapAttempts = 3
 )
 
 // rewrite turns adjacent objects into one.
 type rewrite struct {
-	*turn
-	job    job
-	inputs []object
+	*workerTurn
+	job    rewriteJob
+	inputs []liveObject
 	span   request.SegmentSpan // id, offsets and key of the output object
-	filter filter
-	forget *keyindex.Forgetting
+	filter recordFilter
+	forget *keyindex.KeyRemoval
 }
 
-func (t *turn) rewrite(ctx context.Context, j job) error {
-	r := &rewrite{turn: t, job: j, inputs: t.s.objects[j.first:j.next], forget: t.index.Forgetting()}
+func (t *workerTurn) rewrite(ctx context.Context, j rewriteJob) error {
+	r := &rewrite{workerTurn: t, job: j, inputs: t.s.objects[j.first:j.next], forget: t.index.BeginKeyRemoval()}
 	r.span = request.SegmentSpan{
 		ID: cluster.NewSegmentID(), Base: r.inputs[0].Base, End: r.inputs[len(r.inputs)-1].End, LeaderEpoch: t.task.epoch,
 	}
-	t.show(Rewriting, "rewriting offsets %d to %d, because %s", r.span.Base, r.span.End-1, j.reason)
+	t.setActivity(Rewriting, "rewriting offsets %d to %d, because %s", r.span.Base, r.span.End-1, j.reason)
 	if err := r.run(ctx); err != nil {
 		if summary, _ := t.cfg.Catalog.Summary(t.task.tp); summary.LogStart >= r.inputs[0].End || !t.replica.Settings().TierCompacted {
-			return errors.Join(errOvertaken, err)
+			return errors.Join(errObsolete, err)
 		}
 		return fmt.Errorf("rewrite offsets %d to %d: %w", r.span.Base, r.span.End-1, err)
 	}
@@ -58,17 +58,17 @@ func (t *turn) rewrite(ctx context.Context, j job) error {
 }
 
 func (r *rewrite) run(ctx context.Context) error {
-	layout, err := r.permit(ctx)
+	layout, err := r.checkMayWrite(ctx)
 	if err != nil {
 		return err
 	}
 	r.span.Location, r.span.Key = layout.Location, layout.SegmentKey(r.task.tp, r.span.Base, r.span.ID)
-	batches, err := r.cfg.Scratch(r.kept())
+	batches, err := r.cfg.Scratch(r.keptBytes())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = batches.Close() }()
-	source, err := r.fill(ctx, batches)
+	source, err := r.filterInputs(ctx, batches)
 	if err != nil {
 		return err
 	}
@@ -88,10 +88,10 @@ func (r *rewrite) run(ctx context.Context) error {
 	r.cfg.Hook(StepFiltered)
 	// An abandoned upload stays in the store for a long time, so only the end of the task
 	// cancels this upload.
-	if err := r.replace(r.task.ctx, output); err != nil {
+	if err := r.uploadAndSwap(r.task.ctx, output); err != nil {
 		return err
 	}
-	r.count(source.Bytes)
+	r.recordStats(source.Bytes)
 	r.cfg.Hook(StepSwapped)
 	if err := r.reindex(r.span.ID, source.Bytes); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (r *rewrite) run(ctx context.Context) error {
 }
 
 // checkMayWrite asks whether this broker may write to the store, before anything is downloaded.
-func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
+func (r *rewrite) checkMayWrite(ctx context.Context) (manifest.Layout, error) {
 	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
 		return manifest.Layout{}, err
 	}
@@ -109,19 +109,19 @@ func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
 }
 
 // keptBytes estimates the size of the output's batches.
-func (r *rewrite) kept() (bytes int64) {
+func (r *rewrite) keptBytes() (bytes int64) {
 	for i := range r.inputs {
-		bytes += r.inputs[i].bytes() - r.s.dead(&r.inputs[i])
+		bytes += r.inputs[i].bytes() - r.s.deadBytes(&r.inputs[i])
 	}
 	return bytes
 }
 
 // filterInputs filters the inputs into a file, and describes the output (X4).
-func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Source, error) {
+func (r *rewrite) filterInputs(ctx context.Context, file disk.File) (segmentobject.Source, error) {
 	dead := r.index.DeadCursor(r.span.Base, r.span.End)
 	defer dead.Close()
-	r.filter = filter{
-		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.purgePoint(), dead: dead.Has, forget: r.forget.Key,
+	r.filter = recordFilter{
+		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.purgePoint(), dead: dead.Has, forget: r.forget.AddKey,
 		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{},
 	}
 	tp := r.task.tp
@@ -129,18 +129,18 @@ func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Sourc
 		TopicName: r.replica.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: r.span.ID, Base: r.span.Base, End: r.span.End,
 		LeaderEpoch: r.task.epoch, Batches: file, Created: r.cfg.Now(), Rewritten: true, FirstEpoch: r.inputs[0].Object.FirstEpoch,
 	}
-	if err := r.lookBehind(ctx); err != nil {
+	if err := r.loadPrecedingProducers(ctx); err != nil {
 		return source, err
 	}
 	out := io.NewOffsetWriter(file, 0)
 	for i := range r.inputs {
 		o := &r.inputs[i]
-		x, err := r.copy(ctx, out, o)
+		x, err := r.filterInput(ctx, out, o)
 		if err != nil {
 			return source, err
 		}
 		source.LastEpoch, source.Epochs, source.ProducerSnapshot = o.Object.LastEpoch, joinEpochs(source.Epochs, x.Epochs()), x.ProducerSnapshot()
-		delete(r.task.unread, o.ID)
+		delete(r.task.readFailures, o.ID)
 	}
 	source.Aborted = r.filter.abortedTxns(r.span.End)
 	var err error
@@ -160,7 +160,7 @@ func joinEpochs(a, b []leaderepoch.Entry) []leaderepoch.Entry {
 
 // loadPrecedingProducers tells the filter which transactions began before the inputs,
 // if the rewrite may drop a transaction marker.
-func (r *rewrite) lookBehind(ctx context.Context) error {
+func (r *rewrite) loadPrecedingProducers(ctx context.Context) error {
 	markers := int64(0)
 	for i := range r.inputs {
 		markers += r.inputs[i].counts.Markers
@@ -173,26 +173,26 @@ func (r *rewrite) lookBehind(ctx context.Context) error {
 	if err != nil || !found {
 		return err
 	}
-	before := &object{Segment: segment}
-	x, err := segmentobject.ReadIndex(ctx, r.metered(&r.counts.downloaded), before.Key, before.Object)
+	before := &liveObject{Segment: segment}
+	x, err := segmentobject.ReadIndex(ctx, r.meteredStore(&r.counts.downloaded), before.Key, before.Object)
 	switch {
 	case err == nil:
-		r.filter.follows(x.ProducerSnapshot())
+		r.filter.setPrecedingProducers(x.ProducerSnapshot())
 	case errors.Is(err, segmentobject.ErrCorrupt), errors.Is(err, objstore.ErrNotFound):
-		r.filter.follows(nil)
+		r.filter.setPrecedingProducers(nil)
 	default:
 		return readError(before, err)
 	}
 	return nil
 }
 
-func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmentobject.Index, error) {
-	store := r.metered(&r.counts.downloaded)
+func (r *rewrite) filterInput(ctx context.Context, out io.Writer, o *liveObject) (*segmentobject.Index, error) {
+	store := r.meteredStore(&r.counts.downloaded)
 	x, err := segmentobject.ReadIndex(ctx, store, o.Key, o.Object)
 	if err != nil {
 		return nil, readError(o, err)
 	}
-	r.filter.enter(x.Aborted(o.Base, o.End))
+	r.filter.addAbortedTxns(x.Aborted(o.Base, o.End))
 	var buf []byte
 	left := x.Footer().BatchCount
 	for b, err := range x.Batches(ctx, store) {
@@ -204,7 +204,7 @@ func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmento
 		if buf, err = r.filter.append(buf, b, x.IsAborted(b), left == 0 && o.End == r.span.End); err != nil {
 			return nil, fmt.Errorf("batch at offset %d of %q: %w", b.BaseOffset(), o.Key, err)
 		}
-		if len(buf) >= writeBytes {
+		if len(buf) >= writeBufferBytes {
 			if _, err := out.Write(buf); err != nil {
 				return nil, err
 			}
@@ -217,16 +217,16 @@ func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmento
 
 // uploadAndSwap announces the output, uploads it and swaps it in. After an error the
 // inputs are still live, or the key index finds out that they are not (X2).
-func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) error {
+func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Object) error {
 	// Wait for the rate limit before the upload, so that throttling cannot make it miss its deadline.
 	if err := r.cfg.Pace(ctx, output.Size()); err != nil {
 		return err
 	}
 	tp, epoch := r.task.tp, r.task.epoch
-	allowed, began := r.task.stretch.Of(r.cfg.UploadDeadline), time.Now()
+	allowed, began := r.task.uploadTimeout.Scale(r.cfg.UploadDeadline), time.Now()
 	uploadCtx, cancel := context.WithTimeout(ctx, allowed)
 	defer cancel()
-	lasts := upload.IntentLasts(allowed)
+	lasts := upload.IntentTTL(allowed)
 	err := r.submit(ctx, request.StartSegment{
 		Partition: tp, LeaderEpoch: epoch, Span: r.span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true,
 	})
@@ -235,10 +235,10 @@ func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) err
 	}
 	r.cfg.Hook(StepAnnounced)
 	if err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, output.PutOptions(), allowed); err != nil {
-		r.task.stretch.Failed(err)
+		r.task.uploadTimeout.Failed(err)
 		err = fmt.Errorf("upload %q: %w", r.span.Key, err)
 	} else {
-		r.task.stretch.Succeeded(time.Since(began), allowed)
+		r.task.uploadTimeout.Succeeded(time.Since(began), allowed)
 		r.counts.uploaded.Add(output.Size())
 		r.cfg.Hook(StepUploaded)
 		err = r.swap(ctx, output.Summary())
@@ -271,7 +271,7 @@ func (r *rewrite) swap(ctx context.Context, summary request.ObjectSummary) (err 
 	return nil
 }
 
-func (r *rewrite) count(bytes int64) {
+func (r *rewrite) recordStats(bytes int64) {
 	before := int64(0)
 	for i := range r.inputs {
 		before += r.inputs[i].bytes()
@@ -294,7 +294,7 @@ func (r *rewrite) reindex(id cluster.SegmentID, bytes int64) error {
 	counts := r.filter.counts
 	counts.Base, counts.Next, counts.Bytes, counts.Object.ID = r.span.Base, r.span.End, bytes, id
 	if r.span.End <= r.filter.purge {
-		counts.Object.NeededMarkers = spareMarkers(counts)
+		counts.Object.NeededMarkers = removableMarkers(counts)
 	}
-	return r.index.Replaced(r.span.Base, r.span.End, []keyindex.Segment{counts})
+	return r.index.ReplaceSegments(r.span.Base, r.span.End, []keyindex.Segment{counts})
 }

@@ -24,12 +24,12 @@ const submitTimeout = 30 * time.Second
 // A worker keeps starting rewrites for rewriteTimeMin, or for rewriteToPlanTimeRatio times
 // as long as planning took. So planning is a small share of the work at any size.
 const (
-	turnMin    = time.Second
-	turnFactor = 20
+	rewriteTimeMin         = time.Second
+	rewriteToPlanTimeRatio = 20
 )
 
 // errObsolete ends a step that a change of the partition has made needless or impossible. It is no failure.
-var errOvertaken = errors.New("compaction was overtaken")
+var errObsolete = errors.New("compaction was overtaken")
 
 // objectError is a failure to read an object.
 type objectError struct {
@@ -47,22 +47,22 @@ func (e *objectError) damaged() bool {
 		errors.Is(e, io.ErrUnexpectedEOF) && !objstore.IsRetriable(e)
 }
 
-func readError(o *object, err error) error { return &objectError{o.ID, o.Key, err} }
+func readError(o *liveObject, err error) error { return &objectError{o.ID, o.Key, err} }
 
 // workerTurn is one partition's time slice on a worker: at most one indexing step,
 // some rewrites and one clean point, as the planner chooses them.
-type turn struct {
+type workerTurn struct {
 	*Compactor
-	task    *task
+	task    *partitionTask
 	replica Replica
 	// memoryBytes is this worker's share of log.cleaner.dedupe.buffer.size.
 	memoryBytes int64
 
 	index *keyindex.Partition
-	s     situation
+	s     planner
 	// planSummary summarizes the planner s, and planTime is how long it took to build both.
-	outlook outlook
-	looked  time.Duration
+	planSummary planSummary
+	planTime    time.Duration
 	// activity is the step in progress.
 	activity Activity
 	// worked says that a step has changed something, so that more may be due.
@@ -72,77 +72,77 @@ type turn struct {
 	downloaded int64
 }
 
-func (t *turn) run(ctx context.Context) (err error) {
+func (t *workerTurn) run(ctx context.Context) (err error) {
 	t.activity = Indexing
 	release, ok := t.cfg.Index.Claim(t.task.tp)
 	if !ok {
-		return errOvertaken
+		return errObsolete
 	}
 	defer release()
 	if t.index, err = t.cfg.Index.Open(t.task.tp); err != nil {
 		return err
 	}
-	if err := t.look(); err != nil {
+	if err := t.refreshPlanner(); err != nil {
 		return err
 	}
-	if objects := t.s.toIndex(); len(objects) > 0 {
-		if err := t.feed(ctx, objects); err != nil {
+	if objects := t.s.objectsToIndex(); len(objects) > 0 {
+		if err := t.indexObjects(ctx, objects); err != nil {
 			return err
 		}
 	}
-	if t.task.held || t.cfg.held(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
+	if t.task.held || t.cfg.heldByRecovery(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
 		t.waits = !t.s.indexRoom
 		return nil
 	}
-	jobs, cramped := t.s.toRewrite()
-	if cramped && t.cfg.MakeRoom != nil {
+	jobs, noRoom := t.s.dueRewrites()
+	if noRoom && t.cfg.MakeRoom != nil {
 		t.cfg.MakeRoom((t.s.smallestOutput()/5 + 1) * 6)
 		t.s.outputRoom = t.outputRoom()
-		jobs, cramped = t.s.toRewrite()
+		jobs, noRoom = t.s.dueRewrites()
 	}
-	if len(jobs) > 0 && t.s.mayBeReplaced(t.task.compactedBelow) {
+	if len(jobs) > 0 && t.s.importMayReplaceObjects(t.task.compactedBelow) {
 		return t.awaitUpload()
 	}
-	if err := t.rewriteSome(ctx, jobs); err != nil {
+	if err := t.runRewrites(ctx, jobs); err != nil {
 		return err
 	}
-	if point, due := t.s.toRecord(); due {
-		if err := t.record(ctx, point); err != nil {
+	if point, due := t.s.cleanPointToRecord(); due {
+		if err := t.recordCleanPoint(ctx, point); err != nil {
 			return err
 		}
 	}
-	if t.waits = cramped || !t.s.indexRoom; cramped {
-		t.show(WaitingForRoom, "remote.cache.dir has no room for the output of a rewrite")
+	if t.waits = noRoom || !t.s.indexRoom; noRoom {
+		t.setActivity(WaitingForRoom, "remote.cache.dir has no room for the output of a rewrite")
 	}
 	return nil
 }
 
 // awaitUpload requests the upload of the records that the first rewrite waits for (X8).
-func (t *turn) awaitUpload() error {
+func (t *workerTurn) awaitUpload() error {
 	below := t.task.compactedBelow
-	t.show(WaitingForUpload, "the first rewrite waits until the records below offset %d are in the store", below)
+	t.setActivity(WaitingForUpload, "the first rewrite waits until the records below offset %d are in the store", below)
 	t.activity, t.waits = Rewriting, true
 	if segments := t.replica.Status().Segments; len(segments) > 0 && segments[len(segments)-1].Base < below {
 		if err := t.replica.Roll(); err != nil {
 			return fmt.Errorf("seal the active segment: %w", err)
 		}
 	}
-	t.cfg.Urge(t.task.tp, below)
+	t.cfg.ExpediteUpload(t.task.tp, below)
 	return nil
 }
 
 // runRewrites carries out jobs in order, until one fails or the turn's time is over.
 // The planner's snapshot ages meanwhile, which is safe: the key index is claimed, and
 // an older log start or purge point only keeps more.
-func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
+func (t *workerTurn) runRewrites(ctx context.Context, jobs []rewriteJob) error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	end := time.Now().Add(max(turnMin, turnFactor*t.looked))
+	end := time.Now().Add(max(rewriteTimeMin, rewriteToPlanTimeRatio*t.planTime))
 	for i, j := range jobs {
 		if err := t.rewrite(ctx, j); err != nil {
 			if i > 0 {
-				_ = t.look() // only updates the status; the next turn reports any error
+				_ = t.refreshPlanner() // only updates the status; the next turn reports any error
 			}
 			return err
 		}
@@ -150,50 +150,50 @@ func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
 			break
 		}
 	}
-	return t.look()
+	return t.refreshPlanner()
 }
 
 // outputRoom returns the largest output that fits on the disk with its key block, which may add a fifth.
-func (t *turn) outputRoom() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
+func (t *workerTurn) outputRoom() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
 
 // refreshPlanner rebuilds the planner from one snapshot of the catalog and from the key index.
-func (t *turn) look() error {
+func (t *workerTurn) refreshPlanner() error {
 	began := time.Now()
 	summary, segments, err := t.cfg.Catalog.Snapshot(t.task.tp, 0)
 	if err != nil {
 		return err
 	}
 	if summary.Importing() {
-		return errOvertaken
+		return errObsolete
 	}
 	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool { return s.State != catalog.Live })
-	if err := t.align(summary, segments); err != nil {
+	if err := t.reconcileKeyIndex(summary, segments); err != nil {
 		return err
 	}
-	t.s = situation{
+	t.s = planner{
 		now: t.cfg.Now(), settings: t.replica.Settings(), deleteDelay: t.cfg.DeleteDelay, summary: summary,
 		position: t.index.Position().Offset, indexRoom: t.cfg.IndexRoom(), outputRoom: t.outputRoom(),
 	}
 	if !t.s.settings.TierCompacted {
-		return errOvertaken
+		return errObsolete
 	}
 	var held time.Time // a failed read above the floor also delays all later objects (X7)
 	for _, s := range segments {
 		counts, _ := t.index.Segment(s.Base)
-		retryAt := slices.MaxFunc([]time.Time{held, t.task.unread[s.ID].retryAt}, time.Time.Compare)
+		retryAt := slices.MaxFunc([]time.Time{held, t.task.readFailures[s.ID].retryAt}, time.Time.Compare)
 		if s.End > summary.Floor {
 			held = retryAt
 		}
-		t.s.objects = append(t.s.objects, object{Segment: s, counts: counts, retryAt: retryAt})
+		t.s.objects = append(t.s.objects, liveObject{Segment: s, counts: counts, retryAt: retryAt})
 	}
-	t.outlook, t.looked = t.s.describe(), time.Since(began)
-	t.publish(t.task, t.outlook)
+	t.planSummary, t.planTime = t.s.summarize(), time.Since(began)
+	t.setPlanSummary(t.task, t.planSummary)
 	return nil
 }
 
 // reconcileKeyIndex makes the key index fit the live objects (X2). It starts the index
 // again if an object below its position is not the one that it has read.
-func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
+func (t *workerTurn) reconcileKeyIndex(summary catalog.Summary, live []catalog.Segment) error {
 	start := summary.RemoteEnd
 	if len(live) > 0 {
 		start = live[0].Base
@@ -204,45 +204,45 @@ func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
 		counts, _ := t.index.Segment(s.Base)
 		ids[s.ID] = counts.Object.ID == s.ID
 		fits = fits && (ids[s.ID] || s.Base >= position)
-		records += counts.Live()
+		records += counts.LiveRecords()
 	}
 	if !fits {
 		return t.index.Reset(start)
 	}
 	expired := false
-	err := t.index.Retain(func(s keyindex.Segment) bool {
+	err := t.index.RetainSegments(func(s keyindex.Segment) bool {
 		expired = expired || !ids[s.Object.ID]
 		return ids[s.Object.ID]
 	})
-	if err == nil && expired && t.index.Bloated(records) {
+	if err == nil && expired && t.index.NeedsSweep(records) {
 		_, err = t.index.Sweep(start)
 	}
 	return err
 }
 
 // setActivity shows the step that begins in the partition's Status.
-func (t *turn) show(a Activity, format string, args ...any) {
+func (t *workerTurn) setActivity(a Activity, format string, args ...any) {
 	t.activity = a
-	out := t.outlook
+	out := t.planSummary
 	out.status.Activity, out.status.Detail = a, fmt.Sprintf(format, args...)
 	out.status.Until = time.Time{}
-	t.publish(t.task, out)
+	t.setPlanSummary(t.task, out)
 }
 
-var kinds = [...]keyindex.Kind{
+var keyIndexKinds = [...]keyindex.Kind{
 	segmentobject.KindValue: keyindex.Value, segmentobject.KindTombstone: keyindex.Tombstone,
 	segmentobject.KindKeyless: keyindex.Void, segmentobject.KindAborted: keyindex.Void,
 	segmentobject.KindMarker: keyindex.Marker, segmentobject.KindUnreadable: keyindex.Unreadable,
 }
 
 // indexObjects adds objects to the key index. What was read before a failed read is kept.
-func (t *turn) feed(ctx context.Context, objects []object) error {
-	t.show(Indexing, "reading the keys of offsets %d to %d", t.s.position, objects[len(objects)-1].End-1)
+func (t *workerTurn) indexObjects(ctx context.Context, objects []liveObject) error {
+	t.setActivity(Indexing, "reading the keys of offsets %d to %d", t.s.position, objects[len(objects)-1].End-1)
 	feed := t.index.Feed(t.memoryBytes)
 	reached := keyindex.Position{Offset: t.s.position, LeaderEpoch: cluster.NoLeaderEpoch}
 	var failed error
 	for i := 0; i < len(objects) && failed == nil && (i == 0 || t.cfg.IndexRoom()); i++ {
-		if failed = t.feedOne(ctx, feed, &objects[i]); failed == nil {
+		if failed = t.indexObject(ctx, feed, &objects[i]); failed == nil {
 			reached.Offset = objects[i].End
 		}
 	}
@@ -254,16 +254,16 @@ func (t *turn) feed(ctx context.Context, objects []object) error {
 	}
 	t.cfg.Hook(StepIndexed)
 	t.worked = true
-	return cmp.Or(t.look(), failed)
+	return cmp.Or(t.refreshPlanner(), failed)
 }
 
-func (t *turn) feedOne(ctx context.Context, feed *keyindex.Feed, o *object) error {
-	store := t.metered(&t.counts.indexed)
+func (t *workerTurn) indexObject(ctx context.Context, feed *keyindex.Feed, o *liveObject) error {
+	store := t.meteredStore(&t.counts.indexed)
 	x, err := segmentobject.ReadIndex(ctx, store, o.Key, o.Object)
 	if err != nil {
 		return readError(o, err)
 	}
-	feed.Object(o.ID, o.Base, o.End, o.bytes())
+	feed.BeginObject(o.ID, o.Base, o.End, o.bytes())
 	for e, err := range x.Keys(ctx, store) {
 		if err != nil {
 			return readError(o, err)
@@ -271,29 +271,29 @@ func (t *turn) feedOne(ctx context.Context, feed *keyindex.Feed, o *object) erro
 		if e.Kind == segmentobject.KindEmptied {
 			continue
 		}
-		if err := feed.AddEntry(keyindex.Entry{Offset: e.Offset, Kind: kinds[e.Kind], Key: e.Key, Bytes: e.Bytes}); err != nil {
+		if err := feed.AddEntry(keyindex.Entry{Offset: e.Offset, Kind: keyIndexKinds[e.Kind], Key: e.Key, Bytes: e.Bytes}); err != nil {
 			return err
 		}
 	}
-	delete(t.task.unread, o.ID)
+	delete(t.task.readFailures, o.ID)
 	return nil
 }
 
 // recordCleanPoint submits the clean point. The catalog may change nothing, since the controller's clock decides.
-func (t *turn) record(ctx context.Context, point cluster.Offset) error {
-	t.show(Recording, "recording that no record below offset %d has an older value", point)
+func (t *workerTurn) recordCleanPoint(ctx context.Context, point cluster.Offset) error {
+	t.setActivity(Recording, "recording that no record below offset %d has an older value", point)
 	before := t.s.summary
 	err := t.submit(ctx, request.RecordCleanPoint{Partition: t.task.tp, LeaderEpoch: t.task.epoch, Offset: point, Wait: t.s.purgeWait()})
 	if err != nil {
 		return fmt.Errorf("record the clean point %d: %w", point, err)
 	}
 	t.cfg.Hook(StepCleanPoint)
-	err = t.look()
+	err = t.refreshPlanner()
 	t.worked = t.worked || t.s.summary.CleanPoint != before.CleanPoint || t.s.summary.PurgePoint != before.PurgePoint
 	return err
 }
 
-func (t *turn) submit(ctx context.Context, req request.Request) error {
+func (t *workerTurn) submit(ctx context.Context, req request.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
 	defer cancel()
 	_, err := t.cfg.Submitter.Submit(ctx, req)
@@ -303,11 +303,11 @@ func (t *turn) submit(ctx context.Context, req request.Request) error {
 // meteredStore throttles and counts downloads.
 type meteredStore struct {
 	objstore.Store
-	turn  *turn
+	turn  *workerTurn
 	total *atomic.Int64
 }
 
-func (t *turn) metered(total *atomic.Int64) objstore.Store {
+func (t *workerTurn) meteredStore(total *atomic.Int64) objstore.Store {
 	return meteredStore{t.cfg.Store, t, total}
 }
 

@@ -153,7 +153,7 @@ func (w *world) stop() {
 	}
 }
 
-func (w *world) set(f func(*config.Topic)) { w.replica.Change(f) }
+func (w *world) set(f func(*config.Topic)) { w.replica.ChangeSettings(f) }
 
 func (w *world) epoch() cluster.LeaderEpoch {
 	e, _ := w.replica.Leading()

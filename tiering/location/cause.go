@@ -8,31 +8,31 @@ import (
 
 // ClaimedByDiskCopy reports whether this broker's highest claim is from a process that never ran
 // on this disk. It changes nothing. A store that fails, or takes longer than limit, gives false.
-func (o *Ownership) FindsCopy(ctx context.Context, limit time.Duration) bool {
-	record, err := o.loadRecord()
+func (o *Ownership) ClaimedByDiskCopy(ctx context.Context, limit time.Duration) bool {
+	record, err := o.loadClaimRecord()
 	if err != nil || len(record.Incarnations) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	owner, found, err := o.Peek(ctx, limit)
+	owner, found, err := o.PeekOwner(ctx, limit)
 	if err != nil || !found || owner.ClusterID != o.cfg.ClusterID {
 		return false
 	}
 	last, err := o.lastClaim(ctx, "")
-	return err == nil && judgeClaim(last, record.Incarnations[owner.LocationID]) == takenOver
+	return err == nil && judgeClaim(last, record.Incarnations[owner.LocationID]) == claimTakenOver
 }
 
 // FoundDiskCopyAtStart reports whether this process found a claim from a copy of its disks before it held its own.
-func (o *Ownership) FoundCopyAtStart() bool {
+func (o *Ownership) FoundDiskCopyAtStart() bool {
 	l := o.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return errors.Is(l.lostErr, ErrCopy) && l.renewed.IsZero()
+	return errors.Is(l.lostErr, ErrDiskCopy) && l.renewed.IsZero()
 }
 
 // ForeignOwnerError returns ErrForeign if the last read of the owner object showed another owner, or else nil.
-func (o *Ownership) Foreign() error {
+func (o *Ownership) ForeignOwnerError() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.foreign

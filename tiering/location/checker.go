@@ -19,10 +19,10 @@ import (
 const (
 	// A comparison without an outcome is repeated after a pause that doubles between
 	// these bounds.
-	pauseMin = 200 * time.Millisecond
-	pauseMax = 15 * time.Second
+	compareBackoffMin = 200 * time.Millisecond
+	compareBackoffMax = 15 * time.Second
 	// differentStoreRecheckInterval is when differing stores are compared again, in case a folder was mounted late.
-	differentFor = 5 * time.Minute
+	differentStoreRecheckInterval = 5 * time.Minute
 )
 
 // Broker is another node that has the broker role.
@@ -49,8 +49,8 @@ type CheckerConfig struct {
 }
 
 // brokerComparison is the last comparison of stores with one broker, and when to repeat it.
-type finding struct {
-	comparison
+type brokerComparison struct {
+	storeComparison
 	broker   Broker // the broker's registration at the last comparison
 	failures int
 	due      time.Time // time of the next comparison; zero: only when the broker restarts
@@ -66,17 +66,17 @@ type Checker struct {
 	wake   chan struct{}
 	holds  atomic.Pointer[func() bool] // reports whether this broker holds its claim; set by Start
 
-	mu       sync.Mutex
-	findings map[cluster.BrokerID]finding
-	changed  chan struct{} // closed and replaced after each comparison
-	claims   claims
+	mu          sync.Mutex
+	comparisons map[cluster.BrokerID]brokerComparison
+	changed     chan struct{} // closed and replaced after each comparison
+	claims      claimTally
 }
 
 // NewChecker returns a Checker that answers other brokers at once.
 func NewChecker(cfg CheckerConfig) *Checker {
-	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), findings: map[cluster.BrokerID]finding{}, changed: make(chan struct{})}
+	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), comparisons: map[cluster.BrokerID]brokerComparison{}, changed: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.serve()
+	c.registerHandlers()
 	return c
 }
 
@@ -101,7 +101,7 @@ func (c *Checker) run() {
 		c.compareDue(c.ctx)
 		if problem := c.Problem(); said != (problem != nil) {
 			said = problem != nil
-			c.report(problem)
+			c.logProblem(problem)
 		}
 		select {
 		case <-c.ctx.Done():
@@ -112,7 +112,7 @@ func (c *Checker) run() {
 	}
 }
 
-func (c *Checker) report(problem error) {
+func (c *Checker) logProblem(problem error) {
 	level := slog.LevelInfo
 	switch {
 	case problem == nil:
@@ -131,7 +131,7 @@ func (c *Checker) nextDue() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var next time.Time
-	for _, f := range c.findings {
+	for _, f := range c.comparisons {
 		if !f.due.IsZero() && (next.IsZero() || f.due.Before(next)) {
 			next = f.due
 		}
@@ -149,31 +149,31 @@ func (c *Checker) compareDue(ctx context.Context) {
 	defer comparing.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.findings, func(id cluster.BrokerID, _ finding) bool {
+	maps.DeleteFunc(c.comparisons, func(id cluster.BrokerID, _ brokerComparison) bool {
 		return !slices.ContainsFunc(others, func(b Broker) bool { return b.Node == id })
 	})
 	for _, b := range others {
-		if f, known := c.findings[b.Node]; !known || f.broker.Epoch != b.Epoch || !f.due.IsZero() && !time.Now().Before(f.due) {
-			comparing.Go(func() { c.record(b, c.compare(ctx, b.Endpoint)) })
+		if f, known := c.comparisons[b.Node]; !known || f.broker.Epoch != b.Epoch || !f.due.IsZero() && !time.Now().Before(f.due) {
+			comparing.Go(func() { c.recordComparison(b, c.compare(ctx, b.Endpoint)) })
 		}
 	}
 }
 
-func (c *Checker) record(b Broker, v comparison) {
+func (c *Checker) recordComparison(b Broker, v storeComparison) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f := finding{comparison: v, broker: b}
-	switch old, known := c.findings[b.Node]; {
+	f := brokerComparison{storeComparison: v, broker: b}
+	switch old, known := c.comparisons[b.Node]; {
 	case v.different():
-		f.due = time.Now().Add(differentFor)
+		f.due = time.Now().Add(differentStoreRecheckInterval)
 	case v.err != nil:
 		f.failures = old.failures + 1
-		f.due = time.Now().Add(backoff.Pause(old.failures, pauseMin, pauseMax))
+		f.due = time.Now().Add(backoff.Pause(old.failures, compareBackoffMin, compareBackoffMax))
 		if known && (old.err == nil || old.different()) {
-			f.comparison = old.comparison // a failure keeps the earlier result (S5)
+			f.storeComparison = old.storeComparison // a failure keeps the earlier result (S5)
 		}
 	}
-	c.findings[b.Node] = f
+	c.comparisons[b.Node] = f
 	close(c.changed)
 	c.changed = make(chan struct{})
 }

@@ -12,11 +12,11 @@ import (
 
 // ErrDiskCopy: another process with the identity of this broker uses the location: one
 // of the two runs on a copy of the other's disks.
-var ErrCopy = errors.New("a copy of this broker's disks uses the object store")
+var ErrDiskCopy = errors.New("a copy of this broker's disks uses the object store")
 
 // ErrClaimUncertain: whether another process uses the location is not known yet, or
 // not any more. It passes by itself, unless Ownership.RenewalFailure says otherwise.
-var ErrUnsettled = errors.New("it is not certain that this broker alone uses the object store")
+var ErrClaimUncertain = errors.New("it is not certain that this broker alone uses the object store")
 
 // Claim is the content of a claim object. It states that a process of a broker
 // uses the location.
@@ -58,7 +58,7 @@ func DecodeClaim(key string, b []byte) (Claim, error) {
 }
 
 // incarnationsKept bounds the process ids that a claimRecord keeps for a location.
-const knownIncarnations = 16
+const incarnationsKept = 16
 
 // claimRecord is a broker's on-disk record of its claims, by location id: the
 // incarnations that ran on it, the latest last. One is recorded before it claims
@@ -84,14 +84,14 @@ func decodeClaimRecord(b []byte) (claimRecord, error) {
 }
 
 // withIncarnation returns a copy of the record that also lists the given process.
-func (r claimRecord) with(location, incarnation string) claimRecord {
+func (r claimRecord) withIncarnation(location, incarnation string) claimRecord {
 	known := slices.DeleteFunc(slices.Clone(r.Incarnations[location]), func(s string) bool { return s == incarnation })
 	known = append(known, incarnation)
 	next := claimRecord{Format: formatVersion, Incarnations: map[string][]string{}}
 	for l, k := range r.Incarnations {
 		next.Incarnations[l] = k
 	}
-	next.Incarnations[location] = known[max(0, len(known)-knownIncarnations):]
+	next.Incarnations[location] = known[max(0, len(known)-incarnationsKept):]
 	return next
 }
 
@@ -119,37 +119,37 @@ func mergeClaimRecords(record, mirror []byte) []byte {
 }
 
 // claimDecision is what a starting process concludes from its broker's latest claim to the store.
-type verdict int8
+type claimDecision int8
 
 const (
-	takeNow   verdict = iota // no process uses the location
-	keepWatch                // the claim's process may still be running
-	takenOver                // a process that never ran on this disk holds the claim
-	isRunning                // the claim's process was seen to renew it
+	claimFree      claimDecision = iota // no process uses the location
+	claimMayBeLive                      // the claim's process may still be running
+	claimTakenOver                      // a process that never ran on this disk holds the claim
+	claimLive                           // the claim's process was seen to renew it
 )
 
 // judgeClaim classifies the latest claim, which may be nil. known lists the processes
 // that ran on this disk. A disk never runs two processes at once, so a released claim
 // of a known process has ended. known is empty if the disk predates claims, or if the
 // operator removed its record to take the store over.
-func judgeClaim(last *Claim, known []string) verdict {
+func judgeClaim(last *Claim, known []string) claimDecision {
 	switch {
 	case last == nil:
-		return takeNow
+		return claimFree
 	case len(known) > 0 && !slices.Contains(known, last.Incarnation):
-		return takenOver
+		return claimTakenOver
 	case last.Released:
-		return takeNow
+		return claimFree
 	}
-	return keepWatch
+	return claimMayBeLive
 }
 
 // renewalsProvingLiveness is how many changes of a claim prove that its process runs.
 // A process that was killed may have left one request that arrives late.
-const renewalsSeen = 2
+const renewalsProvingLiveness = 2
 
 // claimWatch holds a starting process's observations of an unreleased claim.
-type watching struct {
+type claimWatch struct {
 	seen    Claim
 	changes int
 	// beganMs is when the watch began. A renewal sent earlier may be a late request
@@ -159,22 +159,22 @@ type watching struct {
 }
 
 // observe records the latest claim, which may be nil, and decides whether its process still runs.
-func (w *watching) see(last *Claim, now time.Time, quiet time.Duration) verdict {
+func (w *claimWatch) observe(last *Claim, now time.Time, quiet time.Duration) claimDecision {
 	switch {
 	case last != nil && !last.same(w.seen):
-		return takenOver
+		return claimTakenOver
 	case last != nil && last.Released:
-		return takeNow
+		return claimFree
 	case last != nil && last.Renewals != w.seen.Renewals:
 		w.seen, w.since = *last, now
 		if last.RenewedMs >= w.beganMs {
 			w.changes++
 		}
-		if w.changes >= renewalsSeen {
-			return isRunning
+		if w.changes >= renewalsProvingLiveness {
+			return claimLive
 		}
 	case now.Sub(w.since) > quiet:
-		return takeNow
+		return claimFree
 	}
-	return keepWatch
+	return claimMayBeLive
 }

@@ -38,7 +38,7 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 			former[i].ClusterID = "<cluster.id in meta.properties of the cluster that wrote the data>"
 		}
 	}
-	return Owner{}, o.damaged(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, ownerText(former)))
+	return Owner{}, o.corruptErrorWithRemedy(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, ownerText(former)))
 }
 
 // readClaim reads a claim object. A damaged claim is an error, because it may be the
@@ -50,13 +50,13 @@ func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 	}
 	c, err := DecodeClaim(key, b)
 	if errors.Is(err, manifest.ErrCorrupt) {
-		err = o.damaged(err, "make sure that no copy of this broker's disks runs or has used the store since this broker last did, then delete that object")
+		err = o.corruptErrorWithRemedy(err, "make sure that no copy of this broker's disks runs or has used the store since this broker last did, then delete that object")
 	}
 	return c, err
 }
 
 // corruptErrorWithRemedy gives a *manifest.CorruptError a remedy that objstore.Remedy finds.
-func (o *Ownership) damaged(corrupt error, remedy string) error {
+func (o *Ownership) corruptErrorWithRemedy(corrupt error, remedy string) error {
 	where := o.cfg.Store.Location()
 	return &objstore.Error{Op: objstore.VerbGet, Endpoint: where.Endpoint, Bucket: where.Bucket, Class: corrupt, Remedy: remedy}
 }

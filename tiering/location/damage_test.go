@@ -26,7 +26,7 @@ func TestRemedyForADamagedOwnerWorks(t *testing.T) {
 	require.NoError(t, err)
 	overwrite(t, store, first.OwnerKey(), "")
 
-	_, _, err = NewOwnership(OwnershipConfig{Store: store}).Peek(t.Context(), time.Minute)
+	_, _, err = NewOwnership(OwnershipConfig{Store: store}).PeekOwner(t.Context(), time.Minute)
 	require.ErrorIs(t, err, manifest.ErrCorrupt)
 	require.Contains(t, objstore.Remedy(err), "folder beside owner/")
 
@@ -54,14 +54,14 @@ func TestRemedyForADamagedClaimWorks(t *testing.T) {
 			overwrite(t, store, key, "")
 			p := runOn(t, store, d)
 			after(10 * leaseTick)
-			require.ErrorIs(t, p.MayDelete(), ErrUnsettled)
+			require.ErrorIs(t, p.MayDelete(), ErrClaimUncertain)
 			_, err := p.Check(t.Context())
 			require.ErrorIs(t, err, manifest.ErrCorrupt)
 			require.ErrorContains(t, err, key)
 			require.Contains(t, objstore.Remedy(err), "delete that object")
 
 			require.NoError(t, store.Delete(t.Context(), key))
-			after((leaseHold + 1) * leaseTick)
+			after((leaseValidIntervals + 1) * leaseTick)
 			p.requireOwner(t)
 		})
 	}

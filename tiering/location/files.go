@@ -17,7 +17,7 @@ const (
 	// storeRecordName, in metadata.log.dir, says which store the live remote segments of
 	// this node's catalog are in. The catalog has the location's id, which only the store
 	// itself can match with an address.
-	storeRecord = "remote-store.json"
+	storeRecordName = "remote-store.json"
 	// claimRecordName lists the processes that ran on these disks, which tells them from
 	// those of a copy. It is in metadata.log.dir. Each log directory has a mirror,
 	// which stays current when only the metadata is restored.
@@ -48,25 +48,27 @@ func (f Files) exists(name string) bool {
 func (f Files) AcceptsLoss() bool { return f.exists(f.path(acceptLossName)) }
 
 // WithAcceptLossHint extends err with how to start without the missing records.
-func (f Files) OrAcceptLoss(err error) error {
+func (f Files) WithAcceptLossHint(err error) error {
 	return fmt.Errorf("%w. To start without the missing records, run: touch %s", err, f.path(acceptLossName))
 }
 
 // RemoveAcceptLossFile removes the operator's consent to a loss, which is valid for one start.
-func (f Files) EndStart() error { return f.remove(acceptLossName) }
+func (f Files) RemoveAcceptLossFile() error { return f.remove(acceptLossName) }
 
-func (f Files) mirrored() bool {
+func (f Files) hasClaimMirror() bool {
 	return slices.ContainsFunc(f.LogDirs, func(dir string) bool { return f.exists(path.Join(dir, claimRecordName)) })
 }
 
 // ClaimRecordRemoved reports whether the operator removed the claim record. That takes
 // the store over from a process that may have uploaded more.
-func (f Files) TakesOver() bool { return f.mirrored() && !f.exists(f.path(claimRecordName)) }
+func (f Files) ClaimRecordRemoved() bool {
+	return f.hasClaimMirror() && !f.exists(f.path(claimRecordName))
+}
 
 // ForgetRestoredClaims follows a repair of the metadata. Without a mirror, the restored
 // record would make this broker's own later claims look like a copy's.
 func (f Files) ForgetRestoredClaims() error {
-	if f.mirrored() {
+	if f.hasClaimMirror() {
 		return nil
 	}
 	return f.remove(claimRecordName)
@@ -112,7 +114,7 @@ func (f Files) saveClaims(data []byte) error {
 }
 
 func (f Files) readStoreRecord() (objstore.Location, error) {
-	name := f.path(storeRecord)
+	name := f.path(storeRecordName)
 	var l objstore.Location
 	data, err := disk.ReadFile(f.FS, name)
 	if errors.Is(err, os.ErrNotExist) {

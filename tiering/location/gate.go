@@ -58,7 +58,7 @@ func New(cfg Config) *Gate {
 }
 
 // InitOwnership returns the cluster's ownership of the store. The caller starts and closes it.
-func (g *Gate) Own(clusterID string) *Ownership {
+func (g *Gate) InitOwnership(clusterID string) *Ownership {
 	b := g.cfg.Broker
 	g.ownership = NewOwnership(OwnershipConfig{
 		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation, LastWriter: g.cfg.LastWriter,
@@ -137,7 +137,7 @@ func (g *Gate) SweepsDeletedTopics() bool {
 			}
 		}
 	}
-	return g.Responsible()
+	return g.IsResponsibleForSweeps()
 }
 
 // TierIsOff reports whether the brokers have different stores, which no topic needs.

@@ -72,7 +72,7 @@ func newGate(t *testing.T, files Files, store objstore.Store) *Gate {
 	mesh := peer.New(memnet.New().Host("a"), peer.Identity{})
 	t.Cleanup(func() { require.NoError(t, mesh.Close()) })
 	g := New(Config{Files: files, Mesh: mesh, Store: store, Logger: files.Logger, Metadata: func() Metadata { return lone{} }})
-	g.Own("ours")
+	g.InitOwnership("ours")
 	return g
 }
 
@@ -88,7 +88,7 @@ func TestAnotherStoreNeedsACompleteCopy(t *testing.T) {
 
 	g := newGate(t, files, moved)
 	requireRefusal(t, g.Verify(ctx), "strandline tier move s3://b/old s3://b/new")
-	require.NoError(t, g.ownership.Claim(ctx, Owner{LocationID: "loc", Generation: 1}))
+	require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
 	requireRefusal(t, g.Verify(ctx), "1 of 1 live remote segments are missing")
 	overwrite(t, moved, segmentKey("new"), "ab")
 	requireRefusal(t, g.Verify(ctx), "wrong size")
@@ -102,20 +102,20 @@ func TestALossIsAcceptedForOneStart(t *testing.T) {
 	ctx, files := t.Context(), newFiles()
 	require.NoError(t, newGate(t, files, newBucket("old")).Verify(ctx))
 	g := newGate(t, files, newBucket("new"))
-	require.NoError(t, g.ownership.Claim(ctx, Owner{LocationID: "loc", Generation: 1}))
+	require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
 	requireRefusal(t, g.Verify(ctx), "run: touch /accept-data-loss")
 	require.NoError(t, disk.WriteFileAtomic(files.FS, "/accept-data-loss", nil))
 	require.NoError(t, g.Verify(ctx))
-	require.NoError(t, files.EndStart())
+	require.NoError(t, files.RemoveAcceptLossFile())
 	require.False(t, files.AcceptsLoss())
 }
 
 func TestDamagedStoreRecordNamesItsRemedy(t *testing.T) {
 	files := newFiles()
 	g := newGate(t, files, newBucket("old"))
-	require.NoError(t, disk.WriteFileAtomic(files.FS, "/"+storeRecord, nil))
-	requireRefusal(t, g.Verify(t.Context()), "run: rm /"+storeRecord)
-	require.NoError(t, files.FS.Remove("/"+storeRecord))
+	require.NoError(t, disk.WriteFileAtomic(files.FS, "/"+storeRecordName, nil))
+	requireRefusal(t, g.Verify(t.Context()), "run: rm /"+storeRecordName)
+	require.NoError(t, files.FS.Remove("/"+storeRecordName))
 	require.NoError(t, g.Verify(t.Context()))
 }
 
@@ -123,7 +123,7 @@ func TestMirrorsOfTheClaimRecord(t *testing.T) {
 	files := newFiles()
 	files.LogDirs = []string{"/missing", "/logs"}
 	require.NoError(t, files.FS.MkdirAll("/logs"))
-	require.False(t, files.TakesOver(), "a first start")
+	require.False(t, files.ClaimRecordRemoved(), "a first start")
 	require.NoError(t, files.saveClaims([]byte(`{"format":1,"incarnations":{"loc":["a","b"]}}`)))
 
 	restored := []byte(`{"format":1,"incarnations":{"loc":["a"]}}`)
@@ -132,10 +132,10 @@ func TestMirrorsOfTheClaimRecord(t *testing.T) {
 	data, err := files.loadClaims()
 	require.NoError(t, err)
 	require.Contains(t, string(data), `["a","b"]`)
-	require.False(t, files.TakesOver())
+	require.False(t, files.ClaimRecordRemoved())
 
 	require.NoError(t, files.remove(claimRecordName))
-	require.True(t, files.TakesOver())
+	require.True(t, files.ClaimRecordRemoved())
 	data, err = files.loadClaims()
 	require.NoError(t, err)
 	require.Nil(t, data)

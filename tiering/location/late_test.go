@@ -72,7 +72,7 @@ func TestLateRequestsOfAKilledProcessAreNotACopy(t *testing.T) {
 				killed := runOn(t, late, d)
 				after(8*leaseTick + leaseTick/2)
 				killed.kill()
-				require.Greater(t, len(late.held), renewalsSeen)
+				require.Greater(t, len(late.held), renewalsProvingLiveness)
 				p := runOn(t, store, d)
 				for _, put := range late.held {
 					put()
@@ -90,7 +90,7 @@ func TestStartsThatCannotClaimKeepTheLastHolderKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, d := mem.New(), &testDisk{}
 		require.NoError(t, runOn(t, store, d).Close(t.Context()))
-		for range knownIncarnations + 1 {
+		for range incarnationsKept + 1 {
 			runOn(t, &lateStore{Store: store}, d).kill()
 		}
 		runOn(t, store, d).requireOwner(t)

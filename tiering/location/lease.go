@@ -25,12 +25,12 @@ const (
 // A lease allows deletions for leaseValidIntervals after its last renewal began. A new
 // process takes over after takeoverWaitIntervals without a renewal.
 const (
-	leaseHold  = 3
-	leaseQuiet = 4
+	leaseValidIntervals   = 3
+	takeoverWaitIntervals = 4
 )
 
 // releaseTimeout bounds the request that releases the claim at a clean shutdown.
-const releaseMax = 2 * time.Second
+const releaseTimeout = 2 * time.Second
 
 // LeaseConfig says how a process shows that it alone uses the location (O2).
 type LeaseConfig struct {
@@ -58,7 +58,7 @@ const (
 type lease struct {
 	cfg         LeaseConfig
 	incarnation string
-	turn        chan struct{} // serialises acquiring, renewing and releasing the claim
+	stepLock    chan struct{} // serialises acquiring, renewing and releasing the claim
 	cancel      context.CancelFunc
 	done        sync.WaitGroup
 	lost        chan struct{} // closed once lostErr is set
@@ -66,13 +66,13 @@ type lease struct {
 
 	// Only the goroutine that holds stepLock uses these fields.
 	mine  Claim
-	watch watching
+	watch claimWatch
 
-	mu      sync.Mutex
-	state   leaseState
-	lostErr error
-	renewed time.Time // when the last renewal that succeeded began
-	settled time.Time
+	mu              sync.Mutex
+	state           leaseState
+	lostErr         error
+	renewed         time.Time // when the last renewal that succeeded began
+	deleteNotBefore time.Time
 	// failures counts consecutive failed renewals, and failure is the latest error.
 	failures int
 	failure  error
@@ -84,15 +84,15 @@ func newLease(cfg LeaseConfig) *lease {
 		cfg.Interval = min(max(cfg.Interval, LeaseIntervalMin), LeaseIntervalMax)
 	}
 	return &lease{
-		cfg: cfg, incarnation: cluster.NewUUID().String(), turn: make(chan struct{}, 1), lost: make(chan struct{}),
+		cfg: cfg, incarnation: cluster.NewUUID().String(), stepLock: make(chan struct{}, 1), lost: make(chan struct{}),
 		failed: make(chan struct{}, 1), cancel: func() {},
 	}
 }
 
-func (l *lease) hold() time.Duration  { return leaseHold * l.cfg.Interval }
-func (l *lease) quiet() time.Duration { return leaseQuiet * l.cfg.Interval }
+func (l *lease) duration() time.Duration     { return leaseValidIntervals * l.cfg.Interval }
+func (l *lease) takeoverWait() time.Duration { return takeoverWaitIntervals * l.cfg.Interval }
 
-func (l *lease) now() leaseState {
+func (l *lease) currentState() leaseState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state
@@ -131,14 +131,14 @@ func (o *Ownership) Close(ctx context.Context) error {
 	l := o.lease
 	l.cancel()
 	l.done.Wait()
-	if l.now() != leaseHeld {
+	if l.currentState() != leaseHeld {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, releaseMax)
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.stepLock <- struct{}{}:
+		defer func() { <-l.stepLock }()
 	case <-ctx.Done():
 		return nil
 	}
@@ -159,7 +159,7 @@ func (o *Ownership) Lost() <-chan struct{} { return o.lease.lost }
 // location and writes its manifests; else ErrClaimUncertain or ErrDiskCopy. It does
 // not ask the store.
 func (o *Ownership) MayDelete() error {
-	_, err := o.lease.valid(time.Now())
+	_, err := o.lease.remaining(time.Now())
 	return err
 }
 
@@ -170,7 +170,7 @@ func (l *lease) age(now time.Time) time.Duration {
 }
 
 // remaining returns how long the lease is good for.
-func (l *lease) valid(now time.Time) (time.Duration, error) {
+func (l *lease) remaining(now time.Time) (time.Duration, error) {
 	if l.cfg.Interval == 0 {
 		return 0, nil
 	}
@@ -180,14 +180,14 @@ func (l *lease) valid(now time.Time) (time.Duration, error) {
 	switch {
 	case l.state == leaseLost:
 		return 0, l.lostErr
-	case l.failure != nil && (l.state != leaseHeld || age >= l.hold()):
+	case l.failure != nil && (l.state != leaseHeld || age >= l.duration()):
 		return 0, l.failure
-	case l.state != leaseHeld || now.Before(l.settled):
-		return 0, fmt.Errorf("%w yet", ErrUnsettled)
-	case age >= l.hold():
-		return 0, fmt.Errorf("%w: its claim was not renewed for %v", ErrUnsettled, age.Round(time.Millisecond))
+	case l.state != leaseHeld || now.Before(l.deleteNotBefore):
+		return 0, fmt.Errorf("%w yet", ErrClaimUncertain)
+	case age >= l.duration():
+		return 0, fmt.Errorf("%w: its claim was not renewed for %v", ErrClaimUncertain, age.Round(time.Millisecond))
 	}
-	return l.hold() - age, nil
+	return l.duration() - age, nil
 }
 
 // Delete deletes objects as Store.Delete does, while MayDelete is nil. Requests
@@ -198,7 +198,7 @@ func (o *Ownership) Delete(ctx context.Context, keys ...string) error {
 
 // WhileOwner calls f with a context that ends when MayDelete fails.
 func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) error) error {
-	left, err := o.lease.valid(time.Now())
+	left, err := o.lease.remaining(time.Now())
 	if err != nil || left == 0 { // left is 0 if leases are off, and then ownership never expires
 		if err == nil {
 			err = f(ctx)
@@ -219,7 +219,7 @@ func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) 
 			case <-o.lease.lost:
 			case <-timer.C:
 			}
-			left, err := o.lease.valid(time.Now())
+			left, err := o.lease.remaining(time.Now())
 			if err != nil {
 				cancel(err)
 				return
@@ -240,8 +240,8 @@ func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) 
 // that is certain, because an unreferenced object is harmless.
 func (o *Ownership) checkLease(ctx context.Context, location string) error {
 	l := o.lease
-	if l.cfg.Interval > 0 && l.now() == leaseUnknown {
-		if err := o.step(ctx, location); err != nil {
+	if l.cfg.Interval > 0 && l.currentState() == leaseUnknown {
+		if err := o.advanceLease(ctx, location); err != nil {
 			return err
 		}
 	}
@@ -252,29 +252,29 @@ func (o *Ownership) checkLease(ctx context.Context, location string) error {
 
 // renew checks the store's owner, and then acquires or extends this process's claim.
 func (o *Ownership) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, max(o.lease.hold(), time.Second))
+	ctx, cancel := context.WithTimeout(ctx, max(o.lease.duration(), time.Second))
 	defer cancel()
 	layout, err := o.checkOwner(ctx)
 	if err != nil {
 		return err
 	}
-	return o.step(ctx, layout.Location)
+	return o.advanceLease(ctx, layout.Location)
 }
 
-func (o *Ownership) step(ctx context.Context, location string) error {
+func (o *Ownership) advanceLease(ctx context.Context, location string) error {
 	l := o.lease
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.stepLock <- struct{}{}:
+		defer func() { <-l.stepLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	var err error
-	switch l.now() {
+	switch l.currentState() {
 	case leaseUnknown, leaseWatching:
-		err = o.lookAtClaims(ctx, location)
+		err = o.evaluateClaims(ctx, location)
 	case leaseHeld:
-		err = o.extend(ctx)
+		err = o.extendClaim(ctx)
 	}
 	if err == nil {
 		o.renewalWorked()
@@ -285,9 +285,9 @@ func (o *Ownership) step(ctx context.Context, location string) error {
 // evaluateClaims reads the highest claim and decides whether to take the location,
 // wait or give up. An earlier put may have been carried out without an answer, so the
 // claim can be this process's own, or a late one of an earlier process.
-func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
+func (o *Ownership) evaluateClaims(ctx context.Context, location string) error {
 	l := o.lease
-	record, err := o.loadRecord()
+	record, err := o.loadClaimRecord()
 	if err != nil {
 		return err
 	}
@@ -295,24 +295,24 @@ func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
 	if err != nil {
 		return err
 	}
-	known, watching := record.Incarnations[location], l.now() == leaseWatching
+	known, watching := record.Incarnations[location], l.currentState() == leaseWatching
 	v := judgeClaim(last, known)
 	if last != nil && (last.Incarnation == l.incarnation || watching && !last.same(l.watch.seen)) {
-		return o.foundNewClaim(ctx, *last, known)
+		return o.handleNewClaim(ctx, *last, known)
 	}
 	if watching {
-		v = l.watch.see(last, time.Now(), l.quiet())
+		v = l.watch.observe(last, time.Now(), l.takeoverWait())
 	}
 	switch {
-	case v == takeNow && last == nil && watching:
-		return o.take(ctx, location, record, &l.watch.seen, l.hold())
-	case v == takeNow && last == nil && slices.ContainsFunc(known, func(s string) bool { return s != l.incarnation }):
+	case v == claimFree && last == nil && watching:
+		return o.acquireClaim(ctx, location, record, &l.watch.seen, l.duration())
+	case v == claimFree && last == nil && slices.ContainsFunc(known, func(s string) bool { return s != l.incarnation }):
 		// The store was emptied. Another process may not have noticed yet.
-		return o.take(ctx, location, record, nil, l.hold())
-	case v == takeNow:
-		return o.take(ctx, location, record, last, 0)
-	case v != keepWatch:
-		o.lose(v, last)
+		return o.acquireClaim(ctx, location, record, nil, l.duration())
+	case v == claimFree:
+		return o.acquireClaim(ctx, location, record, last, 0)
+	case v != claimMayBeLive:
+		o.loseLease(v, last)
 	case !watching:
 		o.startWatching(*last)
 	}
@@ -320,7 +320,7 @@ func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
 }
 
 // handleNewClaim handles a claim that appeared after this process first looked.
-func (o *Ownership) foundNewClaim(ctx context.Context, c Claim, known []string) error {
+func (o *Ownership) handleNewClaim(ctx context.Context, c Claim, known []string) error {
 	l := o.lease
 	switch {
 	case c.Incarnation == l.incarnation:
@@ -329,36 +329,36 @@ func (o *Ownership) foundNewClaim(ctx context.Context, c Claim, known []string) 
 		l.mine = c
 		now := time.Now()
 		l.mu.Lock()
-		l.state, l.renewed, l.settled = leaseHeld, now.Add(-l.hold()), now.Add(l.hold())
+		l.state, l.renewed, l.deleteNotBefore = leaseHeld, now.Add(-l.duration()), now.Add(l.duration())
 		l.mu.Unlock()
-		return o.extend(ctx)
+		return o.extendClaim(ctx)
 	case slices.Contains(known, c.Incarnation):
 		o.startWatching(c)
 	default:
-		o.lose(takenOver, &c)
+		o.loseLease(claimTakenOver, &c)
 	}
 	return nil
 }
 
 func (o *Ownership) startWatching(c Claim) {
 	l, now := o.lease, time.Now()
-	l.watch = watching{seen: c, since: now, beganMs: now.UnixMilli()}
+	l.watch = claimWatch{seen: c, since: now, beganMs: now.UnixMilli()}
 	o.setState(leaseWatching)
 	o.cfg.Logger.Info("the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
-		"store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation, "wait", l.quiet())
+		"store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation, "wait", l.takeoverWait())
 }
 
 // acquireClaim writes a claim that supersedes before, which may be nil. Deletions then
 // wait for deleteDelay.
-func (o *Ownership) take(ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration) error {
+func (o *Ownership) acquireClaim(ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration) error {
 	l := o.lease
 	number := uint64(1)
 	if before != nil {
 		number = before.Number + 1
 		// If the put fails, the next attempt finds the old claim again and must recognise its process.
-		record = record.with(location, before.Incarnation)
+		record = record.withIncarnation(location, before.Incarnation)
 	}
-	b, err := json.Marshal(record.with(location, l.incarnation))
+	b, err := json.Marshal(record.withIncarnation(location, l.incarnation))
 	if err != nil {
 		return err
 	}
@@ -377,26 +377,26 @@ func (o *Ownership) take(ctx context.Context, location string, record claimRecor
 		if rerr != nil {
 			return rerr
 		}
-		return o.foundNewClaim(ctx, last, record.Incarnations[location])
+		return o.handleNewClaim(ctx, last, record.Incarnations[location])
 	}
 	// A process that renewed meanwhile finds this claim with its next renewal.
 	if before != nil && !before.Released && deleteDelay == 0 {
 		again, err := o.readClaim(ctx, o.claimKey(before.Number))
 		if err != nil || again.Renewals != before.Renewals {
-			deleteDelay = l.hold()
+			deleteDelay = l.duration()
 		}
 	}
 	l.mine = claim
 	now := time.Now()
 	l.mu.Lock()
-	l.state, l.renewed, l.settled = leaseHeld, began, now.Add(deleteDelay)
+	l.state, l.renewed, l.deleteNotBefore = leaseHeld, began, now.Add(deleteDelay)
 	l.mu.Unlock()
 	o.cfg.Logger.Debug("the object store is claimed by this process", "claim", number, "incarnation", l.incarnation)
 	return nil
 }
 
 // extendClaim renews the claim and sees whether it still is the highest.
-func (o *Ownership) extend(ctx context.Context) error {
+func (o *Ownership) extendClaim(ctx context.Context) error {
 	l := o.lease
 	began := time.Now()
 	l.mine.Renewals++
@@ -408,7 +408,7 @@ func (o *Ownership) extend(ctx context.Context) error {
 		return err
 	}
 	if higher != nil && !higher.same(l.mine) {
-		o.lose(takenOver, higher)
+		o.loseLease(claimTakenOver, higher)
 		return nil
 	}
 	if l.mine.Renewals == 1 {
@@ -455,14 +455,14 @@ func (o *Ownership) setState(s leaseState) {
 
 // loseLease stops using the location until an operator intervenes. No other function
 // logs the loss.
-func (o *Ownership) lose(v verdict, other *Claim) {
+func (o *Ownership) loseLease(v claimDecision, other *Claim) {
 	l, where := o.lease, o.cfg.Store.Location()
 	how := "was taken over"
-	if v == isRunning {
+	if v == claimLive {
 		how = "is in use"
 	}
 	err := fmt.Errorf("%w: %s of cluster %s %s by another process of broker %d (claim %d, incarnation %s); nothing is uploaded or deleted by this one",
-		ErrCopy, where, o.cfg.ClusterID, how, l.cfg.Broker, other.Number, other.Incarnation)
+		ErrDiskCopy, where, o.cfg.ClusterID, how, l.cfg.Broker, other.Number, other.Incarnation)
 	recovered := other.ClusterID != o.cfg.ClusterID
 	if recovered {
 		err = fmt.Errorf("%w: cluster %s has recovered from %s; nothing is uploaded or deleted by this broker", ErrForeign, other.ClusterID, where)
@@ -481,7 +481,7 @@ func (o *Ownership) lose(v verdict, other *Claim) {
 			"If a whole cluster was restored from a backup, do that on every broker, and then run `strandline tier recover --execute`")
 }
 
-func (o *Ownership) loadRecord() (claimRecord, error) {
+func (o *Ownership) loadClaimRecord() (claimRecord, error) {
 	var b []byte
 	if o.lease.cfg.Load != nil {
 		var err error

@@ -28,17 +28,17 @@ func TestJudgeClaim(t *testing.T) {
 		name  string
 		last  *Claim
 		known []string
-		want  verdict
+		want  claimDecision
 	}{
-		{"nobody, a new disk", nil, nil, takeNow},
-		{"an emptied store", nil, []string{"mine"}, takeNow},
-		{"after an orderly stop", released(*mine), []string{"mine"}, takeNow},
-		{"after a kill, or beside the original", mine, []string{"mine"}, keepWatch},
-		{"after a kill two starts ago, of which one claimed nothing", mine, []string{"mine", "next"}, keepWatch},
-		{"a copy runs", other, []string{"mine"}, takenOver},
-		{"a copy ran", released(*other), []string{"mine"}, takenOver},
-		{"the record was removed, the other one runs", other, nil, keepWatch},
-		{"the record was removed, the other one has stopped", released(*other), nil, takeNow},
+		{"nobody, a new disk", nil, nil, claimFree},
+		{"an emptied store", nil, []string{"mine"}, claimFree},
+		{"after an orderly stop", released(*mine), []string{"mine"}, claimFree},
+		{"after a kill, or beside the original", mine, []string{"mine"}, claimMayBeLive},
+		{"after a kill two starts ago, of which one claimed nothing", mine, []string{"mine", "next"}, claimMayBeLive},
+		{"a copy runs", other, []string{"mine"}, claimTakenOver},
+		{"a copy ran", released(*other), []string{"mine"}, claimTakenOver},
+		{"the record was removed, the other one runs", other, nil, claimMayBeLive},
+		{"the record was removed, the other one has stopped", released(*other), nil, claimFree},
 	} {
 		require.Equal(t, c.want, judgeClaim(c.last, c.known), c.name)
 	}
@@ -52,23 +52,23 @@ func TestWatching(t *testing.T) {
 	type look struct {
 		at   time.Duration
 		last *Claim
-		want verdict
+		want claimDecision
 	}
 	stopped := seen
 	stopped.Released = true
 	for name, looks := range map[string][]look{
-		"silent":                    {{time.Second, &seen, keepWatch}, {quiet, &seen, keepWatch}, {quiet + 1, &seen, takeNow}},
-		"one late request":          {{quiet - 1, renewed(8), keepWatch}, {quiet + 1, renewed(8), keepWatch}, {2*quiet - 1, renewed(8), keepWatch}, {2 * quiet, renewed(8), takeNow}},
-		"renewed":                   {{time.Second, renewed(8), keepWatch}, {2 * time.Second, renewed(9), isRunning}},
-		"renewed often in a moment": {{time.Second, renewed(20), keepWatch}, {2 * time.Second, renewed(21), isRunning}},
-		"released":                  {{time.Second, &stopped, takeNow}},
-		"a higher one":              {{time.Second, &Claim{Number: 4, Incarnation: "y"}, takenOver}},
-		"a higher one, released":    {{time.Second, &Claim{Number: 4, Incarnation: "y", Released: true}, takenOver}},
-		"emptied":                   {{quiet, nil, keepWatch}, {quiet + 1, nil, takeNow}},
+		"silent":                    {{time.Second, &seen, claimMayBeLive}, {quiet, &seen, claimMayBeLive}, {quiet + 1, &seen, claimFree}},
+		"one late request":          {{quiet - 1, renewed(8), claimMayBeLive}, {quiet + 1, renewed(8), claimMayBeLive}, {2*quiet - 1, renewed(8), claimMayBeLive}, {2 * quiet, renewed(8), claimFree}},
+		"renewed":                   {{time.Second, renewed(8), claimMayBeLive}, {2 * time.Second, renewed(9), claimLive}},
+		"renewed often in a moment": {{time.Second, renewed(20), claimMayBeLive}, {2 * time.Second, renewed(21), claimLive}},
+		"released":                  {{time.Second, &stopped, claimFree}},
+		"a higher one":              {{time.Second, &Claim{Number: 4, Incarnation: "y"}, claimTakenOver}},
+		"a higher one, released":    {{time.Second, &Claim{Number: 4, Incarnation: "y", Released: true}, claimTakenOver}},
+		"emptied":                   {{quiet, nil, claimMayBeLive}, {quiet + 1, nil, claimFree}},
 	} {
-		w := watching{seen: seen, since: began}
+		w := claimWatch{seen: seen, since: began}
 		for i, l := range looks {
-			require.Equal(t, l.want, w.see(l.last, began.Add(l.at), quiet), "%s, look %d", name, i)
+			require.Equal(t, l.want, w.observe(l.last, began.Add(l.at), quiet), "%s, look %d", name, i)
 		}
 	}
 }
@@ -99,16 +99,16 @@ func FuzzDecodeClaim(f *testing.F) {
 func TestClaimRecordIsBounded(t *testing.T) {
 	r, err := decodeClaimRecord(nil)
 	require.NoError(t, err)
-	r = r.with("elsewhere", "z")
+	r = r.withIncarnation("elsewhere", "z")
 	for i := range 40 {
-		r = r.with("here", fmt.Sprint(i))
+		r = r.withIncarnation("here", fmt.Sprint(i))
 	}
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
 	r, err = decodeClaimRecord(b)
 	require.NoError(t, err)
-	require.Len(t, r.Incarnations["here"], knownIncarnations)
-	require.Equal(t, "39", r.Incarnations["here"][knownIncarnations-1])
+	require.Len(t, r.Incarnations["here"], incarnationsKept)
+	require.Equal(t, "39", r.Incarnations["here"][incarnationsKept-1])
 	require.Equal(t, []string{"z"}, r.Incarnations["elsewhere"])
 	_, err = decodeClaimRecord([]byte(`{"format":9}`))
 	require.Error(t, err)
@@ -186,8 +186,8 @@ func (p *testProcess) requireOwner(t *testing.T) {
 
 func (p *testProcess) requireWaiting(t *testing.T) {
 	t.Helper()
-	require.ErrorIs(t, p.MayDelete(), ErrUnsettled)
-	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrUnsettled)
+	require.ErrorIs(t, p.MayDelete(), ErrClaimUncertain)
+	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrClaimUncertain)
 	_, err := p.Check(t.Context())
 	require.NoError(t, err, "uploads go on")
 	require.NoError(t, p.MayWrite())
@@ -196,11 +196,11 @@ func (p *testProcess) requireWaiting(t *testing.T) {
 
 func (p *testProcess) requireRefused(t *testing.T) {
 	t.Helper()
-	require.ErrorIs(t, p.MayDelete(), ErrCopy)
-	require.ErrorIs(t, p.MayWrite(), ErrCopy)
-	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrCopy)
+	require.ErrorIs(t, p.MayDelete(), ErrDiskCopy)
+	require.ErrorIs(t, p.MayWrite(), ErrDiskCopy)
+	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrDiskCopy)
 	_, err := p.Check(t.Context())
-	require.ErrorIs(t, err, ErrCopy)
+	require.ErrorIs(t, err, ErrDiskCopy)
 	lines := p.errorLines()
 	require.Len(t, lines, 1)
 	for _, word := range []string{"copy of this broker's disks", "cluster.id=ours", "node.id=5", "remedy=", "remote-claim.json"} {
@@ -244,9 +244,9 @@ func TestKilledProcessIsFollowedWhenItsLeaseHasEnded(t *testing.T) {
 		first.kill()
 		second := runOn(t, store, d)
 		second.requireWaiting(t)
-		after(leaseQuiet * leaseTick)
+		after(takeoverWaitIntervals * leaseTick)
 		second.requireWaiting(t)
-		require.ErrorIs(t, first.MayDelete(), ErrUnsettled, "it could not have deleted any more")
+		require.ErrorIs(t, first.MayDelete(), ErrClaimUncertain, "it could not have deleted any more")
 		after(leaseTick)
 		second.requireOwner(t)
 		// A kill while it waits is no different.
@@ -254,7 +254,7 @@ func TestKilledProcessIsFollowedWhenItsLeaseHasEnded(t *testing.T) {
 		third := runOn(t, store, d)
 		third.kill()
 		fourth := runOn(t, store, d)
-		after((leaseQuiet + 1) * leaseTick)
+		after((takeoverWaitIntervals + 1) * leaseTick)
 		fourth.requireOwner(t)
 	})
 }
@@ -333,8 +333,8 @@ func TestRunningOwnerFindsAHigherClaim(t *testing.T) {
 		after(2 * leaseTick)
 		flaky.pause(true) // a network that is cut
 		clone := runOn(t, store, d.clone())
-		after(leaseHold * leaseTick)
-		require.ErrorIs(t, original.MayDelete(), ErrUnsettled)
+		after(leaseValidIntervals * leaseTick)
+		require.ErrorIs(t, original.MayDelete(), ErrClaimUncertain)
 		after(2 * leaseTick)
 		clone.requireOwner(t)
 		require.Error(t, original.MayDelete())
@@ -351,7 +351,7 @@ func TestOutageHoldsDeletionsUpOnly(t *testing.T) {
 		p := runOn(t, flaky, &testDisk{})
 		flaky.pause(true)
 		after(time.Hour)
-		require.ErrorIs(t, p.MayDelete(), ErrUnsettled)
+		require.ErrorIs(t, p.MayDelete(), ErrClaimUncertain)
 		flaky.pause(false)
 		after(leaseTick)
 		p.requireOwner(t)
@@ -377,8 +377,8 @@ func TestDeletionsEndWithTheLease(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		require.ErrorIs(t, err, ErrUnsettled)
-		require.LessOrEqual(t, time.Since(began), leaseHold*leaseTick)
+		require.ErrorIs(t, err, ErrClaimUncertain)
+		require.LessOrEqual(t, time.Since(began), leaseValidIntervals*leaseTick)
 	})
 }
 
@@ -419,7 +419,7 @@ func TestStoreOfAReleaseWithoutClaims(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, layout, again)
 		// The earlier release passes over claims.
-		_, found, err := before.Peek(t.Context(), time.Second)
+		_, found, err := before.PeekOwner(t.Context(), time.Second)
 		require.NoError(t, err)
 		require.True(t, found)
 	})

@@ -13,30 +13,30 @@ import (
 const claimsValidFor = time.Second
 
 // claimTally sums up what the other brokers said about their claims to the store.
-type claims struct {
-	at         time.Time
-	held, not  int
-	lowerHolds bool // an unfenced broker with a lower id holds its claim
+type claimTally struct {
+	at            time.Time
+	held, notHeld int
+	lowerHolds    bool // an unfenced broker with a lower id holds its claim
 }
 
-func (c *Checker) askClaims(ctx context.Context) claims {
+func (c *Checker) pollClaims(ctx context.Context) claimTally {
 	c.mu.Lock()
 	sum := c.claims
 	c.mu.Unlock()
 	if time.Since(sum.at) < claimsValidFor {
 		return sum
 	}
-	sum = claims{}
+	sum = claimTally{}
 	self := c.cfg.Mesh.Self().Node
 	peer.AskAll(slices.All(c.cfg.Others()), func(_ int, b Broker) {
-		d, err := c.describe(ctx, b.Endpoint)
+		d, err := c.fetchStoreInfo(ctx, b.Endpoint)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if d.Holds {
 			sum.held++
 			sum.lowerHolds = sum.lowerHolds || b.Unfenced && b.Node < self
 		} else if err == nil {
-			sum.not++
+			sum.notHeld++
 		}
 	})
 	c.mu.Lock()
@@ -50,16 +50,16 @@ func (c *Checker) askClaims(ctx context.Context) claims {
 // MayDelete returns why a broker that holds its own claim must not delete or write
 // manifests now, or nil (S4).
 func (c *Checker) MayDelete(ctx context.Context) error {
-	if different := c.count(unfenced).different; different != nil && c.cfg.InUse() {
+	if different := c.tallyComparisons(isUnfenced).different; different != nil && c.cfg.InUse() {
 		return different
 	}
-	if sum := c.askClaims(ctx); sum.not > sum.held {
+	if sum := c.pollClaims(ctx); sum.notHeld > sum.held {
 		return fmt.Errorf("%w: %d of %d running brokers do not hold their claims, and their logs say why",
-			ErrUnsettled, sum.not, sum.not+sum.held+1)
+			ErrClaimUncertain, sum.notHeld, sum.notHeld+sum.held+1)
 	}
 	return ctx.Err()
 }
 
 // IsResponsibleForSweeps reports whether this broker sweeps deleted topics and scrubs.
 // That is the job of the unfenced broker with the lowest id that holds its claim.
-func (c *Checker) Responsible() bool { return !c.askClaims(c.ctx).lowerHolds }
+func (c *Checker) IsResponsibleForSweeps() bool { return !c.pollClaims(c.ctx).lowerHolds }

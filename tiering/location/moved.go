@@ -14,11 +14,11 @@ import (
 )
 
 // errIncompleteCopy means that a store lacks objects of live segments.
-var errIncomplete = errors.New("the copy is incomplete")
+var errIncompleteCopy = errors.New("the copy is incomplete")
 
 // checkComplete verifies that the store has an object of the right size for every live segment.
 func checkComplete(ctx context.Context, store objstore.Store, c watch.Catalog) error {
-	c = Relocated(c, store.Location())
+	c = RelocatedCatalog(c, store.Location())
 	deleted := map[cluster.TopicID]bool{}
 	for _, t := range c.DeletedTopics() {
 		deleted[t.Topic] = true
@@ -54,62 +54,64 @@ func checkComplete(ctx context.Context, store objstore.Store, c watch.Catalog) e
 		}
 	}
 	if bad > 0 {
-		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", errIncomplete, bad, total, example)
+		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", errIncompleteCopy, bad, total, example)
 	}
 	return nil
 }
 
 // RelocatedCatalog returns a view of the catalog whose keys have the prefix of store.
-func Relocated(c watch.Catalog, store objstore.Location) watch.Catalog { return relocated{c, store} }
+func RelocatedCatalog(c watch.Catalog, store objstore.Location) watch.Catalog {
+	return relocatedCatalog{c, store}
+}
 
-type relocated struct {
+type relocatedCatalog struct {
 	watch.Catalog
 	store objstore.Location
 }
 
-func (r relocated) segment(s catalog.Segment) catalog.Segment {
+func (r relocatedCatalog) relocate(s catalog.Segment) catalog.Segment {
 	s.Key = manifest.Layout{Store: r.store, Location: s.Location}.Relocate(s.Key)
 	return s
 }
 
-func (r relocated) one(s catalog.Segment, ok bool, err error) (catalog.Segment, bool, error) {
-	return r.segment(s), ok, err
+func (r relocatedCatalog) relocateResult(s catalog.Segment, ok bool, err error) (catalog.Segment, bool, error) {
+	return r.relocate(s), ok, err
 }
 
-func (r relocated) all(segments iter.Seq2[catalog.Segment, error]) iter.Seq2[catalog.Segment, error] {
+func (r relocatedCatalog) relocateAll(segments iter.Seq2[catalog.Segment, error]) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
-		segments(func(s catalog.Segment, err error) bool { return yield(r.segment(s), err) })
+		segments(func(s catalog.Segment, err error) bool { return yield(r.relocate(s), err) })
 	}
 }
 
-func (r relocated) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog.Segment, bool, error) {
-	return r.one(r.Catalog.FindOffset(tp, o))
+func (r relocatedCatalog) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog.Segment, bool, error) {
+	return r.relocateResult(r.Catalog.FindOffset(tp, o))
 }
 
-func (r relocated) FindTimestamp(tp cluster.TopicPartition, ts int64, from cluster.Offset) (catalog.Segment, bool, error) {
-	return r.one(r.Catalog.FindTimestamp(tp, ts, from))
+func (r relocatedCatalog) FindTimestamp(tp cluster.TopicPartition, ts int64, from cluster.Offset) (catalog.Segment, bool, error) {
+	return r.relocateResult(r.Catalog.FindTimestamp(tp, ts, from))
 }
 
-func (r relocated) FindEpoch(tp cluster.TopicPartition, e cluster.LeaderEpoch) (catalog.Segment, bool, error) {
-	return r.one(r.Catalog.FindEpoch(tp, e))
+func (r relocatedCatalog) FindEpoch(tp cluster.TopicPartition, e cluster.LeaderEpoch) (catalog.Segment, bool, error) {
+	return r.relocateResult(r.Catalog.FindEpoch(tp, e))
 }
 
-func (r relocated) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.Segment, bool, error) {
-	return r.one(r.Catalog.Find(tp, id))
+func (r relocatedCatalog) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.Segment, bool, error) {
+	return r.relocateResult(r.Catalog.Find(tp, id))
 }
 
-func (r relocated) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return r.all(r.Catalog.Live(tp, from))
+func (r relocatedCatalog) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.relocateAll(r.Catalog.Live(tp, from))
 }
 
-func (r relocated) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return r.all(r.Catalog.Segments(tp, from))
+func (r relocatedCatalog) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.relocateAll(r.Catalog.Segments(tp, from))
 }
 
-func (r relocated) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
+func (r relocatedCatalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
 	sum, segments, err := r.Catalog.Snapshot(tp, from)
 	for i, s := range segments {
-		segments[i] = r.segment(s)
+		segments[i] = r.relocate(s)
 	}
 	return sum, segments, err
 }

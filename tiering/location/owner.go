@@ -82,11 +82,11 @@ type Ownership struct {
 	// one, so a put that arrives late cannot change it.
 	newLocation string
 
-	mu      sync.Mutex
-	owner   Owner // the store's owner as first read; zero until then
-	foreign error // ErrForeign if the last check found another owner
-	checked time.Time
-	turn    chan struct{} // serialises checks of the owner object
+	mu        sync.Mutex
+	owner     Owner // the store's owner as first read; zero until then
+	foreign   error // ErrForeign if the last check found another owner
+	checked   time.Time
+	checkLock chan struct{} // serialises checks of the owner object
 }
 
 // NewOwnership returns an Ownership that has not contacted the store yet.
@@ -108,7 +108,7 @@ func NewOwnership(cfg OwnershipConfig) *Ownership {
 		copy(id[:], sum[:])
 		id[0] &= 0x7f // the name must not start with a dash
 	}
-	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), turn: make(chan struct{}, 1)}
+	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), checkLock: make(chan struct{}, 1)}
 }
 
 // Location returns the location's id, and whether it is known yet.
@@ -139,7 +139,7 @@ func (o *Ownership) MayWrite() error {
 	err, known := o.foreign, o.owner.LocationID != ""
 	o.mu.Unlock()
 	if err == nil && !known {
-		err = fmt.Errorf("%w yet", ErrUnsettled)
+		err = fmt.Errorf("%w yet", ErrClaimUncertain)
 	}
 	o.lease.mu.Lock()
 	defer o.lease.mu.Unlock()
@@ -148,8 +148,8 @@ func (o *Ownership) MayWrite() error {
 
 func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	select {
-	case o.turn <- struct{}{}:
-		defer func() { <-o.turn }()
+	case o.checkLock <- struct{}{}:
+		defer func() { <-o.checkLock }()
 	case <-ctx.Done():
 		return manifest.Layout{}, ctx.Err()
 	}
@@ -157,9 +157,9 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	owner, fresh := o.owner, !o.checked.IsZero() && time.Since(o.checked) < o.cfg.ValidFor
 	o.mu.Unlock()
 	if !fresh || o.lease.lapsed() {
-		now, err := o.look(ctx)
+		now, err := o.readOrCreateOwner(ctx)
 		if err == nil {
-			err = o.judge(owner, now)
+			err = o.validateOwner(owner, now)
 		} else if !errors.Is(err, ErrForeign) {
 			return manifest.Layout{}, err
 		}
@@ -176,7 +176,7 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	return manifest.Layout{Store: o.cfg.Store.Location(), Location: owner.LocationID}, nil
 }
 
-func (o *Ownership) judge(before, now Owner) error {
+func (o *Ownership) validateOwner(before, now Owner) error {
 	where := o.cfg.Store.Location()
 	if now.ClusterID != o.cfg.ClusterID {
 		return fmt.Errorf("%w: %s was claimed by cluster %s and holds its data, this is cluster %s; if that cluster is lost, `strandline tier recover` brings its topics back; "+
@@ -191,16 +191,16 @@ func (o *Ownership) judge(before, now Owner) error {
 }
 
 // readOrCreateOwner reads the latest owner object, and creates the first if the store has none.
-func (o *Ownership) look(ctx context.Context) (Owner, error) {
+func (o *Ownership) readOrCreateOwner(ctx context.Context) (Owner, error) {
 	for attempt := 0; ; attempt++ {
-		key, err := o.last(ctx)
+		key, err := o.latestOwnerKey(ctx)
 		if err != nil {
 			return Owner{}, err
 		}
 		if key == "" {
-			claim, err := o.claim(ctx)
+			claim, err := o.proposeOwner(ctx)
 			if err == nil {
-				err = o.Claim(ctx, claim)
+				err = o.PutOwner(ctx, claim)
 			}
 			if err != nil && (attempt > 0 || !errors.Is(err, objstore.ErrExists)) {
 				return Owner{}, err
@@ -213,7 +213,7 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 
 // proposeOwner returns the owner record for an unowned store. If the owner object was lost,
 // it reuses the previous identity. It refuses a store with another cluster's data (O4).
-func (o *Ownership) claim(ctx context.Context) (Owner, error) {
+func (o *Ownership) proposeOwner(ctx context.Context) (Owner, error) {
 	former, err := o.formerOwners(ctx)
 	if err != nil || len(former) == 0 {
 		return Owner{LocationID: o.newLocation, Generation: 1}, err
@@ -231,10 +231,10 @@ func (o *Ownership) claim(ctx context.Context) (Owner, error) {
 
 // PeekOwner reads the store's owner without claiming it; found is false if there is
 // none. It waits no longer than limit.
-func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner, found bool, err error) {
+func (o *Ownership) PeekOwner(ctx context.Context, limit time.Duration) (owner Owner, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	key, err := o.last(ctx)
+	key, err := o.latestOwnerKey(ctx)
 	if err != nil || key == "" {
 		return Owner{}, false, err
 	}
@@ -242,7 +242,7 @@ func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner,
 	return owner, err == nil, err
 }
 
-func (o *Ownership) last(ctx context.Context) (string, error) {
+func (o *Ownership) latestOwnerKey(ctx context.Context) (string, error) {
 	last := ""
 	prefix := OwnerPrefix(o.cfg.Store.Location())
 	for info, err := range o.cfg.Store.List(ctx, prefix, "") {
@@ -259,7 +259,7 @@ func (o *Ownership) last(ctx context.Context) (string, error) {
 
 // PutOwner puts an owner object of this cluster with the generation and location of
 // owner; ErrExists where the generation is taken.
-func (o *Ownership) Claim(ctx context.Context, owner Owner) error {
+func (o *Ownership) PutOwner(ctx context.Context, owner Owner) error {
 	owner.Format, owner.ClusterID, owner.CreatedMs = formatVersion, o.cfg.ClusterID, time.Now().UnixMilli()
 	b, err := json.Marshal(owner)
 	if err != nil {

@@ -35,7 +35,7 @@ func TestOwnership(t *testing.T) {
 		ours := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours"})
 		_, known := ours.Location()
 		require.False(t, known)
-		require.ErrorIs(t, ours.MayWrite(), ErrUnsettled)
+		require.ErrorIs(t, ours.MayWrite(), ErrClaimUncertain)
 		layout, err := ours.Check(ctx)
 		require.NoError(t, err)
 		location, known := ours.Location()
@@ -56,8 +56,8 @@ func TestOwnership(t *testing.T) {
 		require.ErrorContains(t, err, "remote.store.url")
 
 		// A take-over is found at the next check.
-		require.ErrorIs(t, theirs.Claim(ctx, Owner{LocationID: location, Generation: 1}), objstore.ErrExists)
-		require.NoError(t, theirs.Claim(ctx, Owner{LocationID: location, Generation: 2}))
+		require.ErrorIs(t, theirs.PutOwner(ctx, Owner{LocationID: location, Generation: 1}), objstore.ErrExists)
+		require.NoError(t, theirs.PutOwner(ctx, Owner{LocationID: location, Generation: 2}))
 		_, err = ours.Check(ctx)
 		require.NoError(t, err, "checked a moment ago")
 		time.Sleep(31 * time.Second) // on the fake clock
@@ -68,7 +68,7 @@ func TestOwnership(t *testing.T) {
 		require.NoError(t, err)
 
 		// Also by a copy of the same cluster.
-		require.NoError(t, theirs.Claim(ctx, Owner{LocationID: location, Generation: 3}))
+		require.NoError(t, theirs.PutOwner(ctx, Owner{LocationID: location, Generation: 3}))
 		time.Sleep(31 * time.Second) // on the fake clock
 		_, err = theirs.Check(ctx)
 		require.ErrorIs(t, err, ErrForeign)
@@ -101,7 +101,7 @@ func TestEmptiedStoreIsClaimedAgain(t *testing.T) {
 		after, err = restarted.Check(ctx)
 		require.NoError(t, err)
 		require.Equal(t, before, after)
-		owner, found, err := restarted.Peek(ctx, time.Second)
+		owner, found, err := restarted.PeekOwner(ctx, time.Second)
 		require.NoError(t, err)
 		require.True(t, found)
 		require.Equal(t, before.Location, owner.LocationID)

@@ -11,7 +11,7 @@ import (
 )
 
 // renewalWarningInterval is how often the log repeats that the claim cannot be renewed.
-const remindEvery = 10 * time.Minute
+const renewalWarningInterval = 10 * time.Minute
 
 // renewalError is the ErrClaimUncertain that follows a failed renewal. It does not
 // unwrap, because its cause says nothing about the deletion that it refuses.
@@ -21,7 +21,7 @@ func (e *renewalError) Error() string {
 	return fmt.Sprintf("nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: %v; %s", e.cause, e.remedy())
 }
 
-func (e *renewalError) Is(target error) bool { return target == ErrUnsettled }
+func (e *renewalError) Is(target error) bool { return target == ErrClaimUncertain }
 
 // remedy returns what the operator can do about the failed renewal.
 func (e *renewalError) remedy() string {
@@ -41,7 +41,7 @@ func (o *Ownership) RenewalFailure() error {
 	l := o.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.failures < leaseHold {
+	if l.failures < leaseValidIntervals {
 		return nil
 	}
 	return l.failure
@@ -59,9 +59,9 @@ func (o *Ownership) renewalFailed(cause error) {
 	l.failure = failure
 	l.failures++
 	failures := l.failures
-	due := failures >= leaseHold && l.warned.Allow(failure.remedy(), remindEvery)
+	due := failures >= leaseValidIntervals && l.warned.Allow(failure.remedy(), renewalWarningInterval)
 	l.mu.Unlock()
-	l.announce()
+	l.signalRenewalEvent()
 	if !due {
 		o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", cause)
 		return
@@ -70,15 +70,15 @@ func (o *Ownership) renewalFailed(cause error) {
 		"store", o.cfg.Store.Location(), "attempts", failures, "error", cause, "remedy", failure.remedy())
 }
 
-func (l *lease) announce() { chans.Signal(l.failed) }
+func (l *lease) signalRenewalEvent() { chans.Signal(l.failed) }
 
 // renewalWorked clears the failures after a successful renewal.
 func (o *Ownership) renewalWorked() {
 	l := o.lease
 	l.mu.Lock()
-	reported := l.failures >= leaseHold && l.state != leaseLost
+	reported := l.failures >= leaseValidIntervals && l.state != leaseLost
 	if failure, ok := errors.AsType[*renewalError](l.failure); ok && errors.Is(failure.cause, ErrForeign) {
-		l.announce() // the cluster has taken the location over
+		l.signalRenewalEvent() // the cluster has taken the location over
 	}
 	l.failure, l.failures = nil, 0
 	l.warned = ratelimit.Log{}

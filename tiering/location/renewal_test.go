@@ -41,7 +41,7 @@ func TestFailingRenewalsAreReported(t *testing.T) {
 			runOn(t, store, d).kill()
 			fill()
 			p := runOn(t, store, d)
-			after((leaseQuiet + 2) * leaseTick)
+			after((takeoverWaitIntervals + 2) * leaseTick)
 			return p
 		},
 	} {
@@ -54,12 +54,12 @@ func TestFailingRenewalsAreReported(t *testing.T) {
 
 				after(leaseTick)
 				for _, err := range []error{p.RenewalFailure(), p.MayDelete(), p.Delete(t.Context(), "x")} {
-					require.ErrorIs(t, err, ErrUnsettled)
+					require.ErrorIs(t, err, ErrClaimUncertain)
 					require.ErrorContains(t, err, objstore.ErrFull.Error())
 					require.ErrorContains(t, err, "give it room")
-					require.NotContains(t, err.Error(), ErrUnsettled.Error())
+					require.NotContains(t, err.Error(), ErrClaimUncertain.Error())
 				}
-				after(remindEvery - leaseTick)
+				after(renewalWarningInterval - leaseTick)
 				for _, text := range []string{"level=WARN", objstore.ErrFull.Error(), "give it room"} {
 					require.Equal(t, 1, p.logged(text), text)
 				}
@@ -84,7 +84,7 @@ func TestScatteredFailuresAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := faultstore.New(mem.New(), 1)
 		p := runOn(t, store, &testDisk{})
-		for range 2 * leaseHold {
+		for range 2 * leaseValidIntervals {
 			store.Add(faultstore.Rule{Verb: objstore.VerbPut, Class: objstore.ErrThrottled, Count: 1})
 			after(2 * leaseTick)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // RestrictTiering marks a request that could tier a topic, or make a bucket topic, while the tier is off.
-func (g *Gate) LimitTier(ctx context.Context, req request.Request) request.Request {
+func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) request.Request {
 	if !g.cfg.Metadata().Image().Clustered() {
 		return req
 	}
@@ -43,14 +43,14 @@ func (g *Gate) wantsTier(t request.NewTopic) bool {
 	if value, set := t.Configs[image.TierKey]; set {
 		return strings.EqualFold(strings.TrimSpace(value), "true")
 	}
-	return (g.cfg.Broker.TierByDefault || g.cfg.Broker.TierCompactedByDefault) && !cluster.InternalTopic(t.Name)
+	return (g.cfg.Broker.TierByDefault || g.cfg.Broker.TierCompactedByDefault) && !cluster.IsInternalTopic(t.Name)
 }
 
 func (g *Gate) wantsBucket(t request.NewTopic) bool {
 	if value, set := t.Configs[config.WritePathKey]; set {
 		return isBucket(value)
 	}
-	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithDefaults(g.cfg.Broker.Static)).Bucket && !cluster.InternalTopic(t.Name)
+	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithDefaults(g.cfg.Broker.Static)).Bucket && !cluster.IsInternalTopic(t.Name)
 }
 
 func isBucket(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }

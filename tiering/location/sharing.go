@@ -11,13 +11,13 @@ import (
 
 const (
 	// startCheckTimeout bounds how long a hanging store or broker delays a start.
-	admitMax = 2 * time.Second
+	startCheckTimeout = 2 * time.Second
 	// mayTierTimeout bounds how long the first tiered topic waits for comparisons.
-	decideMax = 3 * time.Second
+	mayTierTimeout = 3 * time.Second
 )
 
 // comparisonTally sums up the store comparisons with a set of brokers.
-type tally struct {
+type comparisonTally struct {
 	brokers, shared int
 	pending         bool // a broker was not compared since it registered
 	different       error
@@ -25,16 +25,16 @@ type tally struct {
 }
 
 // tallyComparisons sums up the store comparisons with the brokers that include selects.
-func (c *Checker) count(include func(Broker, comparison) bool) (t tally) {
+func (c *Checker) tallyComparisons(include func(Broker, storeComparison) bool) (t comparisonTally) {
 	others := c.cfg.Others()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, b := range others {
-		f, known := c.findings[b.Node]
+		f, known := c.comparisons[b.Node]
 		if !known {
-			f.err = ErrUnproved
+			f.err = ErrSharingUnproved
 		}
-		if !include(b, f.comparison) {
+		if !include(b, f.storeComparison) {
 			continue
 		}
 		t.brokers++
@@ -51,11 +51,11 @@ func (c *Checker) count(include func(Broker, comparison) bool) (t tally) {
 	return t
 }
 
-func all(Broker, comparison) bool          { return true }
-func unfenced(b Broker, _ comparison) bool { return b.Unfenced }
-func admitted(_ Broker, v comparison) bool { return v.Admitted }
+func anyBroker(Broker, storeComparison) bool             { return true }
+func isUnfenced(b Broker, _ storeComparison) bool        { return b.Unfenced }
+func passedStartChecks(_ Broker, v storeComparison) bool { return v.Admitted }
 
-func refuse(err error) error {
+func tieredClusterError(err error) error {
 	return fmt.Errorf("the cluster has tiered topics, but %w", err)
 }
 
@@ -66,42 +66,42 @@ func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 		return nil
 	}
 	if c.holds.Load() == nil {
-		return fmt.Errorf("%w: the controller is still checking its own store", ErrUnproved)
+		return fmt.Errorf("%w: the controller is still checking its own store", ErrSharingUnproved)
 	}
-	ctx, cancel := context.WithTimeout(ctx, admitMax)
+	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	if v := c.compare(ctx, joiner); v.different() || v.err != nil && c.cfg.Private {
-		return refuse(v.err)
+		return tieredClusterError(v.err)
 	}
 	return nil
 }
 
 // CheckStart decides whether this broker may start (S1), and comes before Start.
 // proved says that a running broker shares the store.
-func (c *Checker) Admit(ctx context.Context) (proved bool, err error) {
+func (c *Checker) CheckStart(ctx context.Context) (proved bool, err error) {
 	if len(c.cfg.Others()) == 0 || !c.cfg.InUse() {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, admitMax)
+	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	c.compareDue(ctx)
-	t := c.count(admitted)
+	t := c.tallyComparisons(passedStartChecks)
 	if t.shared == 0 && t.different != nil {
-		return false, refuse(t.different)
+		return false, tieredClusterError(t.different)
 	}
 	return t.shared > 0, nil
 }
 
 // Problem describes different stores and their effect, or returns nil.
 func (c *Checker) Problem() error {
-	different := c.count(all).different
+	different := c.tallyComparisons(anyBroker).different
 	if different == nil {
 		return nil
 	}
 	if !c.cfg.InUse() {
 		return fmt.Errorf("the tier is off because %w", different)
 	}
-	if different = c.count(unfenced).different; different != nil {
+	if different = c.tallyComparisons(isUnfenced).different; different != nil {
 		return fmt.Errorf("uploads and deletions in the tier have stopped because %w", different)
 	}
 	return nil
@@ -113,16 +113,16 @@ func (c *Checker) MayTier(ctx context.Context) error {
 	if c.cfg.InUse() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, decideMax)
+	ctx, cancel := context.WithTimeout(ctx, mayTierTimeout)
 	defer cancel()
 	for {
 		c.mu.Lock()
 		changed := c.changed
 		c.mu.Unlock()
-		t := c.count(all)
+		t := c.tallyComparisons(anyBroker)
 		err, open := t.different, t.pending
 		if err == nil && c.cfg.Private && t.shared == 0 && (t.brokers > 0 || c.cfg.Forming()) {
-			err, open = fmt.Errorf("%w. %s", cmp.Or(t.unproved, ErrUnproved), remedy), true
+			err, open = fmt.Errorf("%w. %s", cmp.Or(t.unproved, ErrSharingUnproved), sharedStoreRemedy), true
 		}
 		if !open {
 			return err
@@ -137,7 +137,7 @@ func (c *Checker) MayTier(ctx context.Context) error {
 
 // MayUpload returns why this broker must not upload now, or nil (S3).
 func (c *Checker) MayUpload() error {
-	t := c.count(unfenced)
+	t := c.tallyComparisons(isUnfenced)
 	if t.different == nil && t.shared == 0 {
 		return t.unproved
 	}

@@ -66,15 +66,15 @@ func TestDifferentStoresSwitchAnUnusedTierOff(t *testing.T) {
 		all := newBrokers(t, location.CheckerConfig{Private: true, InUse: no}, shared, shared, mem.New())
 		for _, b := range all {
 			require.NoError(t, all[0].CheckJoin(t.Context(), b.endpoint))
-			_, err := b.Admit(t.Context())
+			_, err := b.CheckStart(t.Context())
 			require.NoError(t, err)
 			b.start()
-			require.ErrorIs(t, b.MayTier(t.Context()), location.ErrDifferent)
+			require.ErrorIs(t, b.MayTier(t.Context()), location.ErrDifferentStores)
 			require.ErrorContains(t, b.Problem(), "the tier is off")
 		}
 		all[2].host.Kill()
 		time.Sleep(time.Hour + time.Second)
-		require.ErrorIs(t, all[0].MayTier(t.Context()), location.ErrDifferent, "the broker may come back")
+		require.ErrorIs(t, all[0].MayTier(t.Context()), location.ErrDifferentStores, "the broker may come back")
 		for info := range shared.List(t.Context(), "", "") {
 			t.Errorf("%s was left behind", info.Key)
 		}
@@ -85,20 +85,20 @@ func TestTieredTopicsKeepAnotherStoreOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := mem.New()
 		all := newBrokers(t, location.CheckerConfig{Private: true, InUse: yes}, shared, shared, mem.New())
-		proved, err := all[0].Admit(t.Context())
+		proved, err := all[0].CheckStart(t.Context())
 		require.NoError(t, err, "a broker that is still starting refuses no other")
 		require.False(t, proved)
 		all[0].start()
 		require.NoError(t, all[0].CheckJoin(t.Context(), all[1].endpoint))
 		require.ErrorContains(t, all[0].CheckJoin(t.Context(), all[2].endpoint), "tier move")
-		proved, err = all[1].Admit(t.Context())
+		proved, err = all[1].CheckStart(t.Context())
 		require.NoError(t, err)
 		require.True(t, proved)
-		_, err = all[2].Admit(t.Context())
-		require.ErrorIs(t, err, location.ErrDifferent)
+		_, err = all[2].CheckStart(t.Context())
+		require.ErrorIs(t, err, location.ErrDifferentStores)
 
-		require.ErrorIs(t, all[0].MayUpload(), location.ErrDifferent)
-		require.ErrorIs(t, all[0].MayDelete(t.Context()), location.ErrDifferent)
+		require.ErrorIs(t, all[0].MayUpload(), location.ErrDifferentStores)
+		require.ErrorIs(t, all[0].MayDelete(t.Context()), location.ErrDifferentStores)
 		all[2].fenced.Store(true)
 		require.NoError(t, all[0].MayUpload())
 		require.NoError(t, all[0].Problem())
@@ -106,22 +106,22 @@ func TestTieredTopicsKeepAnotherStoreOut(t *testing.T) {
 }
 
 func TestOutageIsNoVerdict(t *testing.T) {
-	for private, want := range map[bool]error{true: location.ErrUnproved, false: nil} {
+	for private, want := range map[bool]error{true: location.ErrSharingUnproved, false: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			var inUse atomic.Bool
 			shared := mem.New()
 			failing := faultstore.New(shared, 1)
-			failing.Outage(true)
+			failing.SetOutage(true)
 			all := newBrokers(t, location.CheckerConfig{Private: private, InUse: inUse.Load}, shared, failing)
 			all[0].start()
 			require.ErrorIs(t, all[0].MayTier(t.Context()), want)
 			inUse.Store(true)
 			require.ErrorIs(t, all[0].CheckJoin(t.Context(), all[1].endpoint), want)
 			require.ErrorIs(t, all[0].MayUpload(), want)
-			_, err := all[1].Admit(t.Context())
+			_, err := all[1].CheckStart(t.Context())
 			require.NoError(t, err)
 
-			failing.Outage(false)
+			failing.SetOutage(false)
 			time.Sleep(time.Minute)
 			require.NoError(t, all[0].MayUpload())
 			calls := failing.AllCalls()
@@ -139,17 +139,17 @@ func TestClaimsDecideWhichBrokerDeletes(t *testing.T) {
 			b.start()
 		}
 		all[2].holds.Store(true)
-		require.ErrorIs(t, all[2].MayDelete(t.Context()), location.ErrUnsettled, "a clone that won one claim")
+		require.ErrorIs(t, all[2].MayDelete(t.Context()), location.ErrClaimUncertain, "a clone that won one claim")
 
 		all[1].holds.Store(true)
 		time.Sleep(2 * time.Second)
 		require.NoError(t, all[2].MayDelete(t.Context()))
-		require.True(t, all[1].Responsible(), "the first broker cannot delete")
-		require.False(t, all[2].Responsible())
+		require.True(t, all[1].IsResponsibleForSweeps(), "the first broker cannot delete")
+		require.False(t, all[2].IsResponsibleForSweeps())
 
 		all[1].host.Freeze()
 		time.Sleep(2 * time.Second)
-		require.True(t, all[2].Responsible())
+		require.True(t, all[2].IsResponsibleForSweeps())
 		all[1].host.Kill()
 	})
 }

@@ -28,7 +28,7 @@ type foreignClaim struct {
 }
 
 // longestRenewalInterval returns the longest time between renewals, or 0 if all claims are released.
-func (all Claims) interval() (longest time.Duration) {
+func (all Claims) longestRenewalInterval() (longest time.Duration) {
 	for _, c := range all {
 		if !c.Released {
 			longest = max(longest, cmp.Or(time.Duration(c.IntervalMs)*time.Millisecond, LeaseIntervalMax))
@@ -38,7 +38,9 @@ func (all Claims) interval() (longest time.Duration) {
 }
 
 // TakeoverWait is how long the claims must stay unchanged before a takeover.
-func (all Claims) Quiet() time.Duration { return leaseQuiet * all.interval() }
+func (all Claims) TakeoverWait() time.Duration {
+	return takeoverWaitIntervals * all.longestRenewalInterval()
+}
 
 // ForeignClaims reads the claims of other clusters.
 func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
@@ -71,7 +73,7 @@ func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
 
 // AwaitClaimsExpired returns once the claims of other clusters are released or have stayed
 // unchanged for TakeoverWait. It changes nothing, and calls looked after each poll.
-func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Duration)) (Claims, error) {
+func (o *Ownership) AwaitClaimsExpired(ctx context.Context, looked func(left time.Duration)) (Claims, error) {
 	var seen Claims
 	changes, since := map[int32]int{}, time.Now()
 	for {
@@ -87,17 +89,17 @@ func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Dura
 			if since = time.Now(); seen != nil && !c.Released {
 				changes[id]++
 			}
-			if changes[id] >= renewalsSeen {
+			if changes[id] >= renewalsProvingLiveness {
 				return nil, fmt.Errorf("%w: broker %d of cluster %s renews its claim to %s. Stop every broker of that cluster, or recover from a copy that `strandline tier move` makes",
 					ErrInUse, id, c.ClusterID, o.cfg.Store.Location())
 			}
 		}
 		seen = now
-		if seen.Quiet() == 0 || began.Sub(since) > seen.Quiet() {
+		if seen.TakeoverWait() == 0 || began.Sub(since) > seen.TakeoverWait() {
 			return seen, nil
 		}
-		looked(max(0, seen.Quiet()-time.Since(since)))
-		if !chans.Sleep(ctx, min(seen.interval()/2, time.Second/2)) {
+		looked(max(0, seen.TakeoverWait()-time.Since(since)))
+		if !chans.Sleep(ctx, min(seen.longestRenewalInterval()/2, time.Second/2)) {
 			return nil, context.Cause(ctx)
 		}
 	}
@@ -125,7 +127,7 @@ func (o *Ownership) TakeOver(ctx context.Context, from Owner, silent Claims) err
 			return fmt.Errorf("%w: broker %d of cluster %s has just woken up. Stop every broker of that cluster, and try again", ErrInUse, id, c.ClusterID)
 		}
 	}
-	err = o.Claim(ctx, Owner{LocationID: from.LocationID, Generation: from.Generation + 1})
+	err = o.PutOwner(ctx, Owner{LocationID: from.LocationID, Generation: from.Generation + 1})
 	if err != nil && !errors.Is(err, objstore.ErrExists) {
 		return err
 	}
@@ -138,5 +140,5 @@ func (o *Ownership) TakeOver(ctx context.Context, from Owner, silent Claims) err
 func (l *lease) lapsed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state == leaseHeld && l.age(time.Now()) >= l.quiet()
+	return l.state == leaseHeld && l.age(time.Now()) >= l.takeoverWait()
 }

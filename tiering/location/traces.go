@@ -13,8 +13,8 @@ import (
 // The search for data makes at most searchListingsMax listings of searchKeysPerListing
 // keys, so that a prefix with many unrelated objects can still be claimed.
 const (
-	searchLists = 8
-	searchKeys  = 1000
+	searchListingsMax    = 8
+	searchKeysPerListing = 1000
 )
 
 // unknownCluster stands for a cluster that left no snapshot. A recovery needs
@@ -28,7 +28,7 @@ var backupKey = regexp.MustCompile(`^backup/\d{20}/(cluster|offsets)-`)
 func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error) {
 	where := o.cfg.Store.Location()
 	root, after := strings.TrimSuffix(OwnerPrefix(where), ownerFolder+"/"), ""
-	for range searchLists {
+	for range searchListingsMax {
 		listed, more := 0, false
 		for info, err := range o.cfg.Store.List(ctx, root, after) {
 			if err != nil {
@@ -40,7 +40,7 @@ func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error)
 			if data {
 				folders = append(folders, folder)
 			}
-			if listed++; data || listed == searchKeys {
+			if listed++; data || listed == searchKeysPerListing {
 				if after, more = info.Key, true; nested {
 					after = root + folder + "0" // '0' follows '/', so this skips the folder
 				}
@@ -56,7 +56,7 @@ func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error)
 
 // inferOwners returns the owner of each location with data, as far as the store and
 // this broker's disk tell without an owner object.
-func (o *Ownership) traceOwners(ctx context.Context) (owners []Owner, _ error) {
+func (o *Ownership) inferOwners(ctx context.Context) (owners []Owner, _ error) {
 	folders, err := o.dataFolders(ctx)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (o *Ownership) traceOwners(ctx context.Context) (owners []Owner, _ error) {
 			}
 		}
 		if owner.ClusterID == "" && o.cfg.Lease.Load != nil {
-			record, err := o.loadRecord()
+			record, err := o.loadClaimRecord()
 			if err != nil {
 				return nil, err
 			}
@@ -96,7 +96,7 @@ func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
 		before.LocationID = o.cfg.Expected()
 	}
 	if before.LocationID == "" {
-		return o.traceOwners(ctx)
+		return o.inferOwners(ctx)
 	}
 	return []Owner{{ClusterID: o.cfg.ClusterID, LocationID: before.LocationID, Generation: max(1, before.Generation)}}, nil
 }

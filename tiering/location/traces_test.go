@@ -31,7 +31,7 @@ func TestRemedyForALostOwnerLeadsToATakeover(t *testing.T) {
 			{Format: 1, ClusterID: unknownCluster, LocationID: "loc", Generation: 1}: {},
 		} {
 			store := mem.New()
-			for i := range searchKeys + 1 {
+			for i := range searchKeysPerListing + 1 {
 				overwrite(t, store, store.Location().Key("images", fmt.Sprint(i)), "x")
 			}
 			putSegment(t, store, "loc")
@@ -43,14 +43,14 @@ func TestRemedyForALostOwnerLeadsToATakeover(t *testing.T) {
 			_, err := o.Check(t.Context())
 			require.ErrorContains(t, err, key)
 			require.ErrorContains(t, err, "strandline tier recover")
-			require.Equal(t, err, o.Foreign())
+			require.Equal(t, err, o.ForeignOwnerError())
 
 			overwrite(t, store, key, regexp.MustCompile(`{.*}`).FindString(err.Error()))
-			owner, _, err := o.Peek(t.Context(), storeLookMax)
+			owner, _, err := o.PeekOwner(t.Context(), ownerReadTimeout)
 			require.NoError(t, err)
 			require.Equal(t, want, owner)
 			require.NoError(t, o.TakeOver(t.Context(), owner, nil))
-			require.NoError(t, o.Foreign())
+			require.NoError(t, o.ForeignOwnerError())
 			require.Equal(t, want.Generation+1, o.Generation())
 		}
 	}
@@ -74,7 +74,7 @@ func TestOwnDataWithoutAnOwnerIsClaimedAgain(t *testing.T) {
 
 func TestBundlesHideNoDataAndAreNoData(t *testing.T) {
 	store := mem.New()
-	for i := range searchLists*searchKeys + 1 {
+	for i := range searchListingsMax*searchKeysPerListing + 1 {
 		overwrite(t, store, fmt.Sprintf("%s20200101T0000/1-00000000000000ab-%010d", manifest.BundlePrefix(store.Location()), i), "x")
 	}
 	o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "new"})

@@ -22,13 +22,13 @@ func (e *RefusedError) Unwrap() error { return e.error }
 
 // ownerReadTimeout bounds how long a start waits for the owner object of a store whose
 // address has changed.
-const storeLookMax = 5 * time.Second
+const ownerReadTimeout = 5 * time.Second
 
 // Verify refuses a store that lacks the live remote segments, or that the
 // running brokers do not share. A lone broker asks the store only if its address
 // differs from the recorded one.
 func (g *Gate) Verify(ctx context.Context) error {
-	proved, err := g.Admit(ctx)
+	proved, err := g.CheckStart(ctx)
 	if err != nil {
 		return &RefusedError{err}
 	}
@@ -48,7 +48,7 @@ func (g *Gate) Verify(ctx context.Context) error {
 	case g.cfg.Metadata().Image().Clustered() && g.InUse() && (before != here || here.Scheme == objstore.SchemeFile):
 		err = g.checkOwner(ctx, live)
 	}
-	if errors.Is(err, errUnanswered) {
+	if errors.Is(err, errStoreUnreachable) {
 		g.cfg.Logger.Warn("the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet", "err", err)
 		return nil
 	} else if err != nil {
@@ -61,7 +61,7 @@ func (g *Gate) Verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.cfg.Files.path(storeRecord), data)
+	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.cfg.Files.path(storeRecordName), data)
 }
 
 // liveLocations counts the live remote segments by location id.
@@ -89,7 +89,7 @@ func (g *Gate) expectedLocation() string {
 	return best
 }
 
-var errUnanswered = errors.New("the store does not answer")
+var errStoreUnreachable = errors.New("the store does not answer")
 
 // compareStores fails unless the configured store (here) is the previous store (before) or a complete copy.
 func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location, live map[string]int64) error {
@@ -103,13 +103,13 @@ func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location
 	if renamed == here {
 		key, remedy = "remote.store.endpoint", fmt.Sprintf("set it to the address of %s again", before)
 	}
-	owner, found, err := g.ownership.Peek(ctx, storeLookMax)
+	owner, found, err := g.ownership.PeekOwner(ctx, ownerReadTimeout)
 	if _, known := live[owner.LocationID]; err == nil && found && known {
 		return g.checkCopy(ctx, before, remedy)
 	}
 	switch {
 	case err != nil && renamed == here:
-		return fmt.Errorf("%w: %w", errUnanswered, err)
+		return fmt.Errorf("%w: %w", errStoreUnreachable, err)
 	case err != nil:
 		remedy = fmt.Sprintf("the new store cannot be checked for a copy (%v); make it available, or %s", err, remedy)
 	case !found:
@@ -130,12 +130,12 @@ func (g *Gate) checkCopy(ctx context.Context, before objstore.Location, goBack s
 	switch err := checkComplete(ctx, g.cfg.Store, g.cfg.Metadata().Catalog()); {
 	case err == nil:
 		g.cfg.Logger.Info("the tier has moved; the new store has every live remote segment", "from", before, "to", here)
-	case !errors.Is(err, errIncomplete):
+	case !errors.Is(err, errIncompleteCopy):
 		return fmt.Errorf("remote.store.url is %s, and the copy there cannot be checked: %w; start again when the store works, or %s", here, err, goBack)
 	case g.cfg.Files.AcceptsLoss():
 		g.cfg.Logger.Error("the tier has moved without some segments; reads of them fail", "from", before, "to", here, "err", err)
 	default:
-		return g.cfg.Files.OrAcceptLoss(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s", here, err, moveCommand(before, here), goBack))
+		return g.cfg.Files.WithAcceptLossHint(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s", here, err, moveCommand(before, here), goBack))
 	}
 	return nil
 }
@@ -161,12 +161,12 @@ func storeURL(l objstore.Location) string {
 // checkOwner refuses a store that answers but is not the cluster's. Without this, the
 // first broker to start could make a wrong store the one that the others must match.
 func (g *Gate) checkOwner(ctx context.Context, live map[string]int64) error {
-	owner, _, err := g.ownership.Peek(ctx, time.Second)
+	owner, _, err := g.ownership.PeekOwner(ctx, time.Second)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errUnanswered, err)
+		return fmt.Errorf("%w: %w", errStoreUnreachable, err)
 	}
 	if _, known := live[owner.LocationID]; !known && !g.cfg.Files.AcceptsLoss() {
-		return g.cfg.Files.OrAcceptLoss(fmt.Errorf("remote.store.url is %s, which does not hold the cluster's remote segments: "+
+		return g.cfg.Files.WithAcceptLossHint(fmt.Errorf("remote.store.url is %s, which does not hold the cluster's remote segments: "+
 			"mount the shared folder, give this node the remote.store settings of the others, or copy the tier to a shared store with `strandline tier move`", g.cfg.Store.Location()))
 	}
 	return nil

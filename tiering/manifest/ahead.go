@@ -3,14 +3,14 @@ package manifest
 import "strandline/internal/cluster"
 
 // overlappingUUIDVersion is the UUID version that marks a segment id. A random UUID has version 4.
-const aheadVersion = 8
+const overlappingUUIDVersion = 8
 
 // MarkOverlappingUpload marks the id of an upload that begins before the previous one
 // is published. A recovery can then tell an unfinished upload from a lost object.
-func MarkAhead(id cluster.SegmentID) cluster.SegmentID {
-	id[6] = id[6]&0x0f | aheadVersion<<4
+func MarkOverlappingUpload(id cluster.SegmentID) cluster.SegmentID {
+	id[6] = id[6]&0x0f | overlappingUUIDVersion<<4
 	return id
 }
 
 // IsOverlappingUpload reports whether an id has the mark of MarkOverlappingUpload.
-func BeganAhead(id cluster.SegmentID) bool { return id[6]>>4 == aheadVersion }
+func IsOverlappingUpload(id cluster.SegmentID) bool { return id[6]>>4 == overlappingUUIDVersion }

@@ -15,8 +15,8 @@ import (
 const (
 	magic         = "SLMF"
 	formatVersion = 1
-	headBytes     = 8
-	tailBytes     = 4
+	headerBytes   = 8
+	trailerBytes  = 4
 
 	// compactedVersion is the version of the manifests and runs of a compacted partition.
 	compactedVersion = 2
@@ -54,7 +54,7 @@ func flagIf(set bool, flag uint64) uint64 {
 	return 0
 }
 
-func (e *encoder) seal() []byte {
+func (e *encoder) finishWithChecksum() []byte {
 	return binary.BigEndian.AppendUint32(e.b, crc32.Checksum(e.b, castagnoli))
 }
 
@@ -109,7 +109,7 @@ func (m *Manifest) Encode() []byte {
 		}
 	}
 	e.segments(m.Segments)
-	return e.seal()
+	return e.finishWithChecksum()
 }
 
 // Encode gives the bytes of a run object.
@@ -118,7 +118,7 @@ func (r *Run) Encode() []byte {
 	e.id(r.Partition.Topic)
 	e.uvarint(uint64(r.Partition.Partition))
 	e.segments(r.Segments)
-	return e.seal()
+	return e.finishWithChecksum()
 }
 
 func (e *encoder) segments(list []Segment) {
@@ -130,7 +130,7 @@ func (e *encoder) segments(list []Segment) {
 		e.varint(int64(s.Base - end))
 		e.uvarint(uint64(s.End - s.Base))
 		e.varint(int64(s.LeaderEpoch))
-		shared := sharedBytes(key, s.Key)
+		shared := commonPrefixLen(key, s.Key)
 		e.uvarint(uint64(shared))
 		e.string(s.Key[shared:])
 		o := s.Object
@@ -154,7 +154,7 @@ func (e *encoder) segments(list []Segment) {
 	}
 }
 
-func sharedBytes(a, b string) int {
+func commonPrefixLen(a, b string) int {
 	n := 0
 	for n < min(len(a), len(b)) && a[n] == b[n] {
 		n++
@@ -173,13 +173,13 @@ type decoder struct {
 }
 
 // newDecoder checks an object's magic, version, kind and checksum, and returns a decoder of its body.
-func open(key string, b []byte, kind byte) (*decoder, error) {
-	d := &decoder{key: key, pos: headBytes}
+func newDecoder(key string, b []byte, kind byte) (*decoder, error) {
+	d := &decoder{key: key, pos: headerBytes}
 	switch {
-	case len(b) < headBytes+tailBytes || string(b[:4]) != magic:
+	case len(b) < headerBytes+trailerBytes || string(b[:4]) != magic:
 		return nil, &CorruptError{key, 0, "not a manifest"}
-	case crc32.Checksum(b[:len(b)-tailBytes], castagnoli) != binary.BigEndian.Uint32(b[len(b)-tailBytes:]):
-		return nil, &CorruptError{key, len(b) - tailBytes, "checksum does not match"}
+	case crc32.Checksum(b[:len(b)-trailerBytes], castagnoli) != binary.BigEndian.Uint32(b[len(b)-trailerBytes:]):
+		return nil, &CorruptError{key, len(b) - trailerBytes, "checksum does not match"}
 	case b[4] != formatVersion && b[4] != compactedVersion:
 		return nil, fmt.Errorf("%q has version %d, this release knows %d: %w", key, b[4], compactedVersion, ErrVersion)
 	case b[5] != kind:
@@ -187,7 +187,7 @@ func open(key string, b []byte, kind byte) (*decoder, error) {
 	case b[6] != 0 || b[7] != 0:
 		return nil, &CorruptError{key, 6, "reserved bytes are not zero"}
 	}
-	d.b, d.compacted = b[:len(b)-tailBytes], b[4] == compactedVersion
+	d.b, d.compacted = b[:len(b)-trailerBytes], b[4] == compactedVersion
 	return d, nil
 }
 
@@ -264,7 +264,7 @@ func (d *decoder) end() error {
 
 // Decode reads a manifest object.
 func Decode(key string, b []byte) (*Manifest, error) {
-	d, err := open(key, b, kindManifest)
+	d, err := newDecoder(key, b, kindManifest)
 	if err != nil {
 		return nil, err
 	}
@@ -310,7 +310,7 @@ func Decode(key string, b []byte) (*Manifest, error) {
 
 // DecodeRun reads a run object.
 func DecodeRun(key string, b []byte) (*Run, error) {
-	d, err := open(key, b, kindRun)
+	d, err := newDecoder(key, b, kindRun)
 	if err != nil {
 		return nil, err
 	}
@@ -339,7 +339,7 @@ func (d *decoder) segments() []Segment {
 		s.LeaderEpoch = d.epoch()
 		shared := int(d.uvarintMax(uint64(len(key))))
 		rest := d.string()
-		if s.Key = key[:shared] + rest; sharedBytes(key, s.Key) != shared {
+		if s.Key = key[:shared] + rest; commonPrefixLen(key, s.Key) != shared {
 			d.fail("key is not in its shortest form")
 		}
 		o := &s.Object

@@ -72,13 +72,13 @@ func TestRunsFollowSwaps(t *testing.T) {
 			})
 			require.NoError(t, err)
 			if previous != nil && previous.Compacted() {
-				fresh := slices.DeleteFunc(slices.Clone(got.Runs), func(r RunRef) bool { return previous.NamesRun(r.Key) })
+				fresh := slices.DeleteFunc(slices.Clone(got.Runs), func(r RunRef) bool { return previous.ListsRun(r.Key) })
 				require.LessOrEqual(t, len(fresh), 2, "seed %d: one change outdates at most two runs", seed)
 			}
 			previous, err = w.Latest(t.Context(), testPartition)
 			require.NoError(t, err)
 			var named []Segment
-			for s, err := range w.Live(t.Context(), previous) {
+			for s, err := range w.LiveSegments(t.Context(), previous) {
 				require.NoError(t, err)
 				named = append(named, s)
 			}

@@ -109,9 +109,9 @@ func (m *Manifest) AheadOf(sum catalog.Summary) bool {
 
 // MayListSegment reports whether the manifest may list a segment with this end offset.
 // If it returns false, the manifest certainly does not.
-func (m *Manifest) Names(end cluster.Offset) bool { return !m.Deleted && end > m.LiveStart }
+func (m *Manifest) MayListSegment(end cluster.Offset) bool { return !m.Deleted && end > m.LiveStart }
 
 // ListsRun tells whether the manifest names the run with that key.
-func (m *Manifest) NamesRun(key string) bool {
+func (m *Manifest) ListsRun(key string) bool {
 	return slices.ContainsFunc(m.Runs, func(r RunRef) bool { return r.Key == key })
 }

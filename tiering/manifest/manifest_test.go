@@ -118,7 +118,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(compactedSample().Encode())
 	f.Add((&Manifest{Deleted: true}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) >= headBytes+tailBytes { // let the fuzzer past the checksum
+		if len(b) >= headerBytes+trailerBytes { // let the fuzzer past the checksum
 			binary.BigEndian.PutUint32(b[len(b)-4:], crc32.Checksum(b[:len(b)-4], castagnoli))
 		}
 		m, err := Decode("k", b)
@@ -183,7 +183,7 @@ func TestWriterUsesRunsAgain(t *testing.T) {
 		latest, err := w.Latest(ctx, testPartition)
 		require.NoError(t, err)
 		require.Equal(t, m, latest)
-		for s, err := range w.Live(ctx, latest) {
+		for s, err := range w.LiveSegments(ctx, latest) {
 			require.NoError(t, err)
 			require.Equal(t, segment(int(s.Base)/10), s)
 			bases = append(bases, int(s.Base)/10)
@@ -215,8 +215,8 @@ func TestWriterUsesRunsAgain(t *testing.T) {
 	require.Len(t, got.Runs, 3)
 	require.Equal(t, 6, live(got)[0])
 	require.Len(t, live(got), 15)
-	require.False(t, got.Names(60))
-	require.True(t, got.Names(61))
+	require.False(t, got.MayListSegment(60))
+	require.True(t, got.MayListSegment(61))
 
 	_, err = w.Write(ctx, got, m, segments(6, 21, &reads))
 	require.ErrorIs(t, err, ErrSuperseded)
@@ -229,7 +229,7 @@ func TestWriterUsesRunsAgain(t *testing.T) {
 	require.NoError(t, store.Delete(ctx, got.Runs[0].Key))
 	_, err = store.Put(ctx, got.Runs[0].Key, objstore.NewBytesBody([]byte("x")), objstore.PutOptions{})
 	require.NoError(t, err)
-	for _, err := range w.Live(ctx, got) {
+	for _, err := range w.LiveSegments(ctx, got) {
 		require.ErrorIs(t, err, ErrCorrupt)
 	}
 }

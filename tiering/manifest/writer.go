@@ -121,22 +121,22 @@ func (w Writer) put(ctx context.Context, key string, b []byte) error {
 }
 
 // ListedManifest is a manifest object as a LIST shows it.
-type Stored struct {
+type ListedManifest struct {
 	Key string
 	Version
 	Modified time.Time
 }
 
 // List returns the manifests of a partition, oldest version first.
-func (w Writer) List(ctx context.Context, tp cluster.TopicPartition) ([]Stored, error) {
-	var out []Stored
+func (w Writer) List(ctx context.Context, tp cluster.TopicPartition) ([]ListedManifest, error) {
+	var out []ListedManifest
 	prefix := w.Layout.ManifestPrefix(tp)
 	for info, err := range w.Store.List(ctx, prefix, "") {
 		if err != nil {
 			return nil, err
 		}
 		if v, ok := parseManifestKey(strings.TrimPrefix(info.Key, prefix)); ok {
-			out = append(out, Stored{info.Key, v, info.Modified})
+			out = append(out, ListedManifest{info.Key, v, info.Modified})
 		}
 	}
 	return out, nil
@@ -180,7 +180,7 @@ func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
 }
 
 // LiveSegments yields the live segments that a manifest names, its runs' included.
-func (w Writer) Live(ctx context.Context, m *Manifest) iter.Seq2[Segment, error] {
+func (w Writer) LiveSegments(ctx context.Context, m *Manifest) iter.Seq2[Segment, error] {
 	return func(yield func(Segment, error) bool) {
 		for _, ref := range m.Runs {
 			run, err := w.readRun(ctx, m, ref)
@@ -189,13 +189,13 @@ func (w Writer) Live(ctx context.Context, m *Manifest) iter.Seq2[Segment, error]
 				return
 			}
 			for _, s := range run.Segments {
-				if m.Names(s.End) && !yield(s, nil) {
+				if m.MayListSegment(s.End) && !yield(s, nil) {
 					return
 				}
 			}
 		}
 		for _, s := range m.Segments {
-			if m.Names(s.End) && !yield(s, nil) {
+			if m.MayListSegment(s.End) && !yield(s, nil) {
 				return
 			}
 		}

@@ -25,7 +25,7 @@ import (
 var ErrDamaged = errors.New("the source has damaged objects")
 
 // concurrentCopiesMax bounds the objects in flight.
-const copiesMax = 4
+const concurrentCopiesMax = 4
 
 // Report counts what Copy did.
 type Report struct {
@@ -48,7 +48,7 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 		damaged []error
 	)
 	copies, copyCtx := errgroup.WithContext(ctx)
-	copies.SetLimit(copiesMax)
+	copies.SetLimit(concurrentCopiesMax)
 	for _, name := range slices.Sorted(maps.Keys(p.from.sizes)) {
 		copies.Go(func() error {
 			copied, err := p.copyObject(copyCtx, name)
@@ -76,7 +76,7 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 	}
 	err := copies.Wait()
 	if err == nil {
-		report.Removed, err = p.removeDead(ctx)
+		report.Removed, err = p.removeDeadSegments(ctx)
 	}
 	if err == nil {
 		report.Missing, err = p.findMissing(ctx)
@@ -177,7 +177,7 @@ func (p *Plan) findMissing(ctx context.Context) ([]string, error) {
 			continue
 		}
 		seen[tp] = true
-		keys, err := p.missingOf(ctx, tp)
+		keys, err := p.missingSegmentKeys(ctx, tp)
 		if err != nil && !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {
 			return nil, err
 		}
@@ -187,13 +187,13 @@ func (p *Plan) findMissing(ctx context.Context) ([]string, error) {
 	return missing, nil
 }
 
-func (p *Plan) missingOf(ctx context.Context, tp cluster.TopicPartition) (keys []string, _ error) {
+func (p *Plan) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartition) (keys []string, _ error) {
 	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
 	m, err := w.Latest(ctx, tp)
 	if m == nil || m.Deleted {
 		return nil, err
 	}
-	for s, err := range w.Live(ctx, m) {
+	for s, err := range w.LiveSegments(ctx, m) {
 		if err != nil {
 			return keys, err
 		}

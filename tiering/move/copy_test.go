@@ -74,7 +74,7 @@ func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time) manife
 
 func own(t *testing.T, b bucket, clusterID string) {
 	o := location.NewOwnership(location.OwnershipConfig{Store: b, ClusterID: clusterID})
-	require.NoError(t, o.Claim(t.Context(), location.Owner{LocationID: "loc", Generation: 1}))
+	require.NoError(t, o.PutOwner(t.Context(), location.Owner{LocationID: "loc", Generation: 1}))
 }
 
 func (f *fixture) writeManifest(t *testing.T, first int) {
@@ -105,7 +105,7 @@ func (f *fixture) requireCopy(t *testing.T, segments int) {
 	m, err := w.Latest(t.Context(), f.tp)
 	require.NoError(t, err)
 	require.NotEmpty(t, m.Runs)
-	for s, err := range w.Live(t.Context(), m) {
+	for s, err := range w.LiveSegments(t.Context(), m) {
 		require.NoError(t, err)
 		_, err = segmentobject.Verify(t.Context(), f.to, w.Layout.Relocate(s.Key), -1)
 		require.NoError(t, err)
@@ -211,7 +211,7 @@ func TestTargetOfAnotherClusterIsRefused(t *testing.T) {
 	f := newFixture(t)
 	own(t, f.to, "theirs")
 	_, err := f.move(t.Context())
-	require.ErrorIs(t, err, ErrTarget)
+	require.ErrorIs(t, err, ErrUnsafeTarget)
 }
 
 func TestNestedTargetIsRefused(t *testing.T) {
@@ -219,7 +219,7 @@ func TestNestedTargetIsRefused(t *testing.T) {
 	for _, prefix := range []string{"old/new", ""} {
 		f.to.prefix = prefix
 		_, err := f.move(t.Context())
-		require.ErrorIs(t, err, ErrTarget, prefix)
+		require.ErrorIs(t, err, ErrUnsafeTarget, prefix)
 	}
 	f.to.prefix = "old2"
 	_, err := f.move(t.Context())

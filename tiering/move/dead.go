@@ -16,7 +16,7 @@ import (
 // removeDeadSegments deletes the target's segments that the source has deleted and
 // that the source's manifest shows as expired or replaced. The catalog has forgotten
 // them, so the broker would never delete them.
-func (p *Plan) removeDead(ctx context.Context) (int64, error) {
+func (p *Plan) removeDeadSegments(ctx context.Context) (int64, error) {
 	gone := map[cluster.TopicPartition][]string{}
 	for name := range p.to.sizes {
 		tp, kind, _ := p.to.layout.ParseKey(p.to.key(name))
@@ -26,7 +26,7 @@ func (p *Plan) removeDead(ctx context.Context) (int64, error) {
 	}
 	var keys []string
 	for tp, names := range gone {
-		dead, err := p.deadAmong(ctx, tp, names)
+		dead, err := p.deadSegmentKeys(ctx, tp, names)
 		if err != nil {
 			return 0, err
 		}
@@ -40,7 +40,7 @@ func (p *Plan) removeDead(ctx context.Context) (int64, error) {
 
 // deadSegmentKeys returns the target's keys of a partition's expired or replaced
 // segments. Without a readable manifest none counts as dead.
-func (p *Plan) deadAmong(ctx context.Context, tp cluster.TopicPartition, names []string) (keys []string, _ error) {
+func (p *Plan) deadSegmentKeys(ctx context.Context, tp cluster.TopicPartition, names []string) (keys []string, _ error) {
 	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
 	m, _ := w.Latest(ctx, tp)
 	if m == nil {
@@ -48,7 +48,7 @@ func (p *Plan) deadAmong(ctx context.Context, tp cluster.TopicPartition, names [
 	}
 	var live []manifest.Segment
 	if m.Compacted() {
-		for s, err := range w.Live(ctx, m) {
+		for s, err := range w.LiveSegments(ctx, m) {
 			if err != nil {
 				break
 			}
@@ -79,10 +79,10 @@ func (p *Plan) replacedBy(ctx context.Context, name string, live manifest.Segmen
 	if p.to.layout.Relocate(live.Key) == p.to.key(name) {
 		return false, nil
 	}
-	old, err := created(ctx, p.to, p.to.key(name), p.to.sizes[name])
+	old, err := segmentCreatedAt(ctx, p.to, p.to.key(name), p.to.sizes[name])
 	var successor time.Time
 	if err == nil {
-		successor, err = created(ctx, p.from, p.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
+		successor, err = segmentCreatedAt(ctx, p.from, p.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
 	}
 	if errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
 		return false, nil
@@ -90,7 +90,7 @@ func (p *Plan) replacedBy(ctx context.Context, name string, live manifest.Segmen
 	return err == nil && !old.After(successor), err
 }
 
-func created(ctx context.Context, store objstore.Store, key string, bytes int64) (time.Time, error) {
+func segmentCreatedAt(ctx context.Context, store objstore.Store, key string, bytes int64) (time.Time, error) {
 	x, err := segmentobject.OpenIndex(ctx, store, key, bytes)
 	if err != nil {
 		return time.Time{}, err

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrUnsafeTarget refuses a target that a copy could damage.
-var ErrTarget = errors.New("the target cannot take the copy")
+var ErrUnsafeTarget = errors.New("the target cannot take the copy")
 
 const claimBytesMax = 64 << 10
 
@@ -26,51 +26,51 @@ type Plan struct {
 	// InUse is set if a broker runs on the source or did not stop cleanly.
 	InUse bool
 
-	from, to side
+	from, to storeListing
 }
 
 // storeListing is the content of one store. Names are keys without the store's prefix.
-type side struct {
+type storeListing struct {
 	objstore.Store
 	layout manifest.Layout
 	sizes  map[string]int64
 	claims map[string]location.Claim // each broker's latest claim, by folder
 }
 
-func (s side) key(name string) string { return s.Location().Key(name) }
+func (s storeListing) key(name string) string { return s.Location().Key(name) }
 
 // Prepare lists both stores and changes nothing. wait bounds the first answer of each.
 func Prepare(ctx context.Context, from, to objstore.Store, wait time.Duration) (*Plan, error) {
 	if from.Location() == to.Location() {
-		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`", ErrTarget, to.Location())
+		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`", ErrUnsafeTarget, to.Location())
 	}
 	if a, b := from.Location(), to.Location(); contains(a, b) || contains(b, a) {
-		return nil, fmt.Errorf("%w: %s and %s lie one inside the other, so deleting the source could delete the copy; choose a directory or prefix beside the source", ErrTarget, a, b)
+		return nil, fmt.Errorf("%w: %s and %s lie one inside the other, so deleting the source could delete the copy; choose a directory or prefix beside the source", ErrUnsafeTarget, a, b)
 	}
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: from}).Peek(ctx, wait)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: from}).PeekOwner(ctx, wait)
 	if err != nil {
 		return nil, fmt.Errorf("reading the source: %w", err)
 	}
 	if !found {
 		return nil, fmt.Errorf("%s holds no tier: it has no owner object; name the broker's present remote.store.url as the source", from.Location())
 	}
-	other, taken, err := location.NewOwnership(location.OwnershipConfig{Store: to}).Peek(ctx, wait)
+	other, taken, err := location.NewOwnership(location.OwnershipConfig{Store: to}).PeekOwner(ctx, wait)
 	if err != nil {
 		return nil, fmt.Errorf("reading the target: %w", err)
 	}
 	if taken && (other.ClusterID != owner.ClusterID || other.LocationID != owner.LocationID) {
-		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix", ErrTarget, to.Location(), other.ClusterID)
+		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix", ErrUnsafeTarget, to.Location(), other.ClusterID)
 	}
 	p := &Plan{}
-	if p.from, err = readSide(ctx, from, owner.LocationID); err != nil {
+	if p.from, err = listStore(ctx, from, owner.LocationID); err != nil {
 		return nil, err
 	}
-	if p.to, err = readSide(ctx, to, owner.LocationID); err != nil {
+	if p.to, err = listStore(ctx, to, owner.LocationID); err != nil {
 		return nil, err
 	}
 	for folder, c := range p.to.claims {
 		if own := p.from.claims[folder]; c.Number > own.Number || c.Number == own.Number && c.Incarnation != own.Incarnation {
-			return nil, fmt.Errorf("%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix", ErrTarget, to.Location())
+			return nil, fmt.Errorf("%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix", ErrUnsafeTarget, to.Location())
 		}
 	}
 	for _, c := range p.from.claims {
@@ -93,24 +93,24 @@ func contains(outer, inner objstore.Location) bool {
 // fullPath joins bucket and prefix, or follows the symbolic links of a directory.
 func fullPath(l objstore.Location) string {
 	if l.Scheme == objstore.SchemeFile {
-		return resolve(l.Bucket)
+		return resolveSymlinks(l.Bucket)
 	}
 	return path.Join(l.Bucket, l.Prefix)
 }
 
 // resolveSymlinks follows the symbolic links in the part of dir that exists.
-func resolve(dir string) string {
+func resolveSymlinks(dir string) string {
 	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
 		return resolved
 	}
 	if parent := filepath.Dir(dir); parent != dir {
-		return filepath.Join(resolve(parent), filepath.Base(dir))
+		return filepath.Join(resolveSymlinks(parent), filepath.Base(dir))
 	}
 	return dir
 }
 
-func readSide(ctx context.Context, store objstore.Store, id string) (side, error) {
-	s := side{
+func listStore(ctx context.Context, store objstore.Store, id string) (storeListing, error) {
+	s := storeListing{
 		Store: store, layout: manifest.Layout{Store: store.Location(), Location: id},
 		sizes: map[string]int64{}, claims: map[string]location.Claim{},
 	}

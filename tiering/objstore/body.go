@@ -15,7 +15,7 @@ type Body interface {
 
 // RangeChecksummer is a Body that knows checksums of its ranges without reading them,
 // so that an upload in parts reads each byte once.
-type RangeSummer interface {
+type RangeChecksummer interface {
 	Body
 	// RangeCRC32C returns the CRC32C of n bytes from off, and false where it
 	// is not known for just this range.

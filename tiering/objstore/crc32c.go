@@ -59,7 +59,7 @@ const readBufferBytes = 256 << 10
 // RangeCRC32C returns the CRC32C of n bytes of body from off, reading them only where
 // the body does not know it (RangeChecksummer).
 func RangeCRC32C(body Body, off, n int64) (uint32, error) {
-	if rs, ok := body.(RangeSummer); ok {
+	if rs, ok := body.(RangeChecksummer); ok {
 		if crc, ok := rs.RangeCRC32C(off, n); ok {
 			return crc, nil
 		}

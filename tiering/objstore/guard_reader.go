@@ -27,21 +27,21 @@ type guardReader struct {
 func (r *guardReader) open() error {
 	bytes := r.n
 	if bytes < 0 {
-		bytes = unboundedBytes
+		bytes = unknownBodyBytes
 	}
 	for {
 		r.attempts++
-		actx, a, err := r.g.begin(r.ctx, VerbGet, r.key, bytes)
+		actx, a, err := r.g.beginAttempt(r.ctx, VerbGet, r.key, bytes)
 		if err != nil {
 			return err
 		}
 		got := r.get(actx, a, bytes)
 		if got.err == nil {
-			r.current, r.body = got.attempt, &watchedReader{got.body, got.attempt.dog}
+			r.current, r.body = got.attempt, &watchedReader{got.body, got.attempt.watchdog}
 			return nil
 		}
 		got.attempt.end(got.err)
-		if err := r.g.pause(r.ctx, VerbGet, r.key, r.attempts, got.err); err != nil {
+		if err := r.g.waitBeforeRetry(r.ctx, VerbGet, r.key, r.attempts, got.err); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (r *guardReader) Read(p []byte) (int, error) {
 		r.err = io.EOF
 		_ = r.finish(nil)
 	default:
-		r.err = r.resume(r.current.outcome(err))
+		r.err = r.resume(r.current.classifyError(err))
 	}
 	return n, r.err
 }
@@ -86,7 +86,7 @@ func (r *guardReader) resume(err error) error {
 	if r.n == 0 {
 		return io.EOF
 	}
-	if err := r.g.pause(r.ctx, VerbGet, r.key, r.attempts, err); err != nil {
+	if err := r.g.waitBeforeRetry(r.ctx, VerbGet, r.key, r.attempts, err); err != nil {
 		return err
 	}
 	err = r.open()

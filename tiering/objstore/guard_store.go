@@ -19,20 +19,20 @@ import (
 // reader of Get resumes after a retriable failure, on the ground that objects are
 // immutable.
 type Guard struct {
-	inner   Store
-	parts   PartUploader // nil if the driver has no multipart uploads
-	cfg     GuardConfig
-	slots   map[Verb]chan struct{}
-	widths  map[Verb]*width // only for the verbs that upload a body
-	stalls  stalls
-	repeats repeats
+	inner          Store
+	parts          PartUploader // nil if the driver has no multipart uploads
+	cfg            GuardConfig
+	slots          map[Verb]chan struct{}
+	adaptiveLimits map[Verb]*adaptiveLimit // only for the verbs that upload a body
+	stalls         stallTracker
+	hedger         hedger
 }
 
 // NewGuard returns the guarded store; closing it closes inner.
 func NewGuard(inner Store, cfg GuardConfig) *Guard {
 	cfg = cfg.withDefaults()
 	g := &Guard{inner: inner, cfg: cfg, slots: map[Verb]chan struct{}{}}
-	g.stalls = stalls{running: map[*attempt]struct{}{}, cut: map[Verb]stall{}}
+	g.stalls = stallTracker{running: map[*attempt]struct{}{}, cut: map[Verb]stalledRequest{}}
 	g.parts, _ = inner.(PartUploader)
 	for _, v := range Verbs() {
 		n := cfg.Concurrency[v]
@@ -41,14 +41,14 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 		}
 		g.slots[v] = make(chan struct{}, n)
 	}
-	g.widths = map[Verb]*width{VerbPut: newWidth(g.slots[VerbPut]), VerbPart: newWidth(g.slots[VerbPart])}
+	g.adaptiveLimits = map[Verb]*adaptiveLimit{VerbPut: newAdaptiveLimit(g.slots[VerbPut]), VerbPart: newAdaptiveLimit(g.slots[VerbPart])}
 	return g
 }
 
 // WithSeparateLimits returns a second guard of s's driver, for callers that give up within
 // seconds. Its requests have their own limits, are tried twice, and do not count for s's Hanging.
 // It shares s's metrics, and is closed with s. A store without a guard is returned as it is.
-func Apart(s Store) Store {
+func WithSeparateLimits(s Store) Store {
 	g, guarded := s.(*Guard)
 	if !guarded {
 		return s
@@ -91,7 +91,7 @@ func (c GuardConfig) withDefaults() GuardConfig {
 }
 
 // unknownBodyBytes stands for the size of a body that is not known beforehand.
-const unboundedBytes = 1 << 30
+const unknownBodyBytes = 1 << 30
 
 func (g *Guard) deadline(bytes int64) time.Duration {
 	return g.cfg.RequestTimeout + time.Duration(float64(bytes)/float64(g.cfg.MinBytesPerSecond)*float64(time.Second))
@@ -99,16 +99,16 @@ func (g *Guard) deadline(bytes int64) time.Duration {
 
 // attempt is one request under way.
 type attempt struct {
-	g     *Guard
-	verb  Verb
-	key   string
-	start time.Time
-	dog   *watchdog
-	slot  bool // the attempt holds a concurrency slot of its verb until it ends
+	g        *Guard
+	verb     Verb
+	key      string
+	start    time.Time
+	watchdog *watchdog
+	slot     bool // the attempt holds a concurrency slot of its verb until it ends
 }
 
 // beginAttempt waits for a concurrency slot and starts the watchdog. The caller must end the attempt.
-func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt, error) {
+func (g *Guard) beginAttempt(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt, error) {
 	slots := g.slots[verb]
 	select {
 	case slots <- struct{}{}:
@@ -117,25 +117,25 @@ func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
-			return nil, nil, g.fail(verb, key, ErrUnavailable, fmt.Errorf("waiting for the concurrency limit: %w", context.Cause(ctx)))
+			return nil, nil, g.newError(verb, key, ErrUnavailable, fmt.Errorf("waiting for the concurrency limit: %w", context.Cause(ctx)))
 		}
 	}
-	ctx, a := g.start(ctx, verb, key, bytes)
+	ctx, a := g.beginAttemptWithoutSlot(ctx, verb, key, bytes)
 	a.slot = true
 	return ctx, a, nil
 }
 
-func (g *Guard) start(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt) {
+func (g *Guard) beginAttemptWithoutSlot(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt) {
 	g.cfg.Metrics.inFlight.WithLabelValues(string(verb)).Inc()
 	a := &attempt{g: g, verb: verb, key: key, start: time.Now()}
-	ctx, a.dog = newWatchdog(ctx, g.cfg.RequestTimeout, g.deadline(bytes))
+	ctx, a.watchdog = newWatchdog(ctx, g.cfg.RequestTimeout, g.deadline(bytes))
 	g.stalls.begin(a)
 	return ctx, a
 }
 
 // classifyError turns an error that the watchdog caused into ErrStalled.
-func (a *attempt) outcome(err error) error {
-	if err == nil || !a.dog.fired.Load() {
+func (a *attempt) classifyError(err error) error {
+	if err == nil || !a.watchdog.fired.Load() {
 		return err
 	}
 	var e *Error
@@ -152,28 +152,28 @@ func (a *attempt) outcome(err error) error {
 // end frees the slot and counts the request.
 func (a *attempt) end(err error) {
 	a.g.stalls.end(a, err)
-	a.dog.stop()
-	if a.slot && !a.g.widths[a.verb].keeps() {
+	a.watchdog.stop()
+	if a.slot && !a.g.adaptiveLimits[a.verb].retainsSlot() {
 		<-a.g.slots[a.verb]
 	}
 	m := a.g.cfg.Metrics
 	m.inFlight.WithLabelValues(string(a.verb)).Dec()
-	m.requests.WithLabelValues(string(a.verb), result(err)).Inc()
+	m.requests.WithLabelValues(string(a.verb), resultLabel(err)).Inc()
 	m.seconds.WithLabelValues(string(a.verb)).Observe(time.Since(a.start).Seconds())
 }
 
-func (g *Guard) fail(op Verb, key string, class, cause error) error {
+func (g *Guard) newError(op Verb, key string, class, cause error) error {
 	loc := g.Location()
 	return &Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
-func (g *Guard) once(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
-	actx, a, err := g.begin(ctx, verb, key, bytes)
+func (g *Guard) runOnce(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
+	actx, a, err := g.beginAttempt(ctx, verb, key, bytes)
 	if err != nil {
 		return err
 	}
-	err = a.outcome(fn(actx, func(b Body) Body { return watchedBody{b, a.dog} }))
-	g.adapt(verb, bytes, time.Since(a.start), err)
+	err = a.classifyError(fn(actx, func(b Body) Body { return watchedBody{b, a.watchdog} }))
+	g.adaptConcurrency(verb, bytes, time.Since(a.start), err)
 	a.end(err)
 	if err == nil && bytes > 0 {
 		g.cfg.Metrics.bytes.WithLabelValues(string(VerbPut)).Add(float64(bytes))
@@ -182,13 +182,13 @@ func (g *Guard) once(ctx context.Context, verb Verb, key string, bytes int64, fn
 }
 
 // runWithRetries repeats an attempt while it fails retriably. It is a stepRunner.
-func (g *Guard) run(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
+func (g *Guard) runWithRetries(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
 	for i := 1; ; i++ {
-		err := g.once(ctx, verb, key, bytes, fn)
+		err := g.runOnce(ctx, verb, key, bytes, fn)
 		if err == nil {
 			return nil
 		}
-		if err := g.pause(ctx, verb, key, i, err); err != nil {
+		if err := g.waitBeforeRetry(ctx, verb, key, i, err); err != nil {
 			return err
 		}
 	}
@@ -196,7 +196,7 @@ func (g *Guard) run(ctx context.Context, verb Verb, key string, bytes int64, fn 
 
 // waitBeforeRetry backs off and returns nil if the failed i-th attempt should be
 // retried. Otherwise it returns the final error.
-func (g *Guard) pause(ctx context.Context, verb Verb, key string, i int, err error) error {
+func (g *Guard) waitBeforeRetry(ctx context.Context, verb Verb, key string, i int, err error) error {
 	// MinIO answers "access denied" to a put that races with the delete of its last
 	// sibling; so the first denial is retried.
 	denied := i == 1 && errors.Is(err, ErrAccess) && (verb == VerbPut || verb == VerbPart || verb == VerbComplete)
@@ -231,16 +231,16 @@ func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (I
 		// Without a checksum, a retry could not tell its own object from another.
 		crc, err := RangeCRC32C(body, 0, body.Size())
 		if err != nil {
-			return Info{}, g.fail(VerbPut, key, ErrInvalid, err)
+			return Info{}, g.newError(VerbPut, key, ErrInvalid, err)
 		}
 		o.CRC32C, o.HasCRC = crc, true
 	}
 	if g.parts != nil && body.Size() > g.parts.PartBytes() {
-		return putInParts(ctx, g, g.parts, g.run, g.widths[VerbPart].share, key, body, o)
+		return putInParts(ctx, g, g.parts, g.runWithRetries, g.adaptiveLimits[VerbPart].partsPerUpload, key, body, o)
 	}
 	var info Info
 	for i := 1; ; i++ {
-		err := g.once(ctx, VerbPut, key, body.Size(), func(ctx context.Context, wrap bodyWrapper) (err error) {
+		err := g.runOnce(ctx, VerbPut, key, body.Size(), func(ctx context.Context, wrap bodyWrapper) (err error) {
 			info, err = g.inner.Put(ctx, key, wrap(body), o)
 			return err
 		})
@@ -255,7 +255,7 @@ func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (I
 			}
 			return Info{}, errors.Join(err, serr)
 		}
-		if err := g.pause(ctx, VerbPut, key, i, err); err != nil {
+		if err := g.waitBeforeRetry(ctx, VerbPut, key, i, err); err != nil {
 			return Info{}, err
 		}
 	}
@@ -263,7 +263,7 @@ func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (I
 
 // Head implements Store.
 func (g *Guard) Head(ctx context.Context, key string) (info Info, err error) {
-	err = g.run(ctx, VerbHead, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
+	err = g.runWithRetries(ctx, VerbHead, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
 		info, err = g.inner.Head(ctx, key)
 		return err
 	})
@@ -271,12 +271,12 @@ func (g *Guard) Head(ctx context.Context, key string) (info Info, err error) {
 }
 
 // deleteBatchSize is how many keys go into one request: the limit of S3.
-const deleteBatch = 1000
+const deleteBatchSize = 1000
 
 // Delete implements Store.
 func (g *Guard) Delete(ctx context.Context, keys ...string) error {
-	for batch := range slices.Chunk(keys, deleteBatch) {
-		err := g.run(ctx, VerbDelete, "", 0, func(ctx context.Context, _ bodyWrapper) error { return g.inner.Delete(ctx, batch...) })
+	for batch := range slices.Chunk(keys, deleteBatchSize) {
+		err := g.runWithRetries(ctx, VerbDelete, "", 0, func(ctx context.Context, _ bodyWrapper) error { return g.inner.Delete(ctx, batch...) })
 		if err != nil {
 			return err
 		}
@@ -285,7 +285,7 @@ func (g *Guard) Delete(ctx context.Context, keys ...string) error {
 }
 
 // listPageSize is how many objects are fetched in one attempt.
-const listPage = 1000
+const listPageSize = 1000
 
 // List implements Store: a page per attempt, and no slot is held while the
 // caller's code runs.
@@ -293,13 +293,13 @@ func (g *Guard) List(ctx context.Context, prefix, after string) iter.Seq2[Info, 
 	return func(yield func(Info, error) bool) {
 		page := make([]Info, 0, 64)
 		for {
-			err := g.run(ctx, VerbList, prefix, 0, func(ctx context.Context, _ bodyWrapper) error {
+			err := g.runWithRetries(ctx, VerbList, prefix, 0, func(ctx context.Context, _ bodyWrapper) error {
 				page = page[:0]
 				for info, err := range g.inner.List(ctx, prefix, after) {
 					if err != nil {
 						return err
 					}
-					if page = append(page, info); len(page) == listPage {
+					if page = append(page, info); len(page) == listPageSize {
 						break
 					}
 				}
@@ -314,7 +314,7 @@ func (g *Guard) List(ctx context.Context, prefix, after string) iter.Seq2[Info, 
 					return
 				}
 			}
-			if len(page) < listPage {
+			if len(page) < listPageSize {
 				return
 			}
 			after = page[len(page)-1].Key

@@ -365,12 +365,12 @@ func TestListResumesAndPages(t *testing.T) {
 func TestOutageEndsCleanly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, fault, _ := guarded(objstore.GuardConfig{})
-		fault.Outage(true)
+		fault.SetOutage(true)
 		start := time.Now()
 		require.ErrorIs(t, putTen(g, "k", objstore.PutOptions{IfAbsent: true}), objstore.ErrUnavailable)
 		require.Less(t, time.Since(start), 30*time.Second)
 		require.ErrorIs(t, objstore.Probe(t.Context(), g), objstore.ErrUnavailable)
-		fault.Outage(false)
+		fault.SetOutage(false)
 		require.NoError(t, putTen(g, "k", objstore.PutOptions{IfAbsent: true}))
 		require.NoError(t, objstore.Probe(t.Context(), g))
 	})

@@ -36,7 +36,7 @@ func (g *Guard) InspectWith(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	return g.once(ctx, VerbPut, key, 0, func(ctx context.Context, _ bodyWrapper) error {
+	return g.runOnce(ctx, VerbPut, key, 0, func(ctx context.Context, _ bodyWrapper) error {
 		return inspector.Inspect(ctx, key, content, "application/json")
 	})
 }

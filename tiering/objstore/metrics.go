@@ -65,7 +65,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-func (m *Metrics) repeated(repeatWon bool) {
+func (m *Metrics) countHedge(repeatWon bool) {
 	winner := "first"
 	if repeatWon {
 		winner = "repeat"
@@ -74,7 +74,7 @@ func (m *Metrics) repeated(repeatWon bool) {
 }
 
 // resultLabel is the label for the outcome of a request.
-func result(err error) string {
+func resultLabel(err error) string {
 	switch {
 	case err == nil:
 		return "ok"

@@ -43,11 +43,11 @@ type Upload struct {
 // These errors wrap the *Error of a failed multipart upload.
 var (
 	// ErrRestartUpload is set by a driver that has another checksum to try.
-	ErrBeginAgain = errors.New("the store refused this form of an upload in parts")
+	ErrRestartUpload = errors.New("the store refused this form of an upload in parts")
 	// ErrUploadNotAborted says that the upload was not aborted and may still become an
 	// object. The caller should give the key up, and later delete it and call
 	// AbortUploads.
-	ErrUploadLeft = errors.New("the unfinished upload stays in the store for now")
+	ErrUploadNotAborted = errors.New("the unfinished upload stays in the store for now")
 )
 
 // Part is an uploaded part.
@@ -65,7 +65,7 @@ const (
 	// abortGrace is how long the clean-up may outlast its caller's context.
 	abortGrace = 3 * time.Second
 	// multipartFormsMax bounds the checksum variants with which one multipart upload is tried.
-	beginsMax = 3
+	multipartFormsMax = 3
 )
 
 // stepRunner runs one request of a multipart upload, with or without retries.
@@ -74,14 +74,14 @@ type stepRunner func(ctx context.Context, verb Verb, key string, bytes int64, st
 // bodyWrapper observes the reading of a body.
 type bodyWrapper func(Body) Body
 
-func runPlainly(ctx context.Context, _ Verb, _ string, _ int64, step func(context.Context, bodyWrapper) error) error {
+func runWithoutRetries(ctx context.Context, _ Verb, _ string, _ int64, step func(context.Context, bodyWrapper) error) error {
 	return step(ctx, func(b Body) Body { return b })
 }
 
 // PutInParts uploads a body in parts, each step once. It is for drivers, whose
 // Put calls it above the part size.
 func PutInParts(ctx context.Context, s Store, up PartUploader, key string, body Body, o PutOptions) (Info, error) {
-	return putInParts(ctx, s, up, runPlainly, func() int { return widthMin / 2 }, key, body, o)
+	return putInParts(ctx, s, up, runWithoutRetries, func() int { return uploadConcurrencyMin / 2 }, key, body, o)
 }
 
 // putInParts keeps as many parts in flight as atOnce allows at each moment.
@@ -96,15 +96,15 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, a
 		}
 	}
 	for i := 1; ; i++ {
-		info, err := (&partsUpload{store: s, up: up, run: run, atOnce: atOnce}).put(ctx, key, body, o)
-		if i == beginsMax || !errors.Is(err, ErrBeginAgain) || errors.Is(err, ErrUploadLeft) {
+		info, err := (&multipartUpload{store: s, up: up, run: run, atOnce: atOnce}).put(ctx, key, body, o)
+		if i == multipartFormsMax || !errors.Is(err, ErrRestartUpload) || errors.Is(err, ErrUploadNotAborted) {
 			return info, err
 		}
 	}
 }
 
 // multipartUpload is one upload in parts, from its begin to its completion or abort.
-type partsUpload struct {
+type multipartUpload struct {
 	store  Store
 	up     PartUploader
 	run    stepRunner
@@ -112,7 +112,7 @@ type partsUpload struct {
 	upload Upload
 }
 
-func (p *partsUpload) put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
+func (p *multipartUpload) put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
 	err := p.run(ctx, VerbBegin, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
 		p.upload, err = p.up.BeginUpload(ctx, key, body.Size(), o)
 		return err
@@ -139,7 +139,7 @@ func (p *partsUpload) put(ctx context.Context, key string, body Body, o PutOptio
 
 // complete joins the parts. It aborts the upload only if the store has refused
 // every attempt and the object is not there (O7).
-func (p *partsUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
+func (p *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
 	u := p.upload
 	unknown := false // an attempt may have been carried out, or may still be
 	err := p.run(ctx, VerbComplete, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error {
@@ -162,18 +162,18 @@ func (p *partsUpload) complete(ctx context.Context, parts []Part, o PutOptions) 
 	case same && unknown:
 		return nil
 	case same, unknown, lookErr != nil && !errors.Is(lookErr, ErrNotFound):
-		return fmt.Errorf("%w; %w", err, ErrUploadLeft)
+		return fmt.Errorf("%w; %w", err, ErrUploadNotAborted)
 	}
 	return p.abort(ctx, err)
 }
 
 // abort removes the parts of an upload that failed with cause, and returns cause.
-func (p *partsUpload) abort(caller context.Context, cause error) error {
+func (p *multipartUpload) abort(caller context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), abortTimeout)
 	defer cancel()
 	defer context.AfterFunc(caller, func() { time.AfterFunc(abortGrace, cancel) })()
 	if err := abortUpload(ctx, p.up, p.run, p.upload); err != nil {
-		return fmt.Errorf("%w; %w: %w", cause, ErrUploadLeft, err)
+		return fmt.Errorf("%w; %w: %w", cause, ErrUploadNotAborted, err)
 	}
 	return cause
 }
@@ -187,7 +187,7 @@ func abortUpload(ctx context.Context, up PartUploader, run stepRunner, u Upload)
 }
 
 // sendParts uploads all parts and returns them with the checksum of the whole.
-func (p *partsUpload) sendParts(ctx context.Context, body Body) ([]Part, uint32, error) {
+func (p *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uint32, error) {
 	up, u := p.up, p.upload
 	size, partBytes := body.Size(), up.PartBytes()
 	count := int((size + partBytes - 1) / partBytes)
@@ -241,9 +241,9 @@ func newPartBody(body Body, off, n int64) Body { return NewReaderBody(body, off,
 // nothing. MinIO finds uploads only where prefix is their whole key.
 func AbortUploads(ctx context.Context, s Store, prefix string, dead func(key string) bool) (int, error) {
 	up, _ := s.(PartUploader)
-	run := stepRunner(runPlainly)
+	run := stepRunner(runWithoutRetries)
 	if g, guarded := s.(*Guard); guarded {
-		up, run = g.parts, g.run
+		up, run = g.parts, g.runWithRetries
 	}
 	if up == nil {
 		return 0, nil

@@ -219,8 +219,8 @@ func TestNoAbortAfterACompleteThatMayHaveWorked(t *testing.T) {
 		carriedOut   bool
 		want         error
 	}{
-		"no answer, not done yet":    {objstore.ErrUnavailable, objstore.ErrUnavailable, false, objstore.ErrUploadLeft},
-		"no answer, then refused":    {objstore.ErrStalled, objstore.ErrInvalid, false, objstore.ErrUploadLeft},
+		"no answer, not done yet":    {objstore.ErrUnavailable, objstore.ErrUnavailable, false, objstore.ErrUploadNotAborted},
+		"no answer, then refused":    {objstore.ErrStalled, objstore.ErrInvalid, false, objstore.ErrUploadNotAborted},
 		"done, every answer lost":    {objstore.ErrUnavailable, objstore.ErrUnavailable, true, nil},
 		"done, a proxy sent it anew": {objstore.ErrExists, objstore.ErrExists, true, objstore.ErrExists},
 	} {

@@ -11,21 +11,21 @@ import (
 // the request timeout all the same.
 const (
 	// headHangTimeout is for a HEAD, which costs a store next to nothing.
-	headPatience = 5 * time.Second
-	patience     = 10 * time.Second
+	headHangTimeout = 5 * time.Second
+	hangTimeout     = 10 * time.Second
 	// stallTTL is how long a timed-out request still counts as hanging. It bridges the
 	// time until its retry counts as hanging.
-	stallLasts = 2 * patience
+	stallTTL = 2 * hangTimeout
 )
 
 // stallTracker tracks the requests that the store leaves unanswered.
-type stalls struct {
+type stallTracker struct {
 	mu      sync.Mutex
 	running map[*attempt]struct{}
-	cut     map[Verb]stall // the last timed-out request of each verb
+	cut     map[Verb]stalledRequest // the last timed-out request of each verb
 }
 
-type stall struct {
+type stalledRequest struct {
 	key  string
 	idle time.Duration
 	at   time.Time
@@ -34,11 +34,11 @@ type stall struct {
 // hanging returns how long an attempt has made no progress, and whether that is
 // too long.
 func (a *attempt) hanging() (time.Duration, bool) {
-	idle := a.dog.idle()
-	return idle, idle >= patience || a.verb == VerbHead && idle >= headPatience
+	idle := a.watchdog.idle()
+	return idle, idle >= hangTimeout || a.verb == VerbHead && idle >= headHangTimeout
 }
 
-func (s *stalls) begin(a *attempt) {
+func (s *stallTracker) begin(a *attempt) {
 	// A healthy store may be slow to complete a multipart upload, and aborting uploads is optional.
 	if a.verb == VerbComplete || a.verb == VerbAbort || a.verb == VerbListUploads {
 		return
@@ -48,7 +48,7 @@ func (s *stalls) begin(a *attempt) {
 	s.running[a] = struct{}{}
 }
 
-func (s *stalls) end(a *attempt, err error) {
+func (s *stallTracker) end(a *attempt, err error) {
 	idle, hung := a.hanging()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +59,7 @@ func (s *stalls) end(a *attempt, err error) {
 	last, wasCut := s.cut[a.verb]
 	switch {
 	case errors.Is(err, ErrStalled), hung && errors.Is(err, ErrUnavailable):
-		s.cut[a.verb] = stall{key: a.key, idle: idle, at: time.Now()}
+		s.cut[a.verb] = stalledRequest{key: a.key, idle: idle, at: time.Now()}
 	case wasCut && last.key == a.key && !errors.Is(err, ErrUnavailable):
 		// The store answers again. Requests that still hang on connections
 		// from before say nothing about it.
@@ -76,18 +76,18 @@ func (g *Guard) Hanging() error {
 	defer s.mu.Unlock()
 	for a := range s.running {
 		if idle, hung := a.hanging(); hung {
-			return g.unanswered(a.verb, a.key, idle)
+			return g.stalledError(a.verb, a.key, idle)
 		}
 	}
 	for verb, c := range s.cut {
-		if time.Since(c.at) < stallLasts {
-			return g.unanswered(verb, c.key, c.idle)
+		if time.Since(c.at) < stallTTL {
+			return g.stalledError(verb, c.key, c.idle)
 		}
 	}
 	return nil
 }
 
-func (g *Guard) unanswered(verb Verb, key string, idle time.Duration) error {
+func (g *Guard) stalledError(verb Verb, key string, idle time.Duration) error {
 	loc := g.Location()
 	return &Error{
 		Op: verb, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: ErrStalled,

@@ -126,13 +126,13 @@ func (b watchedBody) ReadAt(p []byte, off int64) (int, error) {
 
 // RangeCRC32C forwards to the inner body, if that supports it.
 func (b watchedBody) RangeCRC32C(off, n int64) (uint32, bool) {
-	if rs, ok := b.Body.(RangeSummer); ok {
+	if rs, ok := b.Body.(RangeChecksummer); ok {
 		return rs.RangeCRC32C(off, n)
 	}
 	return 0, false
 }
 
-var _ RangeSummer = watchedBody{}
+var _ RangeChecksummer = watchedBody{}
 
 // watchedReader lets the watchdog run only while a Read is waiting.
 type watchedReader struct {

@@ -16,29 +16,29 @@ import (
 )
 
 // suppressionWindow is how long a cause must be absent before it is logged as a warning again.
-const quietFor = 5 * time.Minute
+const suppressionWindow = 5 * time.Minute
 
 // Logger returns a logger that passes on the first warning about a partition whose error is
 // a failure of the whole store. Further ones become debug lines.
 func Logger(l *slog.Logger) *slog.Logger {
-	return slog.New(handler{Handler: l.Handler(), last: new(sync.Map)})
+	return slog.New(dedupHandler{Handler: l.Handler(), last: new(sync.Map)})
 }
 
-type handler struct {
+type dedupHandler struct {
 	slog.Handler
 	last *sync.Map // the time of the latest warning, by cause
 }
 
-func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs), h.last}
+func (h dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return dedupHandler{h.Handler.WithAttrs(attrs), h.last}
 }
 
-func (h handler) WithGroup(name string) slog.Handler {
-	return handler{h.Handler.WithGroup(name), h.last}
+func (h dedupHandler) WithGroup(name string) slog.Handler {
+	return dedupHandler{h.Handler.WithGroup(name), h.last}
 }
 
-func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level == slog.LevelWarn && h.repeats(r) {
+func (h dedupHandler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level == slog.LevelWarn && h.isRepeatedWarning(r) {
 		if r.Level = slog.LevelDebug; !h.Enabled(ctx, r.Level) {
 			return nil
 		}
@@ -46,7 +46,7 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-func (h handler) repeats(r slog.Record) bool {
+func (h dedupHandler) isRepeatedWarning(r slog.Record) bool {
 	var cause error
 	partition := false
 	for a := range r.Attrs {
@@ -55,7 +55,7 @@ func (h handler) repeats(r slog.Record) bool {
 		switch err, _ := a.Value.Any().(error); {
 		case errors.Is(err, objstore.ErrAccess), errors.Is(err, objstore.ErrNoBucket):
 			cause = objstore.ErrAccess
-		case objstore.IsRetriable(err), errors.Is(err, location.ErrUnsettled):
+		case objstore.IsRetriable(err), errors.Is(err, location.ErrClaimUncertain):
 			cause = objstore.ErrUnavailable
 		}
 	}
@@ -63,5 +63,5 @@ func (h handler) repeats(r slog.Record) bool {
 		return false
 	}
 	before, seen := h.last.Swap(cause, r.Time)
-	return seen && r.Time.Sub(before.(time.Time)) < quietFor
+	return seen && r.Time.Sub(before.(time.Time)) < suppressionWindow
 }

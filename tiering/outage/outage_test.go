@@ -30,7 +30,7 @@ func TestOnlyRepeatsOfAnOutageAreLeftOut(t *testing.T) {
 		require.Equal(t, 3, lines(l.Warn, "partition", objstore.ErrNotFound))
 		require.Equal(t, 3, lines(l.Warn, "broker", objstore.ErrUnavailable))
 		require.Equal(t, 3, lines(l.Error, "partition", objstore.ErrUnavailable))
-		time.Sleep(quietFor)
+		time.Sleep(suppressionWindow)
 		require.Equal(t, 1, lines(l.Warn, "partition", objstore.ErrUnavailable))
 	})
 }

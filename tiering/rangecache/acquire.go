@@ -25,19 +25,19 @@ const openAttempts = 3
 // A caller whose context ends gets the context's error, or the regions acquired
 // so far; the fills go on (C5).
 func (c *Cache) Acquire(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
-	first, err := c.acquireFirst(ctx, keys, src, needed)
+	first, err := c.acquireFirst(ctx, keys, src, priorityRequired)
 	if err != nil {
 		return nil, err
 	}
-	return append([]disk.Region{first}, c.Extend(ctx, keys[1:], src)...), nil
+	return append([]disk.Region{first}, c.AcquireMore(ctx, keys[1:], src)...), nil
 }
 
 // AcquireMore is Acquire for a caller that already holds ranges (C7): it waits for no
 // space, and returns as many Regions as it can, maybe none.
-func (c *Cache) Extend(ctx context.Context, keys []Key, src Source) []disk.Region {
+func (c *Cache) AcquireMore(ctx context.Context, keys []Key, src Source) []disk.Region {
 	var regions []disk.Region
 	for i := range keys {
-		r, err := c.acquireFirst(ctx, keys[i:], src, extra)
+		r, err := c.acquireFirst(ctx, keys[i:], src, priorityOptional)
 		if err != nil {
 			break
 		}
@@ -48,9 +48,9 @@ func (c *Cache) Extend(ctx context.Context, keys []Key, src Source) []disk.Regio
 
 // acquireFirst returns a Region of keys[0]. If that needs a download, the download
 // also covers the adjacent missing keys.
-func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urgency) (disk.Region, error) {
+func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u fillPriority) (disk.Region, error) {
 	for attempt := 1; ; attempt++ {
-		e, err := c.join(keys, src, u)
+		e, err := c.pinOrStartFill(keys, src, u)
 		if err != nil {
 			return disk.Region{}, err
 		}
@@ -64,7 +64,7 @@ func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urge
 		}
 		c.unpin(e)
 		again := errors.Is(err, errStale) || errors.Is(err, ErrStorage) && attempt < openAttempts ||
-			errors.Is(err, errNoSpace) && u == needed
+			errors.Is(err, errNoSpace) && u == priorityRequired
 		if !again || ctx.Err() != nil {
 			return disk.Region{}, err
 		}
@@ -72,7 +72,7 @@ func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urge
 }
 
 // pinOrStartFill pins the entry of keys[0] and starts loading it if needed.
-func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
+func (c *Cache) pinOrStartFill(keys []Key, src Source, u fillPriority) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -82,12 +82,12 @@ func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 	switch {
 	case e == nil:
 		c.counts.misses.Add(1)
-		run := c.newRunLocked(keys)
+		run := c.newAdjacentEntriesLocked(keys)
 		e = run[0]
 		c.fills.Go(func() { c.fill(run, src, u) })
 	case e.state == unverified:
 		c.counts.hits.Add(1)
-		c.unshelveLocked(e)
+		c.removeEvictableLocked(e)
 		e.state, e.done, e.stalled = filling, make(chan struct{}), make(chan struct{})
 		c.fills.Go(func() { c.verify(e) })
 	default:
@@ -99,7 +99,7 @@ func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 }
 
 // newAdjacentEntriesLocked creates entries for the leading keys that are adjacent and not cached.
-func (c *Cache) newRunLocked(keys []Key) []*entry {
+func (c *Cache) newAdjacentEntriesLocked(keys []Key) []*entry {
 	var run []*entry
 	for i, k := range keys {
 		if i > 0 && (k.Object != keys[0].Object || k.Position != keys[i-1].End() || c.entries[k] != nil) {
@@ -115,9 +115,9 @@ func (c *Cache) newRunLocked(keys []Key) []*entry {
 
 // await waits until a pinned entry is ready. An optional read does not wait for a
 // fill that waits for space (C7).
-func (e *entry) await(ctx context.Context, u urgency) error {
+func (e *entry) await(ctx context.Context, u fillPriority) error {
 	stalled := e.stalled
-	if u == needed {
+	if u == priorityRequired {
 		stalled = nil
 	}
 	select {
@@ -137,22 +137,22 @@ func (e *entry) await(ctx context.Context, u urgency) error {
 
 // assumedPageCacheBytes is how many of the most recently downloaded bytes are assumed
 // to be in the page cache.
-const residentBytes = 256 << 20
+const assumedPageCacheBytes = 256 << 20
 
 // open makes the Region of an entry that the caller has pinned; releasing the
 // Region gives the pin back.
 func (c *Cache) open(e *entry) (disk.Region, error) {
-	f, err := c.cfg.FS.OpenReadOnly(c.name(e))
+	f, err := c.cfg.FS.OpenReadOnly(c.filePath(e))
 	if err != nil {
 		return disk.Region{}, storageError(err)
 	}
 	c.mu.Lock()
-	c.setFreshLocked(e, false)
-	resident := e.filledAt > 0 && c.filledBytes-e.filledAt < residentBytes
+	c.setUnreadLocked(e, false)
+	resident := e.filledAt > 0 && c.filledBytes-e.filledAt < assumedPageCacheBytes
 	c.mu.Unlock()
 	h := disk.NewHandle(f, func(err error) {
 		if errors.Is(err, disk.ErrUnreadable) {
-			c.cfg.Logger.Warn("a cached range could not be read and is fetched again", "file", c.name(e))
+			c.cfg.Logger.Warn("a cached range could not be read and is fetched again", "file", c.filePath(e))
 			c.discard(e)
 		}
 		c.unpin(e)

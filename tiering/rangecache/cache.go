@@ -30,7 +30,7 @@ var (
 )
 
 // errDiskReserveReached: a fill would use the disk's reserved space.
-var errReserved = errors.New("no space on the disk above what is reserved")
+var errDiskReserveReached = errors.New("no space on the disk above what is reserved")
 
 // errNoSpace ends a download that finds the cache full and may not wait.
 var errNoSpace = errors.New("no space in the cache now")
@@ -88,14 +88,14 @@ func (c *Config) setDefaults() {
 	}
 }
 
-type state int8
+type entryState int8
 
 const (
-	filling    state = iota // the download is queued or running
-	ready                   // on disk and verified
-	unverified              // left by an earlier run; to be checked at first use
-	evicting                // removed from Cache.entries; the file is still to be deleted
-	failed                  // removed from Cache.entries; there is no file
+	filling    entryState = iota // the download is queued or running
+	ready                        // on disk and verified
+	unverified                   // left by an earlier run; to be checked at first use
+	evicting                     // removed from Cache.entries; the file is still to be deleted
+	failed                       // removed from Cache.entries; there is no file
 )
 
 // entry is one cached byte range. Its fields are guarded by Cache.mu; key and serial
@@ -103,11 +103,11 @@ const (
 type entry struct {
 	key    Key
 	serial uint64
-	state  state
+	state  entryState
 	pins   int
 	// unread is set from the reservation of the range's space until its first read (C9).
-	fresh     bool
-	shelvedAt time.Time
+	unread         bool
+	evictableSince time.Time
 	// wanted lets a queued prefetch start at once; nil for other fills.
 	wanted chan struct{}
 	// unwritten is set while space is reserved but the file is not yet written.
@@ -124,15 +124,15 @@ type entry struct {
 
 // Cache is a bounded cache of ranges. All methods may be called concurrently.
 type Cache struct {
-	cfg     Config
-	lock    io.Closer
-	ctx     context.Context
-	cancel  context.CancelFunc
-	fills   sync.WaitGroup
-	ahead   chan struct{} // semaphore for running prefetches
-	bypass  chan struct{} // semaphore for reads that bypass the cache
-	buffers sync.Pool
-	counts  counts
+	cfg           Config
+	lock          io.Closer
+	ctx           context.Context
+	cancel        context.CancelFunc
+	fills         sync.WaitGroup
+	prefetchSlots chan struct{} // semaphore for running prefetches
+	bypassSlots   chan struct{} // semaphore for reads that bypass the cache
+	buffers       sync.Pool
+	counts        counters
 
 	mu          sync.Mutex
 	closed      bool
@@ -141,11 +141,11 @@ type Cache struct {
 	charged     int64
 	unwritten   int64 // the part of charged that is not yet on disk
 	pinned      int64
-	freshBytes  int64 // size of the unread ranges, including those being downloaded
+	unreadBytes int64 // size of the unread ranges, including those being downloaded
 	filledBytes int64
 	// unread and used list the evictable ranges before and after their first read, oldest
 	// first. Pinned ranges are in neither.
-	fresh, used *list.List
+	unread, used *list.List
 	// freed is closed, and replaced, when space may have become available and a
 	// fill is waiting for it.
 	freed   chan struct{}
@@ -167,15 +167,15 @@ func Open(cfg Config) (*Cache, error) {
 		return nil, fmt.Errorf("cache directory %s: %w", cfg.Dir, err)
 	}
 	c := &Cache{
-		cfg:     cfg,
-		lock:    lock,
-		ahead:   make(chan struct{}, cfg.PrefetchLimit),
-		bypass:  make(chan struct{}, bypassLimit),
-		entries: make(map[Key]*entry),
-		charged: baseChargeBytes,
-		fresh:   list.New(),
-		used:    list.New(),
-		freed:   make(chan struct{}),
+		cfg:           cfg,
+		lock:          lock,
+		prefetchSlots: make(chan struct{}, cfg.PrefetchLimit),
+		bypassSlots:   make(chan struct{}, bypassLimit),
+		entries:       make(map[Key]*entry),
+		charged:       baseChargeBytes,
+		unread:        list.New(),
+		used:          list.New(),
+		freed:         make(chan struct{}),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if err := c.load(); err != nil {
@@ -213,7 +213,7 @@ func (c *Cache) load() error {
 	}
 	var files []found
 	seen := make(map[Key]bool)
-	for _, name := range c.ownNames(names) {
+	for _, name := range c.chunkFileNames(names) {
 		info, err := c.cfg.FS.Stat(path.Join(c.cfg.Dir, name))
 		if err != nil {
 			return err
@@ -246,20 +246,20 @@ func (c *Cache) load() error {
 	for i := len(files) - 1; i >= 0; i-- {
 		e := files[i].e
 		if i >= kept {
-			if err := c.cfg.FS.Remove(c.name(e)); err != nil {
+			if err := c.cfg.FS.Remove(c.filePath(e)); err != nil {
 				return err
 			}
 			continue
 		}
 		c.entries[e.key] = e
-		c.shelveLocked(e)
+		c.addEvictableLocked(e)
 	}
 	return nil
 }
 
 // chunkFileNames selects the cache's own files. Nothing else may be removed: the
 // directory could be a mount point, or hold the logs.
-func (c *Cache) ownNames(names []string) (own []string) {
+func (c *Cache) chunkFileNames(names []string) (own []string) {
 	var foreign []string
 	for _, name := range names {
 		if _, _, ok := parseFileName(name); ok {
@@ -310,7 +310,7 @@ func (c *Cache) discard(e *entry) {
 		c.mu.Unlock()
 		return
 	}
-	c.forgetLocked(e)
+	c.removeEntryLocked(e)
 	held := e.pins > 0
 	c.mu.Unlock()
 	if !held { // otherwise releasing the last Region removes the file
@@ -324,7 +324,7 @@ func (c *Cache) Drop(object cluster.SegmentID) {
 	c.mu.Lock()
 	for k, e := range c.entries {
 		if k.Object == object && e.pins == 0 && e.state != filling {
-			c.forgetLocked(e)
+			c.removeEntryLocked(e)
 			idle = append(idle, e)
 		}
 	}
@@ -345,21 +345,21 @@ func (c *Cache) Objects() []cluster.SegmentID {
 	return slices.Collect(maps.Keys(ids))
 }
 
-func (c *Cache) name(e *entry) string {
+func (c *Cache) filePath(e *entry) string {
 	return path.Join(c.cfg.Dir, fileName(e.key, e.serial))
 }
 
 // addEvictableLocked makes an unpinned entry a candidate for eviction.
-func (c *Cache) shelveLocked(e *entry) {
+func (c *Cache) addEvictableLocked(e *entry) {
 	e.in = c.used
-	if e.fresh {
-		e.in = c.fresh
+	if e.unread {
+		e.in = c.unread
 	}
-	e.elem, e.shelvedAt = e.in.PushBack(e), time.Now()
-	c.signalLocked()
+	e.elem, e.evictableSince = e.in.PushBack(e), time.Now()
+	c.wakeSpaceWaitersLocked()
 }
 
-func (c *Cache) unshelveLocked(e *entry) {
+func (c *Cache) removeEvictableLocked(e *entry) {
 	if e.elem != nil {
 		e.in.Remove(e.elem)
 		e.elem, e.in = nil, nil
@@ -367,30 +367,30 @@ func (c *Cache) unshelveLocked(e *entry) {
 }
 
 // setUnreadLocked sets an entry's unread flag, and updates unreadBytes.
-func (c *Cache) setFreshLocked(e *entry, fresh bool) {
-	if e.fresh == fresh {
+func (c *Cache) setUnreadLocked(e *entry, fresh bool) {
+	if e.unread == fresh {
 		return
 	}
-	e.fresh = fresh
+	e.unread = fresh
 	if fresh {
-		c.freshBytes += chargeBytes(e.key.Bytes)
+		c.unreadBytes += chargeBytes(e.key.Bytes)
 	} else {
-		c.freshBytes -= chargeBytes(e.key.Bytes)
+		c.unreadBytes -= chargeBytes(e.key.Bytes)
 	}
 }
 
 // removeEntryLocked takes an entry out of the map; its bytes stay charged until its
 // file is gone.
-func (c *Cache) forgetLocked(e *entry) {
-	c.unshelveLocked(e)
-	c.setFreshLocked(e, false)
+func (c *Cache) removeEntryLocked(e *entry) {
+	c.removeEvictableLocked(e)
+	c.setUnreadLocked(e, false)
 	if c.entries[e.key] == e {
 		delete(c.entries, e.key)
 	}
 	e.state = evicting
 }
 
-func (c *Cache) signalLocked() {
+func (c *Cache) wakeSpaceWaitersLocked() {
 	if c.waiting == 0 {
 		return
 	}
@@ -401,7 +401,7 @@ func (c *Cache) signalLocked() {
 // pinLocked protects an entry from eviction until unpin.
 func (c *Cache) pinLocked(e *entry) {
 	if e.pins == 0 {
-		c.unshelveLocked(e)
+		c.removeEvictableLocked(e)
 		c.pinned += chargeBytes(e.key.Bytes)
 	}
 	e.pins++
@@ -419,7 +419,7 @@ func (c *Cache) unpin(e *entry) {
 	c.pinned -= chargeBytes(e.key.Bytes)
 	gone := e.state == evicting
 	if e.state == ready {
-		c.shelveLocked(e)
+		c.addEvictableLocked(e)
 	}
 	c.mu.Unlock()
 	if gone {

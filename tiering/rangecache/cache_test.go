@@ -294,7 +294,7 @@ func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
 
 		// An unread range outlives any amount of reading, as does one that a reader keeps,
 		c.Prefetch(o.keys(300, 2), o)
-		c.Keep(o.keys(3, 1))
+		c.MarkUnread(o.keys(3, 1))
 		synctest.Wait()
 		for i := 500; i < 540; i++ {
 			take(t, c, o, o.keys(i, 1))
@@ -302,7 +302,7 @@ func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
 		require.Equal(t, Cached, c.Presence(append(o.keys(3, 1), o.keys(300, 2)...)))
 		require.Equal(t, Missing, c.Presence(o.keys(2, 1)))
 		// but not for ever.
-		time.Sleep(unreadFor + time.Second) // on the fake clock
+		time.Sleep(unreadProtectionTime + time.Second) // on the fake clock
 		for i := 400; i < 404; i++ {
 			take(t, c, o, o.keys(i, 1))
 		}

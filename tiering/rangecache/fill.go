@@ -18,7 +18,7 @@ func storageError(err error) error { return fmt.Errorf("%w: %w", ErrStorage, err
 
 // fill downloads adjacent ranges into the cache. The first range gets space with
 // priority u, and the others only if there is room at once.
-func (c *Cache) fill(run []*entry, src Source, u urgency) {
+func (c *Cache) fill(run []*entry, src Source, u fillPriority) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
 	defer cancel()
 	stalled := false
@@ -34,11 +34,11 @@ func (c *Cache) fill(run []*entry, src Source, u urgency) {
 	for _, e := range run {
 		err := c.reserve(ctx, e, u, stall)
 		if err != nil {
-			c.fail(run[reserved:], err, 0)
+			c.failFill(run[reserved:], err, 0)
 			break
 		}
 		reserved++
-		u = min(u, extra)
+		u = min(u, priorityOptional)
 	}
 	c.readAll(ctx, run[:reserved], src)
 }
@@ -57,12 +57,12 @@ func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
 		}
 		failures++
 		if failures >= c.cfg.FillAttempts || errors.Is(err, ErrStorage) || !src.Retriable(err) {
-			c.fail(run, err, len(run))
+			c.failFill(run, err, len(run))
 			return
 		}
 		pause := backoff.Pause(failures-1, c.cfg.RetryBackoff, 2*c.cfg.FillTimeout)
 		if !chans.Sleep(ctx, pause/2+rand.N(pause)) {
-			c.fail(run, err, len(run))
+			c.failFill(run, err, len(run))
 			return
 		}
 	}
@@ -87,13 +87,13 @@ func (c *Cache) readSome(ctx context.Context, run []*entry, src Source) (n int, 
 			return n, err
 		}
 		err := c.write(e, data)
-		if disk.NoSpace(err) && c.evictFor(e) {
+		if disk.IsNoSpace(err) && c.evictFor(e) {
 			err = c.write(e, data)
 		}
 		if err != nil {
 			return n, storageError(err)
 		}
-		c.complete(e)
+		c.completeFill(e)
 		n++
 	}
 	return n, nil
@@ -118,7 +118,7 @@ func (c *Cache) buffer(bytes int64) []byte {
 
 // write makes the file of an entry. Where it fails nothing is left.
 func (c *Cache) write(e *entry, data []byte) error {
-	name := c.name(e)
+	name := c.filePath(e)
 	f, err := c.cfg.FS.Create(name)
 	if errors.Is(err, os.ErrNotExist) { // the directory was removed
 		if err = c.cfg.FS.MkdirAll(c.cfg.Dir); err == nil {
@@ -138,12 +138,12 @@ func (c *Cache) write(e *entry, data []byte) error {
 
 // verify checks the checksum of a range that was cached before a restart.
 func (c *Cache) verify(e *entry) {
-	err := verifyFile(c.cfg.FS, c.name(e), e.key)
+	err := verifyFile(c.cfg.FS, c.filePath(e), e.key)
 	if err == nil {
-		c.complete(e)
+		c.completeFill(e)
 		return
 	}
-	c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.name(e), "error", err)
+	c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.filePath(e), "error", err)
 	c.mu.Lock()
 	delete(c.entries, e.key)
 	e.state, e.err = failed, errStale
@@ -152,36 +152,36 @@ func (c *Cache) verify(e *entry) {
 	close(e.done)
 }
 
-func (c *Cache) complete(e *entry) {
+func (c *Cache) completeFill(e *entry) {
 	c.counts.filled.Add(e.key.Bytes)
 	c.mu.Lock()
 	e.state = ready
-	c.writtenLocked(e)
+	c.markWrittenLocked(e)
 	c.filledBytes += e.key.Bytes
 	e.filledAt = c.filledBytes
 	if e.pins == 0 {
-		c.shelveLocked(e)
+		c.addEvictableLocked(e)
 	}
 	c.mu.Unlock()
 	close(e.done)
 }
 
 // failFill fails entries that have no file, and releases the space of run[:reserved].
-func (c *Cache) fail(run []*entry, err error, reserved int) {
-	if !errors.Is(err, errNoSpace) && !errors.Is(err, errReserved) {
+func (c *Cache) failFill(run []*entry, err error, reserved int) {
+	if !errors.Is(err, errNoSpace) && !errors.Is(err, errDiskReserveReached) {
 		c.counts.fillErrors.Add(1)
 	}
 	c.mu.Lock()
 	for i, e := range run {
 		delete(c.entries, e.key)
-		c.setFreshLocked(e, false)
-		c.writtenLocked(e)
+		c.setUnreadLocked(e, false)
+		c.markWrittenLocked(e)
 		e.state, e.err = failed, err
 		if i < reserved {
 			c.charged -= chargeBytes(e.key.Bytes)
 		}
 	}
-	c.signalLocked()
+	c.wakeSpaceWaitersLocked()
 	c.mu.Unlock()
 	for _, e := range run {
 		close(e.done)
@@ -196,19 +196,19 @@ const bypassLimit = 2
 // whose disk has failed. It waits while the Regions of bypassLimit calls are in use.
 func (c *Cache) Bypass(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
 	select {
-	case c.bypass <- struct{}{}:
+	case c.bypassSlots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	c.counts.bypasses.Add(1)
-	regions, err := c.readAround(ctx, keys, src)
+	regions, err := c.readUncached(ctx, keys, src)
 	if err != nil {
-		<-c.bypass
+		<-c.bypassSlots
 	}
 	return regions, err
 }
 
-func (c *Cache) readAround(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
+func (c *Cache) readUncached(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
 	body, err := src.Open(ctx, keys[0].Position, keys[len(keys)-1].End()-keys[0].Position)
 	if err != nil {
 		return nil, err
@@ -222,7 +222,7 @@ func (c *Cache) readAround(ctx context.Context, keys []Key, src Source) ([]disk.
 		}
 	}
 	regions := make([]disk.Region, len(keys))
-	used := newCountdown(len(keys), func() { <-c.bypass })
+	used := newCountdown(len(keys), func() { <-c.bypassSlots })
 	for i, d := range data {
 		regions[i] = disk.Region{
 			Handle:   disk.NewHandle(disk.MemoryFile(keys[i].String(), d), func(error) { used.done() }),

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-type counts struct {
+type counters struct {
 	hits, misses, evictions, full atomic.Int64
 	fillErrors, storageErrors     atomic.Int64
 	bypasses                      atomic.Int64

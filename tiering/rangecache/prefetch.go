@@ -10,11 +10,11 @@ func (c *Cache) Prefetch(keys []Key, src Source) (queued int) {
 	defer c.mu.Unlock()
 	for i := 0; i < len(keys) && !c.closed; {
 		if e := c.entries[keys[i]]; e != nil {
-			c.keepLocked(e)
+			c.markUnreadLocked(e)
 			i++
 			continue
 		}
-		run := c.newRunLocked(keys[i:])
+		run := c.newAdjacentEntriesLocked(keys[i:])
 		wanted := make(chan struct{}, 1)
 		for _, e := range run {
 			e.wanted = wanted
@@ -22,43 +22,43 @@ func (c *Cache) Prefetch(keys []Key, src Source) (queued int) {
 		i, queued = i+len(run), queued+len(run)
 		c.fills.Go(func() {
 			select {
-			case c.ahead <- struct{}{}:
-				defer func() { <-c.ahead }()
+			case c.prefetchSlots <- struct{}{}:
+				defer func() { <-c.prefetchSlots }()
 			case <-wanted: // a reader waits, so this is no longer a prefetch
 			case <-c.ctx.Done():
-				c.fail(run, ErrClosed, 0)
+				c.failFill(run, ErrClosed, 0)
 				return
 			}
-			c.fill(run, src, ahead)
+			c.fill(run, src, priorityPrefetch)
 		})
 	}
 	return queued
 }
 
 // MarkUnread marks cached ranges as unread, because a reader will come back for them (C9).
-func (c *Cache) Keep(keys []Key) {
+func (c *Cache) MarkUnread(keys []Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range keys {
 		if e := c.entries[k]; e != nil {
-			c.keepLocked(e)
+			c.markUnreadLocked(e)
 		}
 	}
 }
 
-func (c *Cache) keepLocked(e *entry) {
+func (c *Cache) markUnreadLocked(e *entry) {
 	if e.state == filling {
 		return
 	}
-	c.setFreshLocked(e, true)
+	c.setUnreadLocked(e, true)
 	if e.elem != nil {
-		c.unshelveLocked(e)
-		c.shelveLocked(e)
+		c.removeEvictableLocked(e)
+		c.addEvictableLocked(e)
 	}
 }
 
 // unreadProtectionTime is how long an unread range is protected. Its reader has probably left by then.
-const unreadFor = 2 * time.Minute
+const unreadProtectionTime = 2 * time.Minute
 
 // Presence says whether a range is cached, being downloaded or missing.
 type Presence int8
@@ -66,7 +66,7 @@ type Presence int8
 // The values of Presence, from best to worst.
 const (
 	Cached  Presence = iota // the reader would not wait for the Source
-	Coming                  // a fill is queued or running
+	Loading                 // a fill is queued or running
 	Missing                 // the reader would start a fill
 )
 
@@ -80,7 +80,7 @@ func (c *Cache) Presence(keys []Key) Presence {
 		case e == nil:
 			return Missing
 		case e.state == filling:
-			worst = Coming
+			worst = Loading
 		}
 	}
 	return worst

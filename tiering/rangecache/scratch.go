@@ -17,7 +17,7 @@ type Scratch struct {
 }
 
 // AvailableBytes is how many bytes Create would grant now.
-func (s Scratch) Room() int64 {
+func (s Scratch) AvailableBytes() int64 {
 	usage, err := s.FS.Usage(s.Dir)
 	if err != nil {
 		return math.MaxInt64 // free space is unknown; Create will report the error

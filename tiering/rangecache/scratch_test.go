@@ -11,7 +11,7 @@ import (
 func TestScratchHasNoNameAndLeavesTheReserve(t *testing.T) {
 	s := Scratch{FS: disktest.NewCrash(1), Dir: testDir}
 	require.NoError(t, s.FS.MkdirAll(s.Dir))
-	s.ReservedBytes = s.Room() - 100
+	s.ReservedBytes = s.AvailableBytes() - 100
 	_, err := s.Create(101)
 	require.ErrorContains(t, err, "can spare 100")
 	file, err := s.Create(100)

@@ -9,27 +9,27 @@ import (
 )
 
 // fillPriority decides whether a fill may evict or wait for space.
-type urgency int8
+type fillPriority int8
 
 const (
-	ahead  urgency = iota // evicts unread ranges only once their protection has ended (C9)
-	extra                 // optional for its reader: never waits
-	needed                // required by a reader that holds no range: waits
+	priorityPrefetch fillPriority = iota // evicts unread ranges only once their protection has ended (C9)
+	priorityOptional                     // optional for its reader: never waits
+	priorityRequired                     // required by a reader that holds no range: waits
 )
 
 // reserve charges the space of a range before its file is made (C1), evicting unpinned
 // ranges. With priorityRequired it waits until there is room; stalled is called when
 // that begins.
-func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()) error {
+func (c *Cache) reserve(ctx context.Context, e *entry, u fillPriority, stalled func()) error {
 	need := chargeBytes(e.key.Bytes)
 	if need > c.cfg.LimitBytes-baseChargeBytes {
 		return ErrTooLarge
 	}
-	if !c.diskHas(need) && (u != needed || !c.evictFor(e) || !c.diskHas(need)) {
-		if u != needed {
+	if !c.diskHasRoom(need) && (u != priorityRequired || !c.evictFor(e) || !c.diskHasRoom(need)) {
+		if u != priorityRequired {
 			return errNoSpace
 		}
-		return storageError(errReserved)
+		return storageError(errDiskReserveReached)
 	}
 	for {
 		c.mu.Lock()
@@ -37,12 +37,12 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 			c.charged += need
 			c.unwritten += need
 			e.unwritten = true
-			c.setFreshLocked(e, true)
+			c.setUnreadLocked(e, true)
 			c.mu.Unlock()
 			return nil
 		}
-		victims := c.victimsLocked(c.charged+need-c.cfg.LimitBytes, u)
-		if len(victims) == 0 && u == needed {
+		victims := c.takeVictimsLocked(c.charged+need-c.cfg.LimitBytes, u)
+		if len(victims) == 0 && u == priorityRequired {
 			c.waiting++
 		}
 		freed := c.freed
@@ -55,7 +55,7 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 			continue
 		}
 		c.counts.full.Add(1)
-		if u != needed {
+		if u != priorityRequired {
 			return errNoSpace
 		}
 		stalled()
@@ -76,7 +76,7 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 
 // diskHasRoom reports whether a range fits above the disk's reserve (C8). If free
 // space is unknown, the write itself will reveal a problem.
-func (c *Cache) diskHas(need int64) bool {
+func (c *Cache) diskHasRoom(need int64) bool {
 	if c.cfg.ReservedBytes <= 0 {
 		return true
 	}
@@ -87,7 +87,7 @@ func (c *Cache) diskHas(need int64) bool {
 }
 
 // markWrittenLocked records that the range's file is there, or will not be.
-func (c *Cache) writtenLocked(e *entry) {
+func (c *Cache) markWrittenLocked(e *entry) {
 	if e.unwritten {
 		e.unwritten = false
 		c.unwritten -= chargeBytes(e.key.Bytes)
@@ -96,14 +96,14 @@ func (c *Cache) writtenLocked(e *entry) {
 
 // takeVictimsLocked removes entries that together free n bytes. If pinned ranges make
 // that impossible, it removes none.
-func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
+func (c *Cache) takeVictimsLocked(n int64, u fillPriority) []*entry {
 	var victims []*entry
-	fresh, used := c.fresh.Front(), c.used.Front()
-	freshLeft := c.freshBytes
+	fresh, used := c.unread.Front(), c.used.Front()
+	freshLeft := c.unreadBytes
 	for n > 0 {
 		var e *entry
 		switch {
-		case fresh != nil && (stale(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != ahead && used == nil): // the cases in which an unread range is evicted first (C9)
+		case fresh != nil && (protectionExpired(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != priorityPrefetch && used == nil): // the cases in which an unread range is evicted first (C9)
 			e = fresh.Value.(*entry)
 			fresh = fresh.Next()
 			freshLeft -= chargeBytes(e.key.Bytes)
@@ -117,13 +117,13 @@ func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 		n -= chargeBytes(e.key.Bytes)
 	}
 	for _, e := range victims {
-		c.forgetLocked(e)
+		c.removeEntryLocked(e)
 	}
 	return victims
 }
 
-func stale(fresh *list.Element) bool {
-	return time.Since(fresh.Value.(*entry).shelvedAt) > unreadFor
+func protectionExpired(fresh *list.Element) bool {
+	return time.Since(fresh.Value.(*entry).evictableSince) > unreadProtectionTime
 }
 
 // On a full disk, fullDiskFactor times a range's size is evicted, so that the next
@@ -135,9 +135,9 @@ const fullDiskFactor = 4
 // is served without the cache.
 func (c *Cache) evictFor(e *entry) bool {
 	c.mu.Lock()
-	victims := c.victimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), needed)
+	victims := c.takeVictimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), priorityRequired)
 	if victims == nil {
-		victims = c.victimsLocked(chargeBytes(e.key.Bytes), needed)
+		victims = c.takeVictimsLocked(chargeBytes(e.key.Bytes), priorityRequired)
 	}
 	c.mu.Unlock()
 	c.counts.full.Add(1)
@@ -152,18 +152,18 @@ func (c *Cache) evictFor(e *entry) bool {
 // space back. Where the disk refuses, the space stays charged: the file is
 // still there.
 func (c *Cache) removeFile(e *entry) {
-	if err := c.cfg.FS.Remove(c.name(e)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := c.cfg.FS.Remove(c.filePath(e)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		c.counts.storageErrors.Add(1)
-		c.cfg.Logger.Error("cannot remove a cached range; its space stays taken", "file", c.name(e), "error", err)
+		c.cfg.Logger.Error("cannot remove a cached range; its space stays taken", "file", c.filePath(e), "error", err)
 		return
 	}
-	c.credit(e.key.Bytes)
+	c.releaseSpace(e.key.Bytes)
 }
 
 // releaseSpace gives back the space of a range whose file does not exist.
-func (c *Cache) credit(bytes int64) {
+func (c *Cache) releaseSpace(bytes int64) {
 	c.mu.Lock()
 	c.charged -= chargeBytes(bytes)
-	c.signalLocked()
+	c.wakeSpaceWaitersLocked()
 	c.mu.Unlock()
 }

@@ -14,7 +14,7 @@ import (
 // Both histories may have used one leader epoch for different records, and replication would
 // not notice that. A log is therefore kept only if its partition has no other leader,
 // because it may then be the last complete copy. Other logs are set aside (V6).
-func Adopt(ctx context.Context, cfg Config) error {
+func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs) // if the checkpoint is damaged, leaderEpochGap and producerIDGap make up for it
 	r, img := &Recovery{cfg: cfg, saved: saved}, cfg.Metadata.Image()
 	used := map[cluster.TopicID]cluster.LeaderEpoch{}
@@ -22,7 +22,7 @@ func Adopt(ctx context.Context, cfg Config) error {
 		used[t.ID.TopicID] = t.LeaderEpoch
 	}
 	kept := map[cluster.TopicPartition]cluster.LeaderEpoch{}
-	for tp := range cfg.Dirs.Survey().Folders {
+	for tp := range cfg.Dirs.Inventory().Folders {
 		_, p, ok := img.Partition(tp)
 		if ok && slices.Contains(p.Replicas, r.self()) && (p.Leader == cluster.NoBroker || p.Leader == r.self()) {
 			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + leaderEpochGap
@@ -34,7 +34,7 @@ func Adopt(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	strays, err := cfg.Dirs.SetAside(func(tp cluster.TopicPartition) bool { _, ok := kept[tp]; return !ok })
+	strays, err := cfg.Dirs.MarkStray(func(tp cluster.TopicPartition) bool { _, ok := kept[tp]; return !ok })
 	if strays > 0 {
 		cfg.Logger.Warn("logs that were written under the diverged metadata are kept in folders named *-stray, and the replicas are copied from their leaders; "+
 			"remove those folders once you need none of their records", "folders", strays, "kept", len(kept))
@@ -47,7 +47,7 @@ func Adopt(ctx context.Context, cfg Config) error {
 	if b, ok := img.Broker(r.self()); ok {
 		epoch = b.Epoch
 	}
-	if err := cfg.Dirs.Rebase(img.Index(), epoch); err != nil {
+	if err := cfg.Dirs.CapMetadataIndexes(img.Index(), epoch); err != nil {
 		return err
 	}
 	return r.writeCheckpoint(cfg.Metadata.Image(), cfg.Broker.LogDirs...)

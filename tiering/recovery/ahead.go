@@ -43,7 +43,7 @@ func (r *Recovery) activeSegments() []activeSegment {
 			continue
 		}
 		sum, _ := r.cfg.Metadata.Catalog().Summary(tp)
-		if bases, _ := f.Bases(r.cfg.FS); len(bases) > 0 && slices.Max(bases) >= sum.RemoteEnd {
+		if bases, _ := f.SegmentBaseOffsets(r.cfg.FS); len(bases) > 0 && slices.Max(bases) >= sum.RemoteEnd {
 			all = append(all, activeSegment{tp, slices.Max(bases)})
 		}
 	}
@@ -60,7 +60,7 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 	if len(active)+len(compacted) == 0 {
 		return false
 	}
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, probeWaitMax)
 	if err != nil || !found {
 		return false
 	}
@@ -68,7 +68,7 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeMax)
 	defer cancel()
 	probes, ctx := errgroup.WithContext(ctx)
-	probes.SetLimit(scansMax)
+	probes.SetLimit(concurrentScansMax)
 	for _, s := range active {
 		probes.Go(func() error {
 			for _, err := range store.List(ctx, layout.SegmentPrefix(s.tp, s.base), "") {
@@ -139,7 +139,7 @@ func (r *Recovery) segmentEnd(folder string, base cluster.Offset) (end cluster.O
 // foldersBehindStore returns the folders whose later objects cannot be linked, because
 // the store has deleted the segments in between. The operator has to choose: the
 // folder is either an old backup or holds other records than the store.
-func (p *plan) outrunFolders() []string {
+func (p *repairPlan) foldersBehindStore() []string {
 	var folders []string
 	for _, part := range p.partitions {
 		if part.manifest != nil && len(part.segments) == 0 && part.manifest.LogStart > max(part.start, part.summary.RemoteEnd) {

@@ -19,7 +19,7 @@ const (
 	producerIDGap  = cluster.ProducerIDGap
 	// plausibleGapsMax bounds how far a log can raise a counter, in multiples of leaderEpochGap or
 	// producerIDGap. A higher value is a damaged batch header or a producer id that a client made up.
-	plausibleGaps = 1000
+	plausibleGapsMax = 1000
 	// segmentsPerRequest bounds the commands that one request puts in flight.
 	segmentsPerRequest = 256
 )
@@ -30,15 +30,15 @@ func (r *Recovery) submit(ctx context.Context, req request.Request) error {
 }
 
 // apply carries the plan out and returns the number of restored segments.
-func (r *Recovery) apply(ctx context.Context, p *plan) (segments int, err error) {
+func (r *Recovery) apply(ctx context.Context, p *repairPlan) (segments int, err error) {
 	if err := r.restoreTopics(ctx, p); err != nil {
 		return 0, err
 	}
 	for _, part := range p.partitions {
 		segments += len(part.segments)
 	}
-	if r.behind || segments > 0 || slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.whole }) {
-		if err := r.submit(ctx, r.counters(p)); err != nil {
+	if r.behind || segments > 0 || slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.replacesCatalog }) {
+		if err := r.submit(ctx, r.raiseCountersRequest(p)); err != nil {
 			return 0, err
 		}
 	}
@@ -50,7 +50,7 @@ func (r *Recovery) apply(ctx context.Context, p *plan) (segments int, err error)
 	return segments, nil
 }
 
-func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
+func (r *Recovery) restoreTopics(ctx context.Context, p *repairPlan) error {
 	img := r.cfg.Metadata.Image()
 	req := request.RestoreTopics{Broker: r.self(), Defaults: map[cluster.BrokerID]map[string]string{}}
 	for old := range img.Topics() {
@@ -61,7 +61,7 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
 	}
 	for _, t := range p.topics {
 		req.Topics = append(req.Topics, request.RestoredTopic{ID: t.ID.TopicID, Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, TieredByDefault: t.TieredByDefault})
-		if t.guessed && !cluster.InternalTopic(t.Name) {
+		if t.guessed && !cluster.IsInternalTopic(t.Name) {
 			r.cfg.Logger.Warn("restoring a topic whose configs are lost; its retention is unlimited", "topic", t.Name, "remedy", "set its configs with strandline topic alter")
 		} else if _, known := img.TopicByID(t.ID.TopicID); !known {
 			r.cfg.Logger.Info("restoring a topic", "topic", t.Name, "partitions", t.Partitions)
@@ -81,7 +81,7 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
 }
 
 // raiseCountersRequest returns leader epochs and a producer id above all that were in use.
-func (r *Recovery) counters(p *plan) request.RaiseCounters {
+func (r *Recovery) raiseCountersRequest(p *repairPlan) request.RaiseCounters {
 	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
 	for _, t := range p.topics {
 		for n := range t.Partitions {
@@ -99,7 +99,7 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 	if !ok || !part.tiered {
 		return nil
 	}
-	for _, req := range part.requests(part.chain, state.LeaderEpoch) {
+	for _, req := range part.restoreRequests(part.segmentChain, state.LeaderEpoch) {
 		if err := r.submit(ctx, req); err != nil {
 			return err
 		}
@@ -117,11 +117,11 @@ func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.P
 	}
 	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
 	for p := range logs {
-		epoch, producer := p.HighestUsed(img.NextProducerID() + plausibleGaps*producerIDGap)
+		epoch, producer := p.HighestUsed(img.NextProducerID() + plausibleGapsMax*producerIDGap)
 		if producer >= img.NextProducerID() {
 			req.NextProducerID = max(req.NextProducerID, producer+producerIDGap)
 		}
-		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < plausibleGaps*leaderEpochGap {
+		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < plausibleGapsMax*leaderEpochGap {
 			req.LeaderEpochs[p.TopicPartition()] = epoch + leaderEpochGap
 		}
 	}

@@ -41,7 +41,7 @@ func TestEveryTopicConfigIsCarriedOrListed(t *testing.T) {
 			old := newWorld(t, "old", 3, nil)
 			old.create("t", 3, map[string]string{k.Name: value})
 			own, carried := newWorld(t, "new", 3, nil).plan(Request{}, old).topics[0].Configs[k.Name]
-			require.Equal(t, neverCarried(k.Name) == "", carried && own == value, "the topic's own value")
+			require.Equal(t, whyNeverRestored(k.Name) == "", carried && own == value, "the topic's own value")
 			for _, name := range k.Synonyms[:min(1, len(k.Synonyms))] {
 				if k.Name == minISRKey {
 					value = "3" // the default for three replicas is 2
@@ -64,8 +64,8 @@ func checkInherited(t *testing.T, k config.Key, oldFile, newFile map[string]stri
 	old.create("t", 3, map[string]string{"remote.storage.enable": "false"})
 	p := newWorld(t, "new", 3, newFile).plan(Request{}, old)
 	was, now := valueOf(nil, oldFile), valueOf(p.topics[0].Configs, newFile)
-	require.Equal(t, followsBrokers(k.Name) == "", was == now, "%s was %s, and is %s", k.Name, was, now)
-	require.Contains(t, p.plan.Topics[0].Differences, Difference{Key: k.Name, Was: was, Now: now, Own: was == now})
+	require.Equal(t, whyUsesNewDefault(k.Name) == "", was == now, "%s was %s, and is %s", k.Name, was, now)
+	require.Contains(t, p.plan.Topics[0].Differences, ConfigDifference{Key: k.Name, Was: was, Now: now, Own: was == now})
 	require.Contains(t, strings.Join(p.plan.Warnings, "\n"), k.Name+"="+now)
 }
 
@@ -181,10 +181,10 @@ func TestEveryKindOfRecordIsCarriedOrListed(t *testing.T) {
 
 func TestEveryFieldOfTheCatalogIsCarriedOrListed(t *testing.T) {
 	const (
-		derived = "it follows from the restored segments"
-		passing = "it concerns only uploads and dead segments"
-		purge   = "compaction finds it again"
-		imports = "no manifest is written during an import"
+		derived   = "it follows from the restored segments"
+		retriable = "it concerns only uploads and dead segments"
+		purge     = "compaction finds it again"
+		imports   = "no manifest is written during an import"
 	)
 	for _, c := range []struct {
 		catalog, manifest reflect.Type
@@ -192,11 +192,11 @@ func TestEveryFieldOfTheCatalogIsCarriedOrListed(t *testing.T) {
 	}{
 		{reflect.TypeFor[catalog.Segment](), reflect.TypeFor[manifest.Segment](), map[string]string{
 			"Location": "it is the manifest's", "PrefixMaxTimestamp": derived,
-			"StartEpoch": passing, "State": passing, "Abandoned": passing, "DeadlineMs": passing, "ChangedMs": passing,
+			"StartEpoch": retriable, "State": retriable, "Abandoned": retriable, "DeadlineMs": retriable, "ChangedMs": retriable,
 		}},
 		{reflect.TypeFor[catalog.Summary](), reflect.TypeFor[manifest.Manifest](), map[string]string{
 			"LiveCount": derived, "LiveBytes": derived, "LiveSegmentBytes": derived, "MaxTimestamp": derived, "LastEpoch": derived,
-			"StartedCount": passing, "DeadCount": passing, "DeadBytes": passing,
+			"StartedCount": retriable, "DeadCount": retriable, "DeadBytes": retriable,
 			"CleanPoint": purge, "CleanPointMs": purge, "PurgePoint": purge, "ImportEnd": imports, "ImportEpoch": imports,
 		}},
 	} {

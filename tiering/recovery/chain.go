@@ -11,22 +11,22 @@ import (
 )
 
 // candidateSegment is a segment object in the store that may be added to the catalog.
-type candidate struct {
+type candidateSegment struct {
 	request.RestoredSegment
 	// rank decides between objects with one base offset; the highest wins.
 	rank int64
 }
 
 // segmentChain is the consecutive segments to add to a partition's catalog, and the offsets that are lost.
-type chain struct {
+type segmentChain struct {
 	start cluster.Offset // the log start offset
 	// batchBase becomes RemoteEndOffset if start lies past it.
 	batchBase cluster.Offset
 	segments  []request.RestoredSegment
-	lost      []locallog.Missing
+	lost      []locallog.MissingRange
 }
 
-func (c chain) bytes() (n int64) {
+func (c segmentChain) bytes() (n int64) {
 	for _, s := range c.segments {
 		n += s.Object.ObjectBytes
 	}
@@ -36,14 +36,16 @@ func (c chain) bytes() (n int64) {
 // buildChain picks the candidates that continue the catalog. bases are the base
 // offsets of the local segments. Live ranges must touch (I4), so the range of a
 // segment that follows a hole is widened to cover the hole.
-func link(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, found []candidate) chain {
-	c := chain{start: start, batchBase: start}
+func buildChain(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, found []candidateSegment) segmentChain {
+	c := segmentChain{start: start, batchBase: start}
 	for _, base := range bases {
 		if base <= start {
 			c.batchBase = max(base, sum.RemoteEnd)
 		}
 	}
-	slices.SortFunc(found, func(a, b candidate) int { return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank)) })
+	slices.SortFunc(found, func(a, b candidateSegment) int {
+		return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank))
+	})
 	end, epoch := sum.RemoteEnd, sum.LastEpoch
 	for _, s := range found {
 		if s.Base < end || s.End <= start || s.Object.FirstEpoch < epoch {
@@ -53,14 +55,14 @@ func link(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, fou
 			if len(bases) > 0 && s.Base > bases[0] {
 				break // the local log has the remaining offsets
 			}
-			c.lost = append(c.lost, locallog.Missing{From: from, To: s.Base})
+			c.lost = append(c.lost, locallog.MissingRange{From: from, To: s.Base})
 			s.Base = from
 		}
 		c.segments = append(c.segments, s.RestoredSegment)
 		c.batchBase, end, epoch = c.segments[0].Base, s.End, s.Object.LastEpoch
 	}
 	if from := max(end, start); len(bases) > 0 && bases[0] > from {
-		c.lost = append(c.lost, locallog.Missing{From: from, To: bases[0]})
+		c.lost = append(c.lost, locallog.MissingRange{From: from, To: bases[0]})
 	}
 	return c
 }

@@ -28,11 +28,11 @@ func TestLink(t *testing.T) {
 	} {
 		sum := catalog.NewSummary()
 		sum.RemoteEnd = 10
-		found := make([]candidate, len(c.objects))
+		found := make([]candidateSegment, len(c.objects))
 		for i, o := range c.objects {
 			found[i].Base, found[i].End, found[i].rank = o[0], o[1], int64(i)
 		}
-		linked := link(sum, c.start, c.local, found)
+		linked := buildChain(sum, c.start, c.local, found)
 		got := fmt.Sprintf("from %d:", linked.batchBase)
 		for _, s := range linked.segments {
 			got += fmt.Sprintf(" %d-%d", s.Base, s.End)

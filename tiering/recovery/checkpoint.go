@@ -32,11 +32,11 @@ type checkpoint struct {
 	Repairs        uint64                                 `json:"repairs"`
 	Index          uint64                                 `json:"index"`
 	NextProducerID cluster.ProducerID                     `json:"nextProducerId"`
-	Topics         []topic                                `json:"topics"`
+	Topics         []checkpointTopic                      `json:"topics"`
 	Defaults       map[cluster.BrokerID]map[string]string `json:"defaults"`
 }
 
-type topic struct {
+type checkpointTopic struct {
 	ID              topicID             `json:"id"`
 	Name            string              `json:"name"`
 	Partitions      int32               `json:"partitions"`
@@ -48,8 +48,8 @@ type topic struct {
 	// fromManifest is set if a manifest has replaced the configs.
 	fromManifest bool
 	// overrides lists the configs that the repair has set, and overrideReason says why.
-	overrides []override
-	doubt     string
+	overrides      []configOverride
+	overrideReason string
 }
 
 // topicID is a topic id in Kafka's text form.
@@ -70,7 +70,7 @@ func isLogDefault(key, _ string) bool { return strings.HasPrefix(key, "log.") }
 func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
 	c := checkpoint{Index: img.Index(), NextProducerID: img.NextProducerID(), Defaults: map[cluster.BrokerID]map[string]string{}}
 	for t := range img.Topics() {
-		one := topic{ID: topicID{t.ID}, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: t.Configs, TieredByDefault: t.TieredByDefault}
+		one := checkpointTopic{ID: topicID{t.ID}, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: t.Configs, TieredByDefault: t.TieredByDefault}
 		for _, p := range t.Partitions {
 			one.LeaderEpoch = max(one.LeaderEpoch, p.LeaderEpoch)
 		}

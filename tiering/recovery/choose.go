@@ -37,7 +37,7 @@ type foundTopic struct {
 
 // findTopics describes every topic that has objects, is in a snapshot or is offline.
 func (p *planner) findTopics() []*foundTopic {
-	v := p.survey
+	v := p.storeScan
 	all := map[cluster.TopicID]*foundTopic{}
 	find := func(id cluster.TopicID) *foundTopic {
 		if all[id] == nil {
@@ -61,7 +61,7 @@ func (p *planner) findTopics() []*foundTopic {
 	for i := range slices.Backward(v.backups) {
 		if b := &v.backups[i]; b.Snapshot != nil {
 			for n := range b.Snapshot.Topics {
-				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).takeSnapshot(b, &b.Snapshot.Topics[n])
+				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).mergeSnapshot(b, &b.Snapshot.Topics[n])
 			}
 			for id, d := range b.Snapshot.Deleted {
 				takeDeleted(b.Snapshot.ClusterID, cluster.TopicID(id), d)
@@ -72,7 +72,7 @@ func (p *planner) findTopics() []*foundTopic {
 		takeDeleted(v.img.ClusterID(), id, d)
 	}
 	for id, partitions := range v.topics {
-		find(id).takePartitions(partitions)
+		find(id).mergePartitions(partitions)
 	}
 	for _, d := range v.deleted {
 		t := find(d.Topic)
@@ -96,24 +96,24 @@ func (p *planner) precedence(t *foundTopic) int {
 	switch {
 	case t.existing != nil:
 		return 2
-	case p.inherits && p.owed(t):
+	case p.inherits && p.isUnrecovered(t):
 		return 1
 	}
 	return 0
 }
 
-func (t *foundTopic) takeSnapshot(b *backup.Backup, saved *backup.Topic) {
+func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.saved, t.backup, t.seenMs = saved, b, b.Snapshot.CreatedMs
 	t.Name, t.Partitions, t.Replication = saved.Name, saved.Partitions, saved.Replication
 	t.own, t.TieredByDefault, t.clusterID, t.described = saved.Configs, saved.TieredByDefault, b.Snapshot.ClusterID, true
 }
 
 // mergePartitions adds what the partitions' objects say. A manifest's configs win if it is newer than the snapshot.
-func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
+func (t *foundTopic) mergePartitions(partitions map[int32]*scannedPartition) {
 	for n, p := range partitions {
 		t.Name, t.Partitions, t.ahead = cmp.Or(t.Name, p.name), max(t.Partitions, n+1), t.ahead || p.ahead
 		for _, c := range p.found {
-			if c.rank != namedRank && !t.described {
+			if c.rank != inManifestRank && !t.described {
 				t.seenMs = max(t.seenMs, c.rank)
 			}
 		}
@@ -133,27 +133,27 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 }
 
 // chooseTopics selects the topics to recover, and says why others are left out.
-func (p *planner) choose() {
+func (p *planner) chooseTopics() {
 	names := map[string]*foundTopic{} // the topic that has each name
 	for _, t := range p.findTopics() {
 		holder, chosen := names[t.Name], false
 		switch {
-		case cluster.CoordinatorTopic(t.Name):
+		case cluster.IsCoordinatorTopic(t.Name):
 		case t.Name == "":
-			p.lose(about("topic-cannot-be-read"), "the topic with the id %s is lost: none of its objects can be read", t.ID)
+			p.addLoss(newFinding("topic-cannot-be-read"), "the topic with the id %s is lost: none of its objects can be read", t.ID)
 		case t.existing != nil:
 			names[t.Name] = t
-			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.named(t) || t.Name == cluster.SchemasTopic)
-		case !p.wanted(t):
+			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.isRequested(t) || t.Name == cluster.SchemasTopic)
+		case !p.shouldRecover(t):
 		case holder == nil:
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
-			p.nameInUse(t)
-		case p.everything && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.survey.topics[t.ID]) > 0:
-			p.lose(about("name-is-in-use", t.Name), "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
+			p.reportNameInUse(t)
+		case p.recoversAll && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.storeScan.topics[t.ID]) > 0:
+			p.addLoss(newFinding("name-is-in-use", t.Name), "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
 				"Once the name is free, --topic %s brings them back", t.Name, t.ID)
 		default:
-			p.warn(about("earlier-topic-is-left-out", t.Name), "an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
+			p.warn(newFinding("earlier-topic-is-left-out", t.Name), "an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}
 		if chosen {
 			p.topics = append(p.topics, t)
@@ -161,57 +161,57 @@ func (p *planner) choose() {
 	}
 	for _, name := range p.Names {
 		if names[name] == nil && !slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.ID.String() == name }) {
-			p.obstruct(about("store-lacks-the-topic", name), "the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
+			p.addObstacle(newFinding("store-lacks-the-topic", name), "the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}
 	}
 }
 
 // reportNameInUse reports a topic that cannot return because another topic has its name. A partly
 // recovered cluster may need that other topic, and must still be able to finish its recovery.
-func (p *planner) nameInUse(t *foundTopic) {
+func (p *planner) reportNameInUse(t *foundTopic) {
 	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
 	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
 	switch {
-	case t.Name == cluster.SchemasTopic && p.inherits && len(p.survey.topics[t.ID]) > 0:
-		p.lose(about("schemas-do-not-return"), schemas)
+	case t.Name == cluster.SchemasTopic && p.inherits && len(p.storeScan.topics[t.ID]) > 0:
+		p.addLoss(newFinding("schemas-do-not-return"), schemas)
 	case t.Name == cluster.SchemasTopic:
-		p.warn(about("schemas-do-not-return"), schemas)
-	case !p.everything || p.plan.TakesOverFrom != "" || !p.img.RestWaits():
-		p.obstruct(about("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
-	case len(p.survey.topics[t.ID]) == 0:
-		p.warn(about("topic-stays-as-it-is", t.Name), "%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
+		p.warn(newFinding("schemas-do-not-return"), schemas)
+	case !p.recoversAll || p.plan.TakesOverFrom != "" || !p.img.HasUnrecoveredState():
+		p.addObstacle(newFinding("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
+	case len(p.storeScan.topics[t.ID]) == 0:
+		p.warn(newFinding("topic-stays-as-it-is", t.Name), "%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
 	default:
-		p.lose(about("name-is-in-use", t.Name), "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
+		p.addLoss(newFinding("name-is-in-use", t.Name), "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
 			t.Name, remedy, t.ID)
 	}
 }
 
-func (p *planner) named(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }
+func (p *planner) isRequested(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }
 
 func isNamed(names []string, name string, id cluster.TopicID) bool {
 	return slices.Contains(names, name) || slices.Contains(names, id.String())
 }
 
 // shouldRecover decides whether to recover a topic that this cluster lacks.
-func (p *planner) wanted(t *foundTopic) bool {
-	stored := len(p.survey.topics[t.ID]) > 0
+func (p *planner) shouldRecover(t *foundTopic) bool {
+	stored := len(p.storeScan.topics[t.ID]) > 0
 	switch {
 	case t.deletedMs != 0:
-		return p.named(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
+		return p.isRequested(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
 	case t.Name == cluster.SchemasTopic && stored: // any topic may need the schemas, and an empty registry would reuse their ids
 		return true
-	case p.named(t):
-		return stored || p.listed(t)
-	case p.inherits && p.owed(t):
-		if !p.everything {
+	case p.isRequested(t):
+		return stored || p.inEarlierBackup(t)
+	case p.inherits && p.isUnrecovered(t):
+		if !p.recoversAll {
 			p.waiting = append(p.waiting, t.Name)
 		}
-		return p.everything
+		return p.recoversAll
 	case !stored || len(p.Names) > 0:
-	case p.everything:
-		p.warn(about("topic-is-left-out", t.Name), "%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
+	case p.recoversAll:
+		p.warn(newFinding("topic-is-left-out", t.Name), "%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
 	default:
-		p.warn(about("topic-is-left-out", t.Name), "the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
+		p.warn(newFinding("topic-is-left-out", t.Name), "the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
 	}
 	return false
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // unverifiedFolders returns the folders with records that a manifest's objects would hide.
-func (p *plan) unverifiedFolders() []string {
+func (p *repairPlan) unverifiedFolders() []string {
 	var folders []string
 	for _, part := range p.partitions {
 		if part.unverified {
@@ -24,8 +24,8 @@ func (p *plan) unverifiedFolders() []string {
 
 // losesCompacted reports whether a manifest that replaces the catalog's segments has
 // holes. A hole may have held the tombstones of earlier records.
-func (p *plan) losesCompacted() bool {
-	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.whole && len(part.lost) > 0 })
+func (p *repairPlan) losesCompacted() bool {
+	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.replacesCatalog && len(part.lost) > 0 })
 }
 
 // compactedPartitions returns partitions whose objects may have been replaced.

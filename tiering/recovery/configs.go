@@ -16,19 +16,19 @@ import (
 )
 
 // manifestAge says whether a manifest is older or newer than the metadata's version of its topic.
-type order int
+type manifestAge int
 
 const (
-	earlier order = iota
-	unordered
+	manifestOlder manifestAge = iota
+	manifestAgeUnknown
 	// manifestProbablyNewer has a higher leader epoch, which a copy of this broker can have too.
-	probablyLater
+	manifestProbablyNewer
 	// manifestNewer names uploads that continue the catalog and agree with the log.
-	later
+	manifestNewer
 )
 
 // manifestAgeOf determines whether a partition's manifest is older or newer than the planned topic.
-func (r *Recovery) orderOf(part *partitionPlan) order {
+func (r *Recovery) manifestAgeOf(part *partitionPlan) manifestAge {
 	m, epoch := part.manifest, part.topic.LeaderEpoch
 	if _, state, ok := r.cfg.Metadata.Image().Partition(part.tp); ok && !r.checkpointIsNewer() {
 		epoch = state.LeaderEpoch
@@ -36,45 +36,45 @@ func (r *Recovery) orderOf(part *partitionPlan) order {
 	continues := !r.checkpointIsNewer() && m.RemoteEnd > part.summary.RemoteEnd && len(part.segments) > 0
 	switch {
 	case part.topic.guessed || continues && m.LeaderEpoch >= epoch:
-		return later
+		return manifestNewer
 	case m.LeaderEpoch > epoch:
-		return probablyLater
+		return manifestProbablyNewer
 	case m.LeaderEpoch == epoch || continues || r.rescan:
-		return unordered // restored disks overtake the manifest's epoch if they are started often enough
+		return manifestAgeUnknown // restored disks overtake the manifest's epoch if they are started often enough
 	}
-	return earlier
+	return manifestOlder
 }
 
 // chooseConfigs chooses between a topic's configs and those of its newest manifest. Unless
 // the order is certain, the result keeps every record that either would keep (V5).
-func (r *Recovery) takeConfigs(t *topic, parts []*partitionPlan) {
+func (r *Recovery) chooseConfigs(t *checkpointTopic, parts []*partitionPlan) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(part *partitionPlan) bool {
-		return part.manifest == nil || part.manifest.Deleted || r.orderOf(part) == earlier
+		return part.manifest == nil || part.manifest.Deleted || r.manifestAgeOf(part) == manifestOlder
 	})
 	if len(parts) == 0 {
 		return
 	}
 	m := slices.MaxFunc(parts, func(a, b *partitionPlan) int { return cmp.Compare(a.manifest.CreatedMs, b.manifest.CreatedMs) }).manifest
-	known := unordered
+	known := manifestAgeUnknown
 	for _, part := range parts {
-		known = max(known, r.orderOf(part))
+		known = max(known, r.manifestAgeOf(part))
 	}
 	other := m.Configs
-	if known >= probablyLater {
+	if known >= manifestProbablyNewer {
 		if !t.guessed && !maps.Equal(t.Configs, m.Configs) {
 			t.fromManifest = true
 		}
 		other, t.Configs = t.Configs, m.Configs
 		t.Partitions, t.guessed = max(t.Partitions, m.PartitionCount), false
 	}
-	if known != later {
-		r.keepAtLeast(t, keptBy(r.effective(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
+	if known != manifestNewer {
+		r.keepAtLeast(t, retentionLimitsOf(r.effectiveConfig(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
 	}
 }
 
 // suspendDeletion stops retention and compaction of a topic if its latest configs
 // may be lost (V5). It sets topic configs, which also cover lost broker defaults.
-func (r *Recovery) suspendDeletion(p *plan) {
+func (r *Recovery) suspendDeletion(p *repairPlan) {
 	if r.checkpointIsLost() {
 		var names []string
 		for _, dir := range r.cfg.Broker.LogDirs {
@@ -83,13 +83,13 @@ func (r *Recovery) suspendDeletion(p *plan) {
 		why := fmt.Sprintf("the metadata is older than the logs, and %s is missing, damaged or out of date", strings.Join(names, ", "))
 		for _, t := range p.topics {
 			if !t.guessed {
-				r.keepAtLeast(t, everything, why)
+				r.keepAtLeast(t, keepEverything, why)
 			}
 		}
 	}
 	for _, part := range p.partitions {
 		if r.rescan && part.tiered && !part.manifestKnown {
-			r.keepAtLeast(part.topic, everything, "its manifest in the object store may hold newer configs, but could not be read")
+			r.keepAtLeast(part.topic, keepEverything, "its manifest in the object store may hold newer configs, but could not be read")
 		}
 	}
 }
@@ -100,21 +100,21 @@ func (r *Recovery) checkpointIsLost() bool {
 }
 
 // retentionLimits is what a topic's configs protect from deletion.
-type kept struct {
+type retentionLimits struct {
 	age         time.Duration
 	bytes       int64
 	uncompacted time.Duration
 	remote      bool
 }
 
-var everything = kept{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
+var keepEverything = retentionLimits{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
 
-func (k kept) lessThan(other kept) bool {
+func (k retentionLimits) lessThan(other retentionLimits) bool {
 	return k.age < other.age || k.bytes < other.bytes || k.uncompacted < other.uncompacted
 }
 
-func keptBy(c config.Topic) kept {
-	k := everything
+func retentionLimitsOf(c config.Topic) retentionLimits {
+	k := keepEverything
 	if c.CleanupPolicy.Delete() {
 		k.age, k.bytes = c.RetentionTime, c.RetentionBytes
 	}
@@ -126,7 +126,7 @@ func keptBy(c config.Topic) kept {
 }
 
 // effectiveConfig resolves a topic's overrides against the broker defaults after the repair.
-func (r *Recovery) effective(t *topic, configs map[string]string) config.Topic {
+func (r *Recovery) effectiveConfig(t *checkpointTopic, configs map[string]string) config.Topic {
 	defaults := r.cfg.Metadata.Image().BrokerConfig
 	if r.checkpointIsNewer() {
 		defaults = func(id cluster.BrokerID) map[string]string { return r.saved.Defaults[id] }
@@ -137,24 +137,24 @@ func (r *Recovery) effective(t *topic, configs map[string]string) config.Topic {
 }
 
 // configOverride is a config that the repair sets in order to keep records.
-type override struct {
+type configOverride struct {
 	key, value string
 	// was is the topic's own value before, or "default".
 	was string
 }
 
 // keepAtLeast overrides the configs under which a topic would keep less than want.
-func (r *Recovery) keepAtLeast(t *topic, want kept, why string) {
-	if cluster.InternalTopic(t.Name) {
+func (r *Recovery) keepAtLeast(t *checkpointTopic, want retentionLimits, why string) {
+	if cluster.IsInternalTopic(t.Name) {
 		return // compaction keeps all that the coordinators need
 	}
-	c := r.effective(t, t.Configs)
-	have := keptBy(c)
+	c := r.effectiveConfig(t, t.Configs)
+	have := retentionLimitsOf(c)
 	set := func(key, value string) {
-		configs := overlaid(t.Configs, nil) // the old map is shared with the image or a manifest
-		t.overrides = append(t.overrides, override{key, value, cmp.Or(configs[key], "default")})
+		configs := mergeConfigs(t.Configs, nil) // the old map is shared with the image or a manifest
+		t.overrides = append(t.overrides, configOverride{key, value, cmp.Or(configs[key], "default")})
 		configs[key] = value
-		t.Configs, t.doubt = configs, why
+		t.Configs, t.overrideReason = configs, why
 	}
 	if have.age < want.age {
 		set("retention.ms", millis(want.age, -1))
@@ -184,7 +184,7 @@ func millis(d time.Duration, forever int64) string {
 }
 
 // reportConfigs logs where a topic's configs come from, unless it is the metadata or the checkpoint.
-func (r *Recovery) reportConfigs(t *topic) {
+func (r *Recovery) reportConfigs(t *checkpointTopic) {
 	if t.fromManifest {
 		r.cfg.Logger.Info("taking a topic's later configs from the object store", "topic", t.Name)
 	}
@@ -196,6 +196,6 @@ func (r *Recovery) reportConfigs(t *topic) {
 		set = append(set, fmt.Sprintf("%s=%s (was %s)", o.key, o.value, o.was))
 	}
 	r.cfg.Logger.Warn("a topic's configs may be out of date; it keeps more records until they are set again",
-		"topic", t.Name, "cause", t.doubt, "set", strings.Join(set, ", "),
+		"topic", t.Name, "cause", t.overrideReason, "set", strings.Join(set, ", "),
 		"remedy", "check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter")
 }

@@ -48,12 +48,12 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := &Recovery{cfg: Config{Metadata: fixedImage{img: image.Empty()}}, rescan: !c.ordinary}
 			own := maps.Clone(c.own)
-			one := &topic{Name: "t", Configs: own, LeaderEpoch: epoch}
-			part := &partitionPlan{topic: one, stored: stored{manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}}
+			one := &checkpointTopic{Name: "t", Configs: own, LeaderEpoch: epoch}
+			part := &partitionPlan{topic: one, storedPartition: storedPartition{manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}}
 			if c.uploads {
 				part.manifest.RemoteEnd, part.segments = 10, make([]request.RestoredSegment, 1)
 			}
-			r.learnFromManifests(&plan{topics: map[string]*topic{"t": one}, partitions: []*partitionPlan{part}})
+			r.learnFromManifests(&repairPlan{topics: map[string]*checkpointTopic{"t": one}, partitions: []*partitionPlan{part}})
 			require.Equal(t, c.want, one.Configs)
 			require.Equal(t, c.warns, len(one.overrides) > 0)
 			require.Equal(t, c.own, own, "the image's map is unchanged")
@@ -77,9 +77,9 @@ func TestDeletionIsSuspendedWhereConfigsMayBeLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := &Recovery{cfg: Config{Metadata: fixedImage{img: image.Empty()}, FoundIndex: 10}, behind: c.behind, rescan: c.rescan}
 			r.saved.Index, r.survey.StopEpoch = c.saved, c.stop
-			one, internal := &topic{Name: "t", Configs: configs{"retention.ms": "1"}}, &topic{Name: cluster.TransactionsTopic}
-			r.suspendDeletion(&plan{
-				topics:     map[string]*topic{one.Name: one, internal.Name: internal},
+			one, internal := &checkpointTopic{Name: "t", Configs: configs{"retention.ms": "1"}}, &checkpointTopic{Name: cluster.TransactionsTopic}
+			r.suspendDeletion(&repairPlan{
+				topics:     map[string]*checkpointTopic{one.Name: one, internal.Name: internal},
 				partitions: []*partitionPlan{{topic: one, tiered: true, manifestKnown: !c.unread}},
 			})
 			require.Equal(t, configs{"retention.ms": c.want}, one.Configs)

@@ -38,7 +38,7 @@ func TestOffsetsReachTheirGroupsCoordinator(t *testing.T) {
 			})
 			c.Mesh.Split(l, peer.InterBroker, peer.Guard{})
 			t.Cleanup(func() { require.NoError(t, c.Mesh.Close()) })
-			c.Answer()
+			c.RegisterHandler()
 			return c
 		}
 		one := broker(1)

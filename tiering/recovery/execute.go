@@ -26,8 +26,8 @@ import (
 const (
 	// retryTimeout is how long a step is repeated while the cluster cannot accept it. It
 	// outlasts an election, and the wait for a claim.
-	patience   = time.Minute
-	attemptMax = 20 * time.Second
+	retryTimeout   = time.Minute
+	attemptTimeout = 20 * time.Second
 	// queuesPerCall bounds a call to a coordinator. A queue may have thousands of offset ranges.
 	queuesPerCall = 16
 	// offsetsPerCommit keeps a commit below the largest batch of __consumer_offsets.
@@ -46,12 +46,12 @@ func (s *Service) hook(step string) {
 
 // run plans a recovery, and carries it out if the request says so.
 func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
-	owner, found, err := s.cfg.Ownership.Peek(ctx, attemptMax)
+	owner, found, err := s.cfg.Ownership.PeekOwner(ctx, attemptTimeout)
 	if err != nil {
 		return nil, err
 	}
 	if !found {
-		return nil, cmp.Or(s.cfg.Ownership.Foreign(),
+		return nil, cmp.Or(s.cfg.Ownership.ForeignOwnerError(),
 			fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster", s.cfg.Store.Location()))
 	}
 	if j.Execute && owner.ClusterID != s.cfg.Metadata.Image().ClusterID() {
@@ -65,9 +65,9 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		return nil, err
 	}
 	if !j.Execute {
-		return &p.plan, p.obstacle()
+		return &p.plan, p.obstacleError()
 	}
-	if err := p.refusal(); err != nil {
+	if err := p.refusalError(); err != nil {
 		return &p.plan, err
 	}
 	if err := s.apply(ctx, j, p); err != nil {
@@ -78,14 +78,14 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 
 // plan scans the store and plans the recovery. final is set for the plan that is carried out.
 func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final bool) (*planner, error) {
-	v, err := s.survey(ctx, j, owner, final)
+	v, err := s.scanStore(ctx, j, owner, final)
 	if err != nil {
 		return nil, err
 	}
 	return newPlan(v, j.Request, s.cfg.Broker, s.cfg.Store.Location().String()), nil
 }
 
-func (p *planner) obstacle() error {
+func (p *planner) obstacleError() error {
 	if len(p.plan.Obstacles) == 0 {
 		return nil
 	}
@@ -94,8 +94,8 @@ func (p *planner) obstacle() error {
 
 var errLosses = errors.New("nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them")
 
-func (p *planner) refusal() error {
-	if err := p.obstacle(); err != nil || len(p.plan.Lost) == 0 || p.AcceptLoss {
+func (p *planner) refusalError() error {
+	if err := p.obstacleError(); err != nil || len(p.plan.Lost) == 0 || p.AcceptLoss {
 		return err
 	}
 	return errLosses
@@ -112,10 +112,10 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 			return err
 		}
 		preview = &p.plan
-		return p.refusal()
+		return p.refusalError()
 	})
 	both.Go(func() (err error) {
-		silent, err = s.cfg.Ownership.AwaitSilence(bothCtx, func(time.Duration) { j.step("waiting for the old cluster's claims to run out", 0) })
+		silent, err = s.cfg.Ownership.AwaitClaimsExpired(bothCtx, func(time.Duration) { j.beginStep("waiting for the old cluster's claims to run out", 0) })
 		return err
 	})
 	if err := both.Wait(); err != nil {
@@ -137,11 +137,11 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	var total int64
 	for _, t := range p.topics {
-		for _, part := range p.survey.topics[t.ID] {
+		for _, part := range p.storeScan.topics[t.ID] {
 			total += part.bytes()
 		}
 	}
-	j.step("restoring", total)
+	j.beginStep("restoring", total)
 	if err := s.restoreSettings(ctx, p); err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
 			"topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	}
-	if !p.inherits || p.plan.RestWaits {
+	if !p.inherits || p.plan.LeavesUnrecovered {
 		return nil
 	}
 	if _, err := s.submit(ctx, request.MarkRecovery{}); err != nil {
@@ -174,10 +174,10 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 	outcomes, _ := result.(request.Outcomes)
 	for i, refused := range outcomes.Errs {
 		if refused != nil {
-			p.warn(about("saved-configs-are-refused"), "this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
+			p.warn(newFinding("saved-configs-are-refused"), "this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
 		}
 		if refused != nil && p.configs[i].Kind == request.BrokerResource {
-			p.planWithout(p.configs[i].Ops)
+			p.replanWithoutConfigs(p.configs[i].Ops)
 		}
 	}
 	return err
@@ -198,9 +198,9 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	}
 	s.hook("created")
 	work, workCtx := errgroup.WithContext(ctx)
-	work.SetLimit(surveysMax)
+	work.SetLimit(concurrentPartitionsMax)
 	for _, t := range p.topics {
-		for _, part := range p.survey.topics[t.ID] {
+		for _, part := range p.storeScan.topics[t.ID] {
 			work.Go(func() error {
 				if err := s.restorePartition(workCtx, j, p, t, part); err != nil {
 					return fmt.Errorf("%s-%d: %w", t.Name, part.tp.Partition, err)
@@ -213,7 +213,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 		for some := range slices.Chunk(offsets, offsetsPerCommit) {
 			work.Go(func() error {
 				defer j.advance(0, 0)
-				if err := persist(workCtx, anyError, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
+				if err := retry(workCtx, anyError, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
 					return fmt.Errorf("the offsets of group %q: %w", id, err)
 				}
 				return nil
@@ -227,7 +227,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	s.hook("restored")
 	if p.plan.Groups > 0 {
 		// Once new records exist, another recovery could not clamp the old offsets to the same ends.
-		if err := persist(ctx, anyError, func(ctx context.Context) error {
+		if err := retry(ctx, anyError, func(ctx context.Context) error {
 			j.advance(0, 0)
 			return s.cfg.SaveRecovered(ctx)
 		}); err != nil {
@@ -253,7 +253,7 @@ func (s *Service) restoreQueues(ctx context.Context, j *job, groups map[string][
 	}
 	for id, queues := range groups {
 		for some := range slices.Chunk(queues, queuesPerCall) {
-			if err := persist(ctx, anyError, func(ctx context.Context) error { return s.cfg.RestoreQueues(ctx, id, some) }); err != nil {
+			if err := retry(ctx, anyError, func(ctx context.Context) error { return s.cfg.RestoreQueues(ctx, id, some) }); err != nil {
 				return fmt.Errorf("the queues of group %q: %w", id, err)
 			}
 			j.advance(0, 0)
@@ -262,12 +262,12 @@ func (s *Service) restoreQueues(ctx context.Context, j *job, groups map[string][
 	return nil
 }
 
-func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *foundTopic, part *surveyed) error {
+func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *foundTopic, part *scannedPartition) error {
 	_, state, ok := s.cfg.Metadata.Image().Partition(part.tp)
 	if !ok {
 		return errors.New("the topic was deleted")
 	}
-	for _, req := range part.requests(part.chain, state.LeaderEpoch) {
+	for _, req := range part.restoreRequests(part.segmentChain, state.LeaderEpoch) {
 		if _, err := s.submit(ctx, req); err != nil {
 			return err
 		}
@@ -280,10 +280,10 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 	if t.deletedMs == 0 && part.final == nil && len(part.lost) == 0 {
 		return nil
 	}
-	passing := func(err error) bool {
-		return errors.Is(err, location.ErrUnsettled) || errors.Is(err, objstore.ErrNotFound)
+	retriable := func(err error) bool {
+		return errors.Is(err, location.ErrClaimUncertain) || errors.Is(err, objstore.ErrNotFound)
 	}
-	return persist(ctx, passing, func(ctx context.Context) error {
+	return retry(ctx, retriable, func(ctx context.Context) error {
 		j.advance(0, 0)
 		if _, err := s.cfg.Ownership.Check(ctx); err != nil {
 			return err
@@ -296,8 +296,8 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 
 // correctManifests removes the final manifests of a topic that is back, and supersedes a
 // manifest that promises lost records. A leader would take that one for a store that is ahead.
-func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *surveyed, epoch cluster.LeaderEpoch) error {
-	if err := removeFinals(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
+func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *scannedPartition, epoch cluster.LeaderEpoch) error {
+	if err := removeFinalManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
 		return err
 	}
 	if err := s.cfg.CatchUp(ctx); err != nil {
@@ -328,7 +328,7 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 
 // removeFinalManifests deletes the manifests that mark a partition as deleted. It lists them again,
 // since the sweeper may have written one after the scan. The sweeper itself deletes any later one.
-func removeFinals(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
+func removeFinalManifests(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
 	for {
 		m, err := w.Latest(ctx, tp)
 		if err != nil && !errors.Is(err, manifest.ErrCorrupt) {
@@ -345,11 +345,11 @@ func removeFinals(ctx context.Context, w manifest.Writer, tp cluster.TopicPartit
 
 // submit repeats a request through a change of controllers. Every request of a recovery can be repeated.
 func (s *Service) submit(ctx context.Context, req request.Request) (result request.Result, err error) {
-	passing := func(err error) bool {
+	retriable := func(err error) bool {
 		return errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown) ||
 			errors.Is(err, request.ErrBrokersPending) || errors.Is(err, context.DeadlineExceeded)
 	}
-	err = persist(ctx, passing, func(ctx context.Context) (err error) {
+	err = retry(ctx, retriable, func(ctx context.Context) (err error) {
 		result, err = s.cfg.Metadata.Submit(ctx, req)
 		return err
 	})
@@ -359,12 +359,12 @@ func (s *Service) submit(ctx context.Context, req request.Request) (result reque
 func anyError(error) bool { return true }
 
 // retry calls try until it succeeds, fails with an error that is not retriable, or retryTimeout passes.
-func persist(ctx context.Context, passing func(error) bool, try func(context.Context) error) error {
+func retry(ctx context.Context, retriable func(error) bool, try func(context.Context) error) error {
 	for failures, began := 0, time.Now(); ; failures++ {
-		attempt, cancel := context.WithTimeout(ctx, attemptMax)
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := try(attempt)
 		cancel()
-		if err == nil || !passing(err) || time.Since(began) > patience {
+		if err == nil || !retriable(err) || time.Since(began) > retryTimeout {
 			return err
 		}
 		if !chans.Sleep(ctx, backoff.Pause(failures, 20*time.Millisecond, time.Second)) {

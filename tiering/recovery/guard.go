@@ -30,14 +30,14 @@ import (
 
 const (
 	// comparisonPendingFile is a file in metadata.log.dir; see FORMAT.md.
-	causeName = "comparison-pending"
+	comparisonPendingFile = "comparison-pending"
 	// methodCompare asks another broker to compare its metadata with the store.
 	methodCompare = "recovery.compare"
 	// roundPause is the time between a Guard's rounds while a comparison with the store is pending.
 	roundPause = 100 * time.Millisecond
 
-	causeMissing = "remote-claim.json was removed"
-	causeForeign = "the store has a claim from a process that never ran on this disk"
+	causeClaimRecordRemoved = "remote-claim.json was removed"
+	causeForeignClaim       = "the store has a claim from a process that never ran on this disk"
 )
 
 // GuardConfig configures a Guard.
@@ -63,26 +63,26 @@ type Guard struct {
 	done   sync.WaitGroup
 	raised chan struct{}
 	// notified holds the epoch of each broker that was asked to compare. Only run uses it.
-	told map[cluster.BrokerID]cluster.BrokerEpoch
+	notified map[cluster.BrokerID]cluster.BrokerEpoch
 
 	causeMu sync.Mutex // serialises changes of active and of the comparison-pending file
 	active  atomic.Bool
 
-	mu       sync.Mutex
-	verdicts verdicts
+	mu          sync.Mutex
+	comparisons storeComparisons
 }
 
 // StartGuard checks whether the metadata may be older than the store. Call it before the logs are opened, and
 // before the claim is taken, which writes remote-claim.json again. A lone broker repairs itself instead.
 func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
-	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), told: map[cluster.BrokerID]cluster.BrokerEpoch{}, verdicts: verdicts{}}
-	if cause := g.causeAtStart(ctx); cause != "" {
-		if err := g.raise(cause); err != nil {
+	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), notified: map[cluster.BrokerID]cluster.BrokerEpoch{}, comparisons: storeComparisons{}}
+	if cause := g.reasonToCompareAtStart(ctx); cause != "" {
+		if err := g.requireComparison(cause); err != nil {
 			return nil, err
 		}
 	}
 	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker, func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
-		return true, g.raise(fmt.Sprintf("broker %d has found the store ahead", from.Node))
+		return true, g.requireComparison(fmt.Sprintf("broker %d has found the store ahead", from.Node))
 	})
 	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	g.done.Go(func() { g.run(ctx) })
@@ -95,47 +95,49 @@ func (g *Guard) Close() {
 	g.done.Wait()
 }
 
-func (g *Guard) causePath() string { return path.Join(g.cfg.Files.MetadataDir, causeName) }
+func (g *Guard) comparisonPendingPath() string {
+	return path.Join(g.cfg.Files.MetadataDir, comparisonPendingFile)
+}
 
-func (g *Guard) causeAtStart(ctx context.Context) string {
+func (g *Guard) reasonToCompareAtStart(ctx context.Context) string {
 	img := g.cfg.Metadata.Image()
-	switch _, err := g.cfg.Files.FS.Stat(g.causePath()); {
+	switch _, err := g.cfg.Files.FS.Stat(g.comparisonPendingPath()); {
 	case !img.Clustered():
 	case err == nil:
 		return "an earlier start has not finished the comparison"
-	case g.cfg.Files.TakesOver():
-		return causeMissing
-	case len(g.guarded(img)) > 0 && g.cfg.Ownership.FindsCopy(ctx, probeWaitMax):
-		return causeForeign
+	case g.cfg.Files.ClaimRecordRemoved():
+		return causeClaimRecordRemoved
+	case len(g.guardedPartitions(img)) > 0 && g.cfg.Ownership.ClaimedByDiskCopy(ctx, probeWaitMax):
+		return causeForeignClaim
 	}
 	return ""
 }
 
 // requireComparison withholds every tiered partition until it is compared, even if the file cannot be written.
-func (g *Guard) raise(cause string) error {
+func (g *Guard) requireComparison(cause string) error {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
 	if !g.active.Load() {
 		g.mu.Lock()
-		clear(g.verdicts)
+		clear(g.comparisons)
 		g.mu.Unlock()
 		g.active.Store(true)
 		g.cfg.Logger.Warn("the metadata may be older than the object store; each tiered partition takes writes once it is compared with the store", "cause", cause)
 	}
 	chans.Signal(g.raised)
-	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.causePath(), []byte(cause+"\n"))
+	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.comparisonPendingPath(), []byte(cause+"\n"))
 }
 
 // endComparison releases all partitions. If comparison-pending cannot be removed, the next start compares again.
-func (g *Guard) settle() {
+func (g *Guard) endComparison() {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
-	err := g.cfg.Files.FS.Remove(g.causePath())
+	err := g.cfg.Files.FS.Remove(g.comparisonPendingPath())
 	if err = cmp.Or(err, g.cfg.Files.FS.SyncDir(g.cfg.Files.MetadataDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		g.cfg.Logger.Warn("the next start will compare the metadata with the object store again", "err", err)
 	}
 	g.active.Store(false)
-	clear(g.told)
+	clear(g.notified)
 	g.cfg.Logger.Info("the metadata of every tiered partition matches the object store")
 }
 
@@ -150,7 +152,7 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.verdicts.refusal(tp)
+	return g.comparisons.whyWithheld(tp)
 }
 
 // Problem sums up what is withheld, or returns nil. It leaves out the topics that a recovery
@@ -160,9 +162,9 @@ func (g *Guard) Problem() error {
 		return nil
 	}
 	restoring := func(p guardedPartition) bool { return p.topic.Hold == cluster.HoldOffline }
-	switch ahead, waiting, why := g.count(slices.DeleteFunc(g.guarded(g.cfg.Metadata.Image()), restoring)); {
+	switch ahead, waiting, why := g.countWithheld(slices.DeleteFunc(g.guardedPartitions(g.cfg.Metadata.Image()), restoring)); {
 	case ahead > 0:
-		return fmt.Errorf("%w (partitions: %d)", ErrAhead, ahead)
+		return fmt.Errorf("%w (partitions: %d)", ErrStoreAhead, ahead)
 	case waiting > 0:
 		return why
 	}
@@ -171,18 +173,18 @@ func (g *Guard) Problem() error {
 
 // Ahead returns ErrStoreAhead if the store is ahead for any partition. Waiting does not resolve that.
 func (g *Guard) Ahead() error {
-	if err := g.Problem(); errors.Is(err, ErrAhead) {
+	if err := g.Problem(); errors.Is(err, ErrStoreAhead) {
 		return err
 	}
 	return nil
 }
 
 // countWithheld returns how many partitions are ahead, how many wait for a comparison, and why one waits.
-func (g *Guard) count(all []guardedPartition) (ahead, waiting int, why error) {
+func (g *Guard) countWithheld(all []guardedPartition) (ahead, waiting int, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range all {
-		if err := g.verdicts.refusal(p.tp); errors.Is(err, ErrAhead) {
+		if err := g.comparisons.whyWithheld(p.tp); errors.Is(err, ErrStoreAhead) {
 			ahead++
 		} else if err != nil {
 			waiting, why = waiting+1, err
@@ -200,7 +202,7 @@ type guardedPartition struct {
 // guardedPartitions lists the tiered partitions of the whole cluster, because any may
 // come to this broker. Those that it leads are first. Each topic has one more than in
 // the metadata: objects there show that the topic has grown since the backup.
-func (g *Guard) guarded(img *image.Image) []guardedPartition {
+func (g *Guard) guardedPartitions(img *image.Image) []guardedPartition {
 	var led, others []guardedPartition
 	for t := range img.Topics() {
 		for i := 0; t.Tiered && i <= len(t.Partitions); i++ {
@@ -227,8 +229,8 @@ func (g *Guard) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-lost: // the store may have been down or slow at the start
-			if lost = nil; g.cfg.Ownership.FoundCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
-				if err := g.raise(causeForeign); err != nil {
+			if lost = nil; g.cfg.Ownership.FoundDiskCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
+				if err := g.requireComparison(causeForeignClaim); err != nil {
 					g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
 				}
 			}
@@ -236,58 +238,58 @@ func (g *Guard) run(ctx context.Context) {
 		case <-next:
 		}
 		if g.active.Load() {
-			g.round(ctx)
+			g.compareDuePartitions(ctx)
 		}
 	}
 }
 
 // compareDuePartitions compares the due partitions with the store, and ends the comparison once all match.
-func (g *Guard) round(ctx context.Context) {
-	now, due := time.Now(), g.guarded(g.cfg.Metadata.Image())
+func (g *Guard) compareDuePartitions(ctx context.Context) {
+	now, due := time.Now(), g.guardedPartitions(g.cfg.Metadata.Image())
 	g.mu.Lock()
 	due = slices.DeleteFunc(due, func(p guardedPartition) bool {
-		return p.topic.Hold == cluster.HoldOffline || !g.verdicts.due(p.tp, p.epoch, now)
+		return p.topic.Hold == cluster.HoldOffline || !g.comparisons.due(p.tp, p.epoch, now)
 	})
 	g.mu.Unlock()
 	if len(due) > 0 {
 		g.compareAll(ctx, due)
 	}
-	switch ahead, waiting, _ := g.count(g.guarded(g.cfg.Metadata.Image())); {
+	switch ahead, waiting, _ := g.countWithheld(g.guardedPartitions(g.cfg.Metadata.Image())); {
 	case ahead > 0:
-		g.tellOthers(ctx)
+		g.notifyOtherBrokers(ctx)
 	case waiting == 0:
 		// A node that was away may not know every topic yet.
-		catching, cancel := context.WithTimeout(ctx, attemptMax)
+		catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
 		if g.cfg.CatchUp(catching) != nil {
 			return
 		}
-		if ahead, waiting, _ = g.count(g.guarded(g.cfg.Metadata.Image())); ahead+waiting == 0 {
-			g.settle()
+		if ahead, waiting, _ = g.countWithheld(g.guardedPartitions(g.cfg.Metadata.Image())); ahead+waiting == 0 {
+			g.endComparison()
 		}
 	}
 }
 
 func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
-	owner, owned, storeErr := g.cfg.Ownership.Peek(ctx, attemptMax)
+	owner, owned, storeErr := g.cfg.Ownership.PeekOwner(ctx, attemptTimeout)
 	if owned && owner.ClusterID != g.cfg.Metadata.Image().ClusterID() {
 		storeErr = location.ErrForeign
 	}
 	w := manifest.Writer{Store: g.cfg.Store, Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID}}
 	var work errgroup.Group
-	work.SetLimit(surveysMax)
+	work.SetLimit(concurrentPartitionsMax)
 	for _, p := range due {
 		work.Go(func() error {
-			c := comparison{epoch: p.epoch, err: storeErr}
+			c := storeComparison{epoch: p.epoch, err: storeErr}
 			if owned && storeErr == nil {
 				c.ahead, c.err = g.compare(ctx, w, p.tp)
 			}
 			c.at = time.Now()
 			g.mu.Lock()
-			found := g.verdicts.record(p.tp, c)
+			found := g.comparisons.record(p.tp, c)
 			g.mu.Unlock()
 			if found {
-				g.cfg.Logger.Error(ErrAhead.Error(), "topic", p.topic.Name, "partition", p.tp.Partition)
+				g.cfg.Logger.Error(ErrStoreAhead.Error(), "topic", p.topic.Name, "partition", p.tp.Partition)
 			} else if !c.ahead && c.err == nil {
 				g.cfg.Released(p.tp)
 			}
@@ -299,7 +301,7 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 
 // compare reports whether a partition's store is ahead. It reads as `tier recover` does, so both agree.
 func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
-	p := surveyed{stored: stored{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidate{}}}
+	p := scannedPartition{storedPartition: storedPartition{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidateSegment{}}}
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
 		if err != nil {
 			return false, err
@@ -309,7 +311,7 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	if len(p.sizes) == 0 {
 		return false, nil
 	}
-	catching, cancel := context.WithTimeout(ctx, attemptMax)
+	catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	if err := g.cfg.CatchUp(catching); err != nil { // the catalog then knows every listed upload of this history
 		return false, err
@@ -327,14 +329,14 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 
 // notifyOtherBrokers asks every other broker, once per broker epoch, to compare with the store. A
 // broker on a new disk sees no reason to, but may come to lead a partition that is ahead.
-func (g *Guard) tellOthers(ctx context.Context) {
+func (g *Guard) notifyOtherBrokers(ctx context.Context) {
 	for _, b := range g.cfg.Metadata.Image().Brokers() {
-		if epoch, told := g.told[b.ID]; b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
+		if epoch, told := g.notified[b.ID]; b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, probeWaitMax)
 		if _, err := peer.CallBroker[bool](call, g.cfg.Mesh, b.ID, methodCompare, struct{}{}); err == nil {
-			g.told[b.ID] = b.Epoch
+			g.notified[b.ID] = b.Epoch
 		}
 		cancel()
 	}

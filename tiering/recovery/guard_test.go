@@ -11,10 +11,10 @@ import (
 func TestAPendingComparisonIsNotAhead(t *testing.T) {
 	w := newWorld(t, "c", 1, nil)
 	w.create("t", 1, nil)
-	g := &Guard{cfg: GuardConfig{Metadata: fixedImage{img: w.img}}, verdicts: verdicts{}}
+	g := &Guard{cfg: GuardConfig{Metadata: fixedImage{img: w.img}}, comparisons: storeComparisons{}}
 	g.active.Store(true)
 	require.ErrorIs(t, g.Problem(), ErrUncompared)
 	require.NoError(t, g.Ahead())
-	g.verdicts.record(cluster.TopicPartition{Topic: idOf("t")}, comparison{ahead: true})
-	require.ErrorIs(t, g.Ahead(), ErrAhead)
+	g.comparisons.record(cluster.TopicPartition{Topic: idOf("t")}, storeComparison{ahead: true})
+	require.ErrorIs(t, g.Ahead(), ErrStoreAhead)
 }

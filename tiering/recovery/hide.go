@@ -15,23 +15,23 @@ func (p Progress) Hiding(hides finding.Filter) any {
 		return p
 	}
 	if !p.refusedLoss {
-		p.Error = hides.Text("recovery-has-stopped", p.Error)
+		p.Error = hides.RedactText("recovery-has-stopped", p.Error)
 	}
 	if p.Plan == nil {
 		return p
 	}
 	plan := *p.Plan // the run keeps the original for other callers
 	plan.Topics = slices.DeleteFunc(slices.Clone(plan.Topics), func(t PlanTopic) bool { return hides(t.Name) })
-	plan.Inheritors = slices.DeleteFunc(slices.Clone(plan.Inheritors), func(t Inheritor) bool { return hides(t.Name) })
+	plan.Inheritors = slices.DeleteFunc(slices.Clone(plan.Inheritors), func(t InheritingTopic) bool { return hides(t.Name) })
 	plan.Lost = slices.Clone(plan.Lost)
 	for i, loss := range plan.Lost {
-		plan.Lost[i] = Loss{Finding: hides.Show(loss.Finding)}
+		plan.Lost[i] = Loss{Finding: hides.Redact(loss.Finding)}
 		if r := loss.Records; r != nil && !hides(r.Topic) {
 			plan.Lost[i].Records, plan.Lost[i].Text = r, r.text()
 		}
 	}
 	plan.LeftOut.ACLs = nil
-	plan.Obstacles, plan.Warnings = finding.Texts(hides.ShowAll(plan.obstacles)), finding.Texts(hides.ShowAll(plan.warnings))
+	plan.Obstacles, plan.Warnings = finding.Texts(hides.RedactAll(plan.obstacles)), finding.Texts(hides.RedactAll(plan.warnings))
 	if plan.HiddenTopics = len(p.Plan.Topics) - len(plan.Topics); plan.HiddenTopics > 0 {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics))
 	}

@@ -16,11 +16,11 @@ func TestAPlanNamesNoHiddenTopic(t *testing.T) {
 	fresh.create("secret-taken", 1, nil)
 	for _, r := range []Request{{}, {Names: []string{"orders"}}} {
 		p := fresh.plan(r, lost)
-		p.loseRecords(LostRecords{Topic: "secret"}, "gone")
-		p.loseRecords(LostRecords{Topic: "orders", To: 2}, "/d/secret-0")
-		p.warn(about("any", "orders"), "see %s", "secret-0.1f-delete")
+		p.addLostRecords(LostRecords{Topic: "secret"}, "gone")
+		p.addLostRecords(LostRecords{Topic: "orders", To: 2}, "/d/secret-0")
+		p.warn(newFinding("any", "orders"), "see %s", "secret-0.1f-delete")
 		whole := Progress{Plan: &p.plan}
-		if err := p.obstacle(); err != nil {
+		if err := p.obstacleError(); err != nil {
 			whole.Error = err.Error()
 		}
 		before, _ := json.Marshal(whole)

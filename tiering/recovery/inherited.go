@@ -18,7 +18,7 @@ import (
 
 // whyUsesNewDefault returns why a topic takes the new cluster's default for a key, or
 // "". The topic's own value of such a key still returns.
-func followsBrokers(key string) string {
+func whyUsesNewDefault(key string) string {
 	switch key {
 	case "local.retention.bytes", "local.retention.ms":
 		return "it depends on the size of the brokers' disks"
@@ -31,7 +31,7 @@ func followsBrokers(key string) string {
 }
 
 // whyNeverRestored returns why a topic's own value of a key is not restored, or "".
-func neverCarried(key string) string {
+func whyNeverRestored(key string) string {
 	if key == config.ReassignmentRateKey {
 		return "it belongs to a reassignment of the lost cluster, and only the end of that would delete it"
 	}
@@ -44,7 +44,7 @@ const (
 )
 
 // mergeConfigs returns a copy of base with the values of top.
-func overlaid(base, top map[string]string) map[string]string {
+func mergeConfigs(base, top map[string]string) map[string]string {
 	all := make(map[string]string, len(base)+len(top))
 	maps.Copy(all, base)
 	maps.Copy(all, top)
@@ -52,17 +52,17 @@ func overlaid(base, top map[string]string) map[string]string {
 }
 
 // planConfigs decides the replication factor and the configs of a topic that the cluster lacks.
-func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []Difference) {
+func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []ConfigDifference) {
 	replication = min(cmp.Or(t.Replication, p.topicDefaults.Replication), p.brokers)
 	if t.Replication == 0 {
-		diffs = append(diffs, Difference{Key: ReplicationKey, Now: strconv.Itoa(replication), Unknown: true})
+		diffs = append(diffs, ConfigDifference{Key: ReplicationKey, Now: strconv.Itoa(replication), Unknown: true})
 	} else if replication != t.Replication {
-		diffs = append(diffs, Difference{Key: ReplicationKey, Was: strconv.Itoa(t.Replication), Now: strconv.Itoa(replication)})
+		diffs = append(diffs, ConfigDifference{Key: ReplicationKey, Was: strconv.Itoa(t.Replication), Now: strconv.Itoa(replication)})
 	}
-	own := overlaid(t.own, nil)
-	maps.DeleteFunc(own, func(key, _ string) bool { return neverCarried(key) != "" })
+	own := mergeConfigs(t.own, nil)
+	maps.DeleteFunc(own, func(key, _ string) bool { return whyNeverRestored(key) != "" })
 	if t.Name == cluster.SchemasTopic { // the store may have this topic's objects but not its configs
-		maps.Copy(own, config.SchemasTopicConfigs(len(p.survey.topics[t.ID]) > 0))
+		maps.Copy(own, config.SchemasTopicConfigs(len(p.storeScan.topics[t.ID]) > 0))
 	}
 	t.Configs = own
 	if t.clusterID == p.img.ClusterID() {
@@ -71,12 +71,12 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []Differenc
 	now := config.Layers{Topic: own, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
 	was, known := formerLayers(now, p.snapshotOf(t), t.saved)
 	was.MinISRByDefault, now.MinISRByDefault = config.DefaultMinISR(cmp.Or(t.Replication, replication)), config.DefaultMinISR(replication)
-	inherited := differences(was, now, known, replication, followsBrokers)
-	if !valid(now, inherited) && valid(was, nil) {
+	inherited := differences(was, now, known, replication, whyUsesNewDefault)
+	if !configsAreValid(now, inherited) && configsAreValid(was, nil) {
 		// The old retention is below the new local retention, and `topic alter` would refuse every change.
 		inherited = differences(was, now, known, replication, func(string) string { return "" })
 	}
-	t.Configs = withOwn(own, inherited)
+	t.Configs = withTopicOverrides(own, inherited)
 	return replication, append(diffs, inherited...)
 }
 
@@ -88,14 +88,14 @@ func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
 		}
 	}
 	if t.clusterID == "" { // no snapshot or manifest names the topic's cluster
-		return p.legacyOf(t)
+		return p.earlierSnapshotOf(t)
 	}
 	return nil
 }
 
 // listInheritors lists what the restored broker configs change for the topics that this cluster has.
-func (p *planner) nameInheritors() {
-	if p.plan.Inheritors = nil; !p.everything {
+func (p *planner) listInheritors() {
+	if p.plan.Inheritors = nil; !p.recoversAll {
 		return
 	}
 	for t := range p.img.Topics() {
@@ -103,22 +103,22 @@ func (p *planner) nameInheritors() {
 		was.MinISRByDefault = config.DefaultMinISR(t.Replication())
 		now := was
 		now.Cluster = p.defaults
-		var diffs []Difference
+		var diffs []ConfigDifference
 		before := valuesOf(was)
 		for _, v := range config.DescribeTopic(now) {
 			if v.Value != before[v.Name] && !t.Internal {
-				diffs = append(diffs, Difference{Key: v.Name, Was: before[v.Name], Now: v.Value})
+				diffs = append(diffs, ConfigDifference{Key: v.Name, Was: before[v.Name], Now: v.Value})
 			}
 		}
 		if diffs != nil {
-			p.plan.Inheritors = append(p.plan.Inheritors, Inheritor{t.Name, diffs})
+			p.plan.Inheritors = append(p.plan.Inheritors, InheritingTopic{t.Name, diffs})
 		}
 	}
-	slices.SortFunc(p.plan.Inheritors, func(a, b Inheritor) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(p.plan.Inheritors, func(a, b InheritingTopic) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // replanWithoutConfigs plans the topics' configs again, because the cluster has refused the saved broker configs.
-func (p *planner) planWithout(refused []request.ConfigOp) {
+func (p *planner) replanWithoutConfigs(refused []request.ConfigOp) {
 	for _, op := range refused {
 		delete(p.defaults, op.Key)
 		p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, op.Key)
@@ -128,7 +128,7 @@ func (p *planner) planWithout(refused []request.ConfigOp) {
 			_, p.plan.Topics[i].Differences = p.planConfigs(t)
 		}
 	}
-	p.nameDifferences()
+	p.warnOfDifferences()
 }
 
 // formerLayers returns a topic's config layers in its lost cluster. known reports
@@ -160,15 +160,15 @@ func formerLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was c
 
 // differences compares the values that a topic inherits. It makes the old value the topic's
 // own, unless follows gives a reason against that.
-func differences(was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string) (diffs []Difference) {
+func differences(was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string) (diffs []ConfigDifference) {
 	values, old := valuesOf(now), config.EffectiveTopic(was)
 	for _, v := range config.DescribeTopic(was) {
-		d := Difference{Key: v.Name, Was: v.Value, Now: v.Value, Own: true}
+		d := ConfigDifference{Key: v.Name, Was: v.Value, Now: v.Value, Own: true}
 		switch offered := values[v.Name]; {
 		case v.Source == config.SourceTopic || len(v.Key.Synonyms) == 0:
 			continue
 		case !known(v.Key) && decidesDeletion(v.Name):
-			d = Difference{Key: v.Name, Now: offered, Unknown: true}
+			d = ConfigDifference{Key: v.Name, Now: offered, Unknown: true}
 		case !known(v.Key) || offered == v.Value:
 			continue
 		case v.Name == policyKey && old.Tiered && old.CleanupPolicy.Compact():
@@ -197,8 +197,8 @@ func decidesDeletion(key string) bool {
 	return slices.Contains([]string{policyKey, "retention.ms", "retention.bytes", "max.compaction.lag.ms"}, key)
 }
 
-func withOwn(configs map[string]string, diffs []Difference) map[string]string {
-	configs = overlaid(configs, nil)
+func withTopicOverrides(configs map[string]string, diffs []ConfigDifference) map[string]string {
+	configs = mergeConfigs(configs, nil)
 	for _, d := range diffs {
 		if d.Own {
 			configs[d.Key] = d.Now
@@ -207,13 +207,13 @@ func withOwn(configs map[string]string, diffs []Difference) map[string]string {
 	return configs
 }
 
-func valid(l config.Layers, diffs []Difference) bool {
-	l.Topic = withOwn(l.Topic, diffs)
+func configsAreValid(l config.Layers, diffs []ConfigDifference) bool {
+	l.Topic = withTopicOverrides(l.Topic, diffs)
 	return config.ValidateTopic(config.TopicCheck{Layers: l, TierAvailable: true}) == nil
 }
 
 // warnOfDifferences warns once of each difference, with the topics that have it.
-func (p *planner) nameDifferences() {
+func (p *planner) warnOfDifferences() {
 	topics := map[string][]string{}
 	var order []string
 	add := func(topic, text string) {
@@ -227,7 +227,7 @@ func (p *planner) nameDifferences() {
 			add(t.Name, d.text())
 		}
 	}
-	p.nameInheritors()
+	p.listInheritors()
 	for _, t := range p.plan.Inheritors {
 		for _, d := range t.Differences {
 			add(t.Name, fmt.Sprintf("the restored default %s=%s in place of %s", d.Key, d.Now, d.Was))
@@ -238,13 +238,13 @@ func (p *planner) nameDifferences() {
 		if len(topics[what]) > 1 {
 			verb = " get "
 		}
-		if text := someOf(topics[what], ", ") + verb + what; !slices.Contains(p.plan.Warnings, text) {
-			p.warn(about("settings-differ", topics[what]...), "%s", text)
+		if text := joinTruncated(topics[what], ", ") + verb + what; !slices.Contains(p.plan.Warnings, text) {
+			p.warn(newFinding("settings-differ", topics[what]...), "%s", text)
 		}
 	}
 }
 
-func (d Difference) text() string {
+func (d ConfigDifference) text() string {
 	setting := d.Key + "=" + cmp.Or(d.Now, `""`)
 	switch {
 	case d.Key == ReplicationKey && d.Unknown:
@@ -265,7 +265,7 @@ func (d Difference) text() string {
 // namesMax bounds the names in one warning. The plan's fields list all names.
 const namesMax = 20
 
-func someOf(names []string, separator string) string {
+func joinTruncated(names []string, separator string) string {
 	if len(names) <= namesMax {
 		return strings.Join(names, separator)
 	}

@@ -22,7 +22,7 @@ func (p *planner) planOffsets() {
 		tp    cluster.TopicPartition
 	}
 	taken, leftOut := map[position]bool{}, map[string]bool{}
-	later := marks{}.with(p.img.Settled()) // what the clusters after b's have recovered or deleted
+	later := markSet{}.with(p.img.RecoveryExclusions()) // what the clusters after b's have recovered or deleted
 	for _, b := range p.backups {
 		if b.Generation >= p.generation {
 			continue
@@ -34,7 +34,7 @@ func (p *planner) planOffsets() {
 				if t == nil || partition >= t.Partitions || taken[at] || !t.takesPositionsFrom(&b, share) {
 					return nil
 				}
-				if taken[at] = true; later[image.GroupMark(id)] {
+				if taken[at] = true; later[image.GroupExclusion(id)] {
 					leftOut[id] = true
 					return nil
 				}
@@ -49,7 +49,7 @@ func (p *planner) planOffsets() {
 	}
 	if p.plan.Groups = len(p.offsets) + len(p.queues); len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
-		p.warn(about("deleted-groups-are-left-out"), "these groups were deleted since the loss, and their offsets do not return: %s", someOf(p.plan.LeftOut.Groups, ", "))
+		p.warn(newFinding("deleted-groups-are-left-out"), "these groups were deleted since the loss, and their offsets do not return: %s", joinTruncated(p.plan.LeftOut.Groups, ", "))
 	}
 }
 
@@ -88,6 +88,6 @@ func (p *planner) planQueue(q group.StoredQueue) {
 	if q.Check() != nil || q.Start == cluster.NoOffset {
 		q.Start, q.Runs = part.start, nil
 	}
-	q.Queue = q.Cut(part.end)
+	q.Queue = q.Truncate(part.end)
 	p.queues[q.Group] = append(p.queues[q.Group], q)
 }

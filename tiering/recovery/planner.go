@@ -23,25 +23,25 @@ type Request struct {
 	Names               []string
 	Execute, AcceptLoss bool
 	// AbandonUnrecovered gives up what a lost cluster had beside the topics that were chosen, now or earlier.
-	LeaveRest bool
+	AbandonUnrecovered bool
 }
 
 // planner turns a storeScan into a Plan and the changes behind it. It does no I/O.
 type planner struct {
 	Request
-	*survey
+	*storeScan
 	window time.Duration
 	// static and defaults are this cluster's broker configs after the recovery: from its file, and dynamic.
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
 	brokers          int
 	// inherits is set until a lost cluster is wholly recovered, and recoversAll if this plan completes that.
-	inherits, everything bool
+	inherits, recoversAll bool
 	// generation is the owner generation of this cluster, once it has taken over.
-	generation uint64
-	legacies   []legacy
+	generation     uint64
+	earlierBackups []earlierBackup
 	// settled is what this cluster and those of the earlier backups have recovered or deleted.
-	settled marks
+	settled markSet
 
 	plan   Plan
 	topics []*foundTopic
@@ -54,10 +54,10 @@ type planner struct {
 	queues   map[string][]group.StoredQueue     // by share group
 }
 
-func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
+func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p := &planner{
-		Request: r, survey: v, window: b.TierRecoveryWindow, generation: v.owner.Generation,
-		static: v.img.WithDefaults(b.Static), defaults: overlaid(v.img.BrokerConfig(cluster.NoBroker), nil),
+		Request: r, storeScan: v, window: b.TierRecoveryWindow, generation: v.owner.Generation,
+		static: v.img.WithDefaults(b.Static), defaults: mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
 		offsets:  map[string][]group.CommitPartition{},
@@ -68,90 +68,90 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	if v.owner.ClusterID != v.img.ClusterID() {
 		p.plan.TakesOverFrom, p.generation = v.owner.ClusterID, p.generation+1
 	}
-	p.inherits = p.plan.TakesOverFrom != "" || v.img.Recovering() || v.img.RestWaits()
-	p.everything = p.inherits && len(r.Names) == 0 && !r.LeaveRest
-	p.plan.Whole = p.everything
-	p.takeBackups()
-	p.choose()
-	var owed settings
+	p.inherits = p.plan.TakesOverFrom != "" || v.img.Recovering() || v.img.HasUnrecoveredState()
+	p.recoversAll = p.inherits && len(r.Names) == 0 && !r.AbandonUnrecovered
+	p.plan.Whole = p.recoversAll
+	p.findEarlierBackups()
+	p.chooseTopics()
+	var unrecovered savedSettings
 	if p.inherits {
-		owed = p.owedSettings()
+		unrecovered = p.unrecoveredSettings()
 	}
-	if p.everything {
-		p.planSettings(owed)
+	if p.recoversAll {
+		p.planSettings(unrecovered)
 	}
 	for _, t := range p.topics {
 		p.planTopic(t)
 	}
-	p.checkRoom()
-	p.nameDifferences()
+	p.checkReplicaLimits()
+	p.warnOfDifferences()
 	p.planOffsets()
-	if !p.everything {
-		p.planShareGroupConfigs(owed)
+	if !p.recoversAll {
+		p.planShareGroupConfigs(unrecovered)
 	}
-	if p.inherits && !p.everything {
-		p.nameRest(owed)
+	if p.inherits && !p.recoversAll {
+		p.warnOfUnrecoveredState(unrecovered)
 	}
 	p.counters.NextProducerID += producerIDGap
-	if why := v.img.RecoveryObstacle(); why != "" {
-		p.obstruct(about("cluster-cannot-recover-yet"), "%s", why)
+	if why := v.img.RecoveryUnsupportedReason(); why != "" {
+		p.addObstacle(newFinding("cluster-cannot-recover-yet"), "%s", why)
 	}
-	if r.LeaveRest && len(r.Names) == 0 && !v.img.RestWaits() {
-		p.obstruct(about("no-rest-waits"), "no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
+	if r.AbandonUnrecovered && len(r.Names) == 0 && !v.img.HasUnrecoveredState() {
+		p.addObstacle(newFinding("no-rest-waits"), "no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
 	}
 	if p.plan.TakesOverFrom != "" && v.img.NextProducerID() > 0 {
-		p.warn(about("producers-need-a-restart"), "producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
+		p.warn(newFinding("producers-need-a-restart"), "producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
 	}
 	return p
 }
 
 // newFinding returns a finding without text, which withText adds.
-func about(code finding.Code, topics ...string) finding.Finding {
+func newFinding(code finding.Code, topics ...string) finding.Finding {
 	return finding.Finding{Code: code, Topics: topics}
 }
 
-func worded(f finding.Finding, format string, args ...any) finding.Finding {
+func withText(f finding.Finding, format string, args ...any) finding.Finding {
 	f.Text, f.Fixed = fmt.Sprintf(format, args...), len(args) == 0
 	return f
 }
 
 func (p *planner) warn(f finding.Finding, format string, args ...any) {
-	f = worded(f, format, args...)
+	f = withText(f, format, args...)
 	p.plan.warnings, p.plan.Warnings = append(p.plan.warnings, f), append(p.plan.Warnings, f.Text)
 }
 
-func (p *planner) obstruct(f finding.Finding, format string, args ...any) {
-	f = worded(f, format, args...)
+func (p *planner) addObstacle(f finding.Finding, format string, args ...any) {
+	f = withText(f, format, args...)
 	p.plan.obstacles, p.plan.Obstacles = append(p.plan.obstacles, f), append(p.plan.Obstacles, f.Text)
 }
 
-func (p *planner) lose(f finding.Finding, format string, args ...any) {
-	p.plan.Lost = append(p.plan.Lost, Loss{Finding: worded(f, format, args...)})
+func (p *planner) addLoss(f finding.Finding, format string, args ...any) {
+	p.plan.Lost = append(p.plan.Lost, Loss{Finding: withText(f, format, args...)})
 }
 
-func (p *planner) loseRecords(r LostRecords, cause string) {
-	p.plan.Lost = append(p.plan.Lost, Loss{&r, worded(about("records-are-lost", r.Topic), "%s; %s", r.text(), cause)})
+func (p *planner) addLostRecords(r LostRecords, cause string) {
+	p.plan.Lost = append(p.plan.Lost, Loss{&r, withText(newFinding("records-are-lost", r.Topic), "%s; %s", r.text(), cause)})
 }
 
 func (p *planner) planTopic(t *foundTopic) {
 	out := PlanTopic{Name: t.Name, ID: t.ID.String(), Action: Create}
 	switch {
 	case t.existing != nil:
-		out.Action = Mend
+		out.Action = Repair
 		if t.ahead && t.manifest != nil && !maps.Equal(t.manifest.Configs, t.Configs) {
-			p.warn(about("manifest-has-other-configs", t.Name), "%s keeps its configs, but its manifest has others: %v", t.Name, t.manifest.Configs)
+			p.warn(newFinding("manifest-has-other-configs", t.Name), "%s keeps its configs, but its manifest has others: %v", t.Name, t.manifest.Configs)
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn(about("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets, except those of share groups", t.Name)
-	case len(p.survey.topics[t.ID]) == 0:
-		p.warn(about("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
+		p.warn(newFinding("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets, except those of share groups", t.Name)
+	case len(p.storeScan.topics[t.ID]) == 0:
+		p.warn(newFinding("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
 	if t.existing == nil {
 		out.Replication, out.Differences = p.planConfigs(t)
 	}
 	if t.existing == nil && !t.described && t.manifest == nil && t.Name != cluster.SchemasTopic {
-		p.warn(about("configs-are-lost", t.Name), "the configs of %s are lost; set them with `strandline topic alter`", t.Name)
+		p.warn(newFinding("configs-are-lost", t.Name), "the configs of %s are lost; set them with `strandline topic alter`", t.Name)
 	}
 	var unerased []string
 	for n := range t.Partitions {
@@ -161,13 +161,13 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	}
 	if len(unerased) > 0 {
-		p.warn(about("erased-values-may-remain", t.Name), "erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
-			someOf(unerased, ", "), t.Name)
+		p.warn(newFinding("erased-values-may-remain", t.Name), "erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
+			joinTruncated(unerased, ", "), t.Name)
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
 }
 
-func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
+func (p *planner) planPartition(t *foundTopic, part *scannedPartition) PlanPartition {
 	n := part.tp.Partition
 	epoch := max(part.leaderEpoch(part.segments), part.summary.LastEpoch, t.deletedEpoch)
 	if t.saved != nil {
@@ -176,26 +176,26 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 	p.counters.LeaderEpochs[part.tp] = epoch + leaderEpochGap
 	p.counters.NextProducerID = max(p.counters.NextProducerID, part.producer)
 	for _, err := range part.damaged {
-		p.warn(about("object-is-damaged", t.Name), "%s-%d has a damaged object: %v", t.Name, n, err)
+		p.warn(newFinding("object-is-damaged", t.Name), "%s-%d has a damaged object: %v", t.Name, n, err)
 	}
 	if part.manifest == nil && part.start > part.summary.LogStart {
-		p.warn(about("no-intact-manifest", t.Name), "%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
+		p.warn(newFinding("no-intact-manifest", t.Name), "%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
 	}
-	if part.beyond > 0 {
-		p.warn(about("upload-had-not-finished", t.Name), "%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.beyond)
+	if part.skippedObjects > 0 {
+		p.warn(newFinding("upload-had-not-finished", t.Name), "%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.skippedObjects)
 	}
 	for _, gone := range part.lost {
-		keys := slices.DeleteFunc(part.missing(), func(key string) bool {
+		keys := slices.DeleteFunc(part.missingKeys(), func(key string) bool {
 			base, _ := manifest.SegmentBase(key)
 			return base >= gone.To || part.found[key].End <= gone.From
 		})
 		cause := "no intact manifest or upload has them"
 		if len(keys) > 0 {
 			cause = "missing or damaged: " + strings.Join(keys, " ")
-		} else if !part.manifestDamaged && gone.From >= max(part.named(), part.unusable) {
+		} else if !part.manifestDamaged && gone.From >= max(part.manifestEnd(), part.unusableEnd) {
 			cause = "they were deleted, or their object is missing"
 		}
-		p.loseRecords(LostRecords{t.Name, n, gone.From, gone.To}, cause)
+		p.addLostRecords(LostRecords{t.Name, n, gone.From, gone.To}, cause)
 	}
 	out := PlanPartition{Partition: n, Start: part.start, End: part.end, Objects: int64(len(part.segments))}
 	out.Bytes = part.bytes()

@@ -21,8 +21,8 @@ import (
 
 // Files in metadata.log.dir; see FORMAT.md.
 const (
-	pendingName = "recovery-pending"
-	repairsName = "recovery-count"
+	recoveryPendingFile = "recovery-pending"
+	recoveryCountFile   = "recovery-count"
 )
 
 // ErrIncomplete refuses a repair that would lose records. Options.AcceptLoss overrides it.
@@ -50,7 +50,7 @@ type Options struct {
 // Recovery is the comparison of metadata and logs at one start.
 type Recovery struct {
 	cfg    Config
-	survey logdir.Survey
+	survey logdir.Inventory
 	saved  checkpoint
 	// behind is set if the log directories have seen later metadata.
 	behind bool
@@ -74,8 +74,8 @@ func Inspect(cfg Config) (*Recovery, error) {
 	if damage != nil {
 		cfg.Logger.Warn("a metadata checkpoint cannot be read and will be replaced; if metadata.log.dir was restored, check the topics' retention", "err", damage)
 	}
-	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Survey(), saved: saved}
-	repairs, _, err := r.readNumber(repairsName)
+	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Inventory(), saved: saved}
+	repairs, _, err := r.readNumber(recoveryCountFile)
 	if err != nil {
 		return nil, err
 	}
@@ -85,23 +85,23 @@ func Inspect(cfg Config) (*Recovery, error) {
 	} else if r.saved.Repairs < repairs {
 		r.logsPredateRepair, r.saved = r.saved.Index > 0, checkpoint{Repairs: repairs}
 	}
-	if index, pending, err := r.readNumber(pendingName); pending || err != nil {
+	if index, pending, err := r.readNumber(recoveryPendingFile); pending || err != nil {
 		r.cfg.FoundIndex, r.behind = min(index, r.cfg.FoundIndex), true
 		return r, err
 	}
 	if r.behind = seenIndex(r.saved, r.survey) > r.cfg.FoundIndex; !r.behind {
 		return r, nil
 	}
-	return r, r.writeNumber(pendingName, r.cfg.FoundIndex)
+	return r, r.writeNumber(recoveryPendingFile, r.cfg.FoundIndex)
 }
 
 // SeenIndex returns the highest metadata index that the log directories refer to.
 func SeenIndex(fs disk.FS, paths []string, dirs *logdir.Dirs) uint64 {
 	saved, _ := readCheckpoint(fs, paths) // Inspect reports damage
-	return seenIndex(saved, dirs.Survey())
+	return seenIndex(saved, dirs.Inventory())
 }
 
-func seenIndex(saved checkpoint, survey logdir.Survey) uint64 {
+func seenIndex(saved checkpoint, survey logdir.Inventory) uint64 {
 	seen := max(saved.Index, uint64(max(survey.StopEpoch, 0)))
 	for _, f := range survey.Folders {
 		seen = max(seen, f.Index)
@@ -126,11 +126,11 @@ func (r *Recovery) writeNumber(name string, n uint64) error {
 // Run repairs the metadata if necessary, and reports whether it was out of date.
 // An ordinary start takes a short look at the store and goes on without an answer.
 func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
-	defer func() { r.survey, r.saved.Topics = logdir.Survey{}, nil }() // the Checkpointer keeps r alive
+	defer func() { r.survey, r.saved.Topics = logdir.Inventory{}, nil }() // the Checkpointer keeps r alive
 	if r.cfg.Metadata.Image().Clustered() {
 		return false, nil // a cluster's metadata is never repaired from one node's logs (V4)
 	}
-	if !r.behind && len(r.cfg.Metadata.Image().Held(cluster.HoldOffline)) > 0 {
+	if !r.behind && len(r.cfg.Metadata.Image().TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return false, nil // `tier recover` has yet to finish (V9)
 	}
 	holes := r.hasHoles()
@@ -146,7 +146,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	p := r.planTopics()
 	storeErr := r.planTier(ctx, store, p)
 	r.suspendDeletion(p)
-	lost, outrun, unverified := p.losses(), p.outrunFolders(), p.unverifiedFolders()
+	lost, outrun, unverified := p.losses(), p.foldersBehindStore(), p.unverifiedFolders()
 	switch {
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
@@ -174,7 +174,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	}
 	segments, err := r.apply(ctx, p)
 	if err == nil && r.behind {
-		err = r.finish()
+		err = r.finishRepair()
 	}
 	if err != nil {
 		return false, fmt.Errorf("repairing metadata.log.dir (the next start continues): %w", err)
@@ -214,7 +214,7 @@ func (r *Recovery) hasHoles() bool {
 			covered = f.LogStart
 		}
 		// Opening the log reports a folder that cannot be listed.
-		if bases, _ := f.Bases(r.cfg.FS); len(bases) > 0 && bases[0] > covered {
+		if bases, _ := f.SegmentBaseOffsets(r.cfg.FS); len(bases) > 0 && bases[0] > covered {
 			return true
 		}
 	}
@@ -222,19 +222,19 @@ func (r *Recovery) hasHoles() bool {
 }
 
 // finishRepair ties the log directories to the repaired metadata.
-func (r *Recovery) finish() error {
+func (r *Recovery) finishRepair() error {
 	img := r.cfg.Metadata.Image()
-	if err := r.cfg.Dirs.Rebase(img.Index(), cluster.NoBrokerEpoch); err != nil {
+	if err := r.cfg.Dirs.CapMetadataIndexes(img.Index(), cluster.NoBrokerEpoch); err != nil {
 		return err
 	}
 	r.saved.Repairs++
-	if err := r.writeNumber(repairsName, r.saved.Repairs); err != nil {
+	if err := r.writeNumber(recoveryCountFile, r.saved.Repairs); err != nil {
 		return err
 	}
 	if err := r.writeCheckpoint(img, r.cfg.Broker.LogDirs...); err != nil {
 		return err
 	}
-	if err := r.cfg.FS.Remove(r.path(pendingName)); err != nil {
+	if err := r.cfg.FS.Remove(r.path(recoveryPendingFile)); err != nil {
 		return err
 	}
 	return r.cfg.FS.SyncDir(r.cfg.Broker.MetadataLogDir)

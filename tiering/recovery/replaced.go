@@ -18,10 +18,10 @@ import (
 )
 
 // replacedObjectsMax bounds the replaced objects of a partition, which travel in one request.
-const replacedMax = 10_000
+const replacedObjectsMax = 10_000
 
 // unlistedObjects are the segment objects of a partition that neither the catalog nor the recovery names.
-type leftovers struct {
+type unlistedObjects struct {
 	// replaced lists the objects that the lost cluster had rewritten and not yet deleted (V13).
 	replaced []request.RestoredSegment
 	// staying counts the unlisted objects that remain in the store.
@@ -30,7 +30,7 @@ type leftovers struct {
 
 // classifyUnlisted finds the unlisted objects that a rewrite has replaced. With thorough, it
 // reads each rewrite whole before it gives up the objects that the rewrite covers.
-func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
+func (p *scannedPartition) classifyUnlisted(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
 	unnamed := maps.Clone(p.sizes)
 	for _, s := range p.segments {
 		delete(unnamed, s.Key)
@@ -49,7 +49,7 @@ func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known w
 		}
 		p.staying++
 		i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].End > base })
-		if p.whole && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && (p.segments[i].Object.Rewritten || p.segments[i].Generation > 0) {
+		if p.replacesCatalog && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && (p.segments[i].Object.Rewritten || p.segments[i].Generation > 0) {
 			under[i] = append(under[i], key)
 		}
 	}
@@ -61,7 +61,7 @@ func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known w
 			}
 		}
 		if err == nil {
-			err = p.takeReplaced(ctx, w, rewrite, under[i], alive)
+			err = p.collectReplaced(ctx, w, rewrite, under[i], alive)
 		}
 		if !errors.Is(err, objstore.ErrArchived) && p.skipDamage(err) != nil {
 			return err
@@ -79,10 +79,10 @@ func drain[T any](all iter.Seq2[T, error], alive func()) error {
 	return nil
 }
 
-func (p *surveyed) takeReplaced(ctx context.Context, w manifest.Writer, rewrite *segmentobject.Index, keys []string, alive func()) error {
+func (p *scannedPartition) collectReplaced(ctx context.Context, w manifest.Writer, rewrite *segmentobject.Index, keys []string, alive func()) error {
 	epochs := leaderepoch.FromEntries(rewrite.Epochs())
 	for _, key := range keys {
-		if len(p.replaced) == replacedMax {
+		if len(p.replaced) == replacedObjectsMax {
 			break
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, p.sizes[key])

@@ -39,9 +39,9 @@ func TestOnlyALaterRewriteOfTheSameRecordsReplacesAnObject(t *testing.T) {
 }
 
 func TestNoRestoredOffsetLiesPastTheEnd(t *testing.T) {
-	s := stored{whole: true, manifest: &manifest.Manifest{Generation: 2, Floor: 30}}
+	s := storedPartition{replacesCatalog: true, manifest: &manifest.Manifest{Generation: 2, Floor: 30}}
 	kept := request.RestoredSegment{SegmentSpan: request.SegmentSpan{End: 10}, FilteredAt: 30}
-	restore := s.requests(chain{segments: []request.RestoredSegment{kept}}, 1)[0].(request.RestoreSegments)
+	restore := s.restoreRequests(segmentChain{segments: []request.RestoredSegment{kept}}, 1)[0].(request.RestoreSegments)
 	require.Equal(t, cluster.Offset(10), restore.Floor)
 	require.Equal(t, cluster.Offset(10), restore.Segments[0].FilteredAt)
 }

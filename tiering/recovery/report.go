@@ -50,17 +50,17 @@ type Plan struct {
 	OffsetsMs  int64 `json:"offsetsMs"`
 	// Whole is set if the plan completes the recovery of a lost cluster. LeavesUnrecovered
 	// is set if some state waits for a later run without --topic.
-	Whole     bool        `json:"whole"`
-	RestWaits bool        `json:"restWaits"`
-	Topics    []PlanTopic `json:"topics"`
-	Groups    int         `json:"groups"`
+	Whole             bool        `json:"whole"`
+	LeavesUnrecovered bool        `json:"restWaits"`
+	Topics            []PlanTopic `json:"topics"`
+	Groups            int         `json:"groups"`
 	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
-	Credentials int     `json:"credentials"`
-	ACLs        int     `json:"acls"`
-	Quotas      int     `json:"quotas"`
-	LeftOut     LeftOut `json:"leftOut"`
+	Credentials int             `json:"credentials"`
+	ACLs        int             `json:"acls"`
+	Quotas      int             `json:"quotas"`
+	LeftOut     OmittedSettings `json:"leftOut"`
 	// Inheritors are topics of this cluster that inherit a restored broker config.
-	Inheritors []Inheritor `json:"inheritors,omitempty"`
+	Inheritors []InheritingTopic `json:"inheritors,omitempty"`
 	// Lost stops the recovery unless the operator accepts it. Obstacles stop it in any case.
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
@@ -73,7 +73,7 @@ type Plan struct {
 }
 
 // OmittedSettings names settings of the lost cluster that a plan does not bring back.
-type LeftOut struct {
+type OmittedSettings struct {
 	// ACLs are those that covered the chosen topics or their groups.
 	ACLs  []string `json:"acls,omitempty"`
 	Users []string `json:"users,omitempty"`
@@ -87,7 +87,7 @@ type LeftOut struct {
 const ReplicationKey = "replication.factor"
 
 // ConfigDifference is a setting of a topic whose value or source a recovery changes.
-type Difference struct {
+type ConfigDifference struct {
 	Key string `json:"key"`
 	Was string `json:"was"`
 	Now string `json:"now"`
@@ -98,9 +98,9 @@ type Difference struct {
 }
 
 // InheritingTopic is an existing topic whose settings change through restored broker configs.
-type Inheritor struct {
-	Name        string       `json:"name"`
-	Differences []Difference `json:"differences"`
+type InheritingTopic struct {
+	Name        string             `json:"name"`
+	Differences []ConfigDifference `json:"differences"`
 }
 
 // Action is what a recovery does to a topic.
@@ -111,7 +111,7 @@ const (
 	Create   Action = "create"
 	Undelete Action = "undelete"
 	// Repair brings the catalog of an existing topic up to date with the store.
-	Mend Action = "mend"
+	Repair Action = "mend"
 )
 
 // PlanTopic is one topic of a Plan.
@@ -121,8 +121,8 @@ type PlanTopic struct {
 	Action     Action          `json:"action"`
 	Partitions []PlanPartition `json:"partitions"`
 	// Replication and Differences are absent for a topic that exists.
-	Replication int          `json:"replication,omitempty"`
-	Differences []Difference `json:"differences,omitempty"`
+	Replication int                `json:"replication,omitempty"`
+	Differences []ConfigDifference `json:"differences,omitempty"`
 }
 
 // PlanPartition gives the offsets of a partition's remote part after the recovery, and the
@@ -158,6 +158,6 @@ func (r LostRecords) text() string {
 }
 
 // ResumeResponse answers `tier resume`.
-type Resumed struct {
+type ResumeResponse struct {
 	Topics []string `json:"topics"`
 }

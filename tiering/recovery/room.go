@@ -10,14 +10,14 @@ import (
 
 // checkReplicaLimits places the new partitions as the controller will. It obstructs
 // the plan if they do not fit within the brokers' limits of replicas.
-func (p *planner) checkRoom() {
+func (p *planner) checkReplicaLimits() {
 	open := 0 // a broker that has not started yet has no known limit, and is left out
 	for _, b := range p.img.Brokers() {
 		if p.img.TakesReplicas(b.ID) {
 			open++
 		}
 	}
-	room := moves.Room(p.img, p.limits)
+	room := moves.Capacity(p.img, p.limits)
 	before, placer := maps.Clone(room), moves.Planner(p.img, room, rand.New(rand.NewPCG(0, 0)))
 	var short []cluster.BrokerID
 	wanted := 0
@@ -28,10 +28,10 @@ func (p *planner) checkRoom() {
 		}
 		wanted += partitions * replication
 		if short == nil && placer.Place(t.Name, partitions, min(replication, open)) == nil {
-			short = placer.Lacking(t.Name, partitions)
+			short = placer.BrokersWithoutCapacity(t.Name, partitions)
 		}
 	}
 	if short != nil {
-		p.obstruct(about("too-many-replicas"), "the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.Explain(short))
+		p.addObstacle(newFinding("too-many-replicas"), "the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.ExplainShortage(short))
 	}
 }

@@ -25,17 +25,17 @@ func TestPlanChecksTheLimitsOfReplicas(t *testing.T) {
 		}
 		return w
 	}
-	require.NoError(t, limited("3", "3", "").plan(Request{}, lost).obstacle())
-	require.NoError(t, limited("2", "2", "2").plan(Request{Names: []string{"a", "b"}}, lost).obstacle())
+	require.NoError(t, limited("3", "3", "").plan(Request{}, lost).obstacleError())
+	require.NoError(t, limited("2", "2", "2").plan(Request{Names: []string{"a", "b"}}, lost).obstacleError())
 
-	err := limited("3", "2", "").plan(Request{}, lost).obstacle()
+	err := limited("3", "2", "").plan(Request{}, lost).obstacleError()
 	require.ErrorContains(t, err, "adds 9 replicas")
 	require.ErrorContains(t, err, "fit: broker 2 holds 0 and its limit is 2. ")
 	require.ErrorContains(t, err, "ulimit -n")
 
 	begun := limited("3", "3", "3")
 	begun.recoverTopic("a")
-	require.NoError(t, begun.plan(Request{}, lost).obstacle(), "a recovered topic counts once")
+	require.NoError(t, begun.plan(Request{}, lost).obstacleError(), "a recovered topic counts once")
 	begun.create("own", 1, nil)
-	require.ErrorContains(t, begun.plan(Request{}, lost).obstacle(), "broker 1 holds 2 and its limit is 3")
+	require.ErrorContains(t, begun.plan(Request{}, lost).obstacleError(), "broker 1 holds 2 and its limit is 3")
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // pollTimeout is how long Recover waits for a run to end.
-const pollMax = 200 * time.Millisecond
+const pollTimeout = 200 * time.Millisecond
 
 // ServiceConfig configures a Service.
 type ServiceConfig struct {
@@ -86,7 +86,7 @@ func (j *job) update(change func(*Progress)) {
 	change(&j.progress)
 }
 
-func (j *job) step(what string, totalBytes int64) {
+func (j *job) beginStep(what string, totalBytes int64) {
 	j.update(func(p *Progress) { p.Step, p.TotalBytes = what, p.TotalBytes+totalBytes })
 }
 
@@ -109,7 +109,7 @@ func (r Request) Query(run string) url.Values {
 	if r.AcceptLoss {
 		q.Set("accept-loss", "true")
 	}
-	if r.LeaveRest {
+	if r.AbandonUnrecovered {
 		q.Set("leave-rest", "true")
 	}
 	return q
@@ -117,15 +117,15 @@ func (r Request) Query(run string) url.Values {
 
 // Recover begins the run that a query asks for, or polls it. It answers with a Progress.
 func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
-	j, err := s.follow(Request{
-		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", LeaveRest: q.Get("leave-rest") == "true",
+	j, err := s.startOrJoinJob(Request{
+		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", AbandonUnrecovered: q.Get("leave-rest") == "true",
 	}, q.Get("run"))
 	if err != nil {
 		return nil, err
 	}
 	select {
 	case <-j.ended:
-	case <-time.After(pollMax):
+	case <-time.After(pollTimeout):
 	case <-ctx.Done():
 	}
 	return j.report(), nil
@@ -136,12 +136,12 @@ func (s *Service) Plan(ctx context.Context, q url.Values) (any, error) {
 	return s.Recover(ctx, url.Values{"name": q["name"], "run": q["run"], "leave-rest": q["leave-rest"]})
 }
 
-func (s *Service) follow(r Request, id string) (*job, error) {
+func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.AcceptLoss == r.AcceptLoss && j.LeaveRest == r.LeaveRest && slices.Equal(j.Names, r.Names)
+		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil
@@ -176,10 +176,10 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 		return nil, err
 	}
 	img := s.cfg.Metadata.Image()
-	if img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
+	if img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
 	}
-	resumed, ease := Resumed{Topics: []string{}}, request.EaseHolds{To: cluster.NoHold}
+	resumed, ease := ResumeResponse{Topics: []string{}}, request.EaseHolds{To: cluster.NoHold}
 	for t := range img.Topics() {
 		if t.Hold == cluster.HoldDeletion {
 			resumed.Topics, ease.Topics = append(resumed.Topics, t.Name), append(ease.Topics, t.ID)

@@ -14,7 +14,7 @@ import (
 )
 
 // savedSettings are the configs, users, ACLs and quotas that the earlier backups have and this cluster lacks.
-type settings struct {
+type savedSettings struct {
 	// configs holds each group's configs by group id, and the cluster-wide broker configs under "".
 	configs map[string]map[string]string
 	rows    []access.Row
@@ -25,29 +25,29 @@ type settings struct {
 }
 
 // unrecoveredSettings merges the earlier backups, without what a later cluster has set or deleted (V11).
-func (p *planner) owedSettings() (s settings) {
+func (p *planner) unrecoveredSettings() (s savedSettings) {
 	s.configs = map[string]map[string]string{}
-	taken := marks{}
+	taken := markSet{}
 	for row := range p.img.Access().Rows() {
-		taken[image.RowMark(row)] = true
+		taken[image.RowExclusion(row)] = true
 	}
-	for _, l := range p.legacies {
+	for _, l := range p.earlierBackups {
 		s.addConfigs("", l.Snapshot.BrokerConfigs, p.img.BrokerConfig(cluster.NoBroker), l.settled)
 		for id, saved := range l.Snapshot.GroupConfigs {
 			s.addConfigs(id, saved, p.img.GroupConfig(id), l.settled)
 		}
-		found := marks{} // a user's credentials are several rows with one mark
-		lacks := func(m image.Mark) bool {
+		found := markSet{} // a user's credentials are several rows with one mark
+		lacks := func(m image.Exclusion) bool {
 			found[m] = true
 			return !taken[m] && !l.settled[m]
 		}
-		for _, row := range withoutRevoked(p.savedRows(l), l.settled) {
-			if lacks(image.RowMark(row)) {
+		for _, row := range withoutRevoked(p.savedAccessRows(l), l.settled) {
+			if lacks(image.RowExclusion(row)) {
 				s.rows = append(s.rows, row)
 			}
 		}
 		for _, name := range l.Snapshot.UserNames {
-			if lacks(image.UserMark(name)) {
+			if lacks(image.UserExclusion(name)) {
 				s.unsaved = append(s.unsaved, name)
 			}
 		}
@@ -62,7 +62,7 @@ func (p *planner) owedSettings() (s settings) {
 }
 
 // withoutRevoked drops the ACLs that a later cluster's deletions would have matched.
-func withoutRevoked(rows []access.Row, settled marks) []access.Row {
+func withoutRevoked(rows []access.Row, settled markSet) []access.Row {
 	tables, _ := access.Tables{}.Apply(rows) // cannot fail: savedAccessRows has validated each row
 	revoked := map[access.Row]bool{}
 	for m := range settled {
@@ -75,10 +75,10 @@ func withoutRevoked(rows []access.Row, settled marks) []access.Row {
 	return slices.DeleteFunc(rows, func(r access.Row) bool { return revoked[r] })
 }
 
-func (s *settings) addConfigs(group string, saved, own map[string]string, settled marks) {
+func (s *savedSettings) addConfigs(group string, saved, own map[string]string, settled markSet) {
 	for key, value := range saved {
 		_, later := s.configs[group][key]
-		if _, set := own[key]; set || later || settled[image.ConfigMark(group, key)] {
+		if _, set := own[key]; set || later || settled[image.ConfigExclusion(group, key)] {
 			continue
 		}
 		if s.configs[group] == nil {
@@ -88,21 +88,21 @@ func (s *settings) addConfigs(group string, saved, own map[string]string, settle
 	}
 }
 
-func (p *planner) savedRows(l legacy) []access.Row {
+func (p *planner) savedAccessRows(l earlierBackup) []access.Row {
 	if len(l.Snapshot.Access) == 0 {
 		return nil
 	}
 	rows, err := access.Import(l.Snapshot.Access)
 	_, applyErr := access.Tables{}.Apply(rows)
 	if err := cmp.Or(err, applyErr); err != nil {
-		p.lose(about("users-acls-and-quotas-are-lost"), "the users, ACLs and quotas are lost: %v", err)
+		p.addLoss(newFinding("users-acls-and-quotas-are-lost"), "the users, ACLs and quotas are lost: %v", err)
 		return nil
 	}
 	return rows
 }
 
 // planSettings adds the saved configs, users, ACLs and quotas to the plan of a whole recovery.
-func (p *planner) planSettings(s settings) {
+func (p *planner) planSettings(s savedSettings) {
 	p.protectExistingTopics(s.configs[""])
 	maps.Copy(p.defaults, s.configs[""])
 	for _, name := range slices.Sorted(maps.Keys(s.configs)) {
@@ -111,10 +111,10 @@ func (p *planner) planSettings(s settings) {
 	p.access = s.rows
 	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = s.tables.Credentials.Len(), s.tables.ACLs.Len(), s.tables.Quotas.Len()
 	if p.plan.Credentials+p.plan.ACLs > 0 {
-		p.warn(about("revoked-rights-may-return"), access.RestoreWarning)
+		p.warn(newFinding("revoked-rights-may-return"), access.RestoreWarning)
 	}
-	p.nameUnsavedUsers(s)
-	p.nameFeatures()
+	p.warnOfUnsavedUsers(s)
+	p.warnOfFeatureLevels()
 }
 
 // planConfigChange restores the configs of a group, or with "" those of all brokers.
@@ -133,29 +133,29 @@ func (p *planner) planConfigChange(name string, configs map[string]string) {
 
 // planShareGroupConfigs restores the configs of the groups whose queues return, and takes them out
 // of unrecovered. Without its dead-letter topic, for example, a queue would drop records.
-func (p *planner) planShareGroupConfigs(owed settings) {
+func (p *planner) planShareGroupConfigs(unrecovered savedSettings) {
 	for _, id := range slices.Sorted(maps.Keys(p.queues)) {
-		configs := owed.configs[id]
+		configs := unrecovered.configs[id]
 		// After --leave-rest, deleted configs are not tracked. So a group with any config stays as it is.
-		if !p.inherits && len(p.img.GroupConfig(id)) == 0 && len(p.legacies) > 0 {
-			configs = p.legacies[0].Snapshot.GroupConfigs[id]
+		if !p.inherits && len(p.img.GroupConfig(id)) == 0 && len(p.earlierBackups) > 0 {
+			configs = p.earlierBackups[0].Snapshot.GroupConfigs[id]
 		}
 		p.planConfigChange(id, configs)
-		delete(owed.configs, id)
+		delete(unrecovered.configs, id)
 	}
 }
 
 // protectExistingTopics drops the broker configs under which a topic of this cluster would
 // keep fewer records. No hold pauses the retention of such a topic.
 func (p *planner) protectExistingTopics(saved map[string]string) {
-	if p.loserUnder(saved) == "" {
+	if p.topicLosingRecordsUnder(saved) == "" {
 		return
 	}
 	taken := map[string]string{} // applied cumulatively: two configs together may delete records that neither does alone
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
 		taken[key] = saved[key]
-		if name := p.loserUnder(taken); name != "" {
-			p.warn(about("broker-config-is-left-out", name), "the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
+		if name := p.topicLosingRecordsUnder(taken); name != "" {
+			p.warn(newFinding("broker-config-is-left-out", name), "the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
 			p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
 			delete(taken, key)
 			delete(saved, key)
@@ -165,45 +165,45 @@ func (p *planner) protectExistingTopics(saved map[string]string) {
 
 // topicLosingRecordsUnder names a topic of this cluster that would keep fewer records under
 // more broker configs, or is "".
-func (p *planner) loserUnder(more map[string]string) string {
-	after := overlaid(p.defaults, more)
+func (p *planner) topicLosingRecordsUnder(more map[string]string) string {
+	after := mergeConfigs(p.defaults, more)
 	for t := range p.img.Topics() {
 		l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
-		before := keptBy(config.EffectiveTopic(l))
-		if l.Cluster = after; !t.Internal && keptBy(config.EffectiveTopic(l)).lessThan(before) {
+		before := retentionLimitsOf(config.EffectiveTopic(l))
+		if l.Cluster = after; !t.Internal && retentionLimitsOf(config.EffectiveTopic(l)).lessThan(before) {
 			return t.Name
 		}
 	}
 	return ""
 }
 
-func (p *planner) nameUnsavedUsers(s settings) {
+func (p *planner) warnOfUnsavedUsers(s savedSettings) {
 	if len(s.unsaved) > 0 {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, s.unsaved...)
-		p.warn(about("users-are-left-out"), "the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", someOf(s.unsaved, ", "))
+		p.warn(newFinding("users-are-left-out"), "the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", joinTruncated(s.unsaved, ", "))
 	}
 	if s.unsavedCount > 0 {
-		p.warn(about("users-are-left-out"), "the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
+		p.warn(newFinding("users-are-left-out"), "the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
 	}
 }
 
-func (p *planner) nameFeatures() {
-	if len(p.legacies) == 0 {
+func (p *planner) warnOfFeatureLevels() {
+	if len(p.earlierBackups) == 0 {
 		return
 	}
-	saved := p.legacies[0].Snapshot.Features
+	saved := p.earlierBackups[0].Snapshot.Features
 	for _, name := range slices.Sorted(maps.Keys(saved)) {
-		if was, now := image.LevelIn(saved, name), image.LevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
+		if was, now := image.FeatureLevelIn(saved, name), image.FeatureLevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
 			p.plan.LeftOut.Features = append(p.plan.LeftOut.Features, name)
-			p.warn(about("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
+			p.warn(newFinding("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
 		}
 	}
 }
 
 // warnOfUnrecoveredState says what a recovery of chosen topics does not bring back.
-func (p *planner) nameRest(s settings) {
+func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 	remedy := "; `strandline tier recover --execute` restores them"
-	if p.LeaveRest {
+	if p.AbandonUnrecovered {
 		remedy = ""
 	}
 	chosen := map[access.ResourceType][]string{access.Group: slices.AppendSeq(slices.Collect(maps.Keys(p.offsets)), maps.Keys(p.queues))}
@@ -216,28 +216,28 @@ func (p *planner) nameRest(s settings) {
 		}
 	}
 	if acls := p.plan.LeftOut.ACLs; len(acls) > 0 {
-		p.warn(about("acls-are-left-out"), "these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
-			"allow.everyone.if.no.acl.found=true admits every user%s", someOf(acls, "; "), remedy)
+		p.warn(newFinding("acls-are-left-out"), "these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
+			"allow.everyone.if.no.acl.found=true admits every user%s", joinTruncated(acls, "; "), remedy)
 	}
 	for c := range s.tables.Credentials.All() {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, c.User)
 	}
 	slices.Sort(p.plan.LeftOut.Users)
 	if p.plan.LeftOut.Users = slices.Compact(p.plan.LeftOut.Users); len(p.plan.LeftOut.Users) > 0 {
-		p.warn(about("users-are-left-out"), "the SCRAM credentials of %s are left out%s", someOf(p.plan.LeftOut.Users, ", "), remedy)
+		p.warn(newFinding("users-are-left-out"), "the SCRAM credentials of %s are left out%s", joinTruncated(p.plan.LeftOut.Users, ", "), remedy)
 	}
-	p.nameUnsavedUsers(s)
-	var rest []string
+	p.warnOfUnsavedUsers(s)
+	var unrecovered []string
 	if len(p.waiting) > 0 {
-		rest = append(rest, "the topics "+someOf(p.waiting, ", "))
+		unrecovered = append(unrecovered, "the topics "+joinTruncated(p.waiting, ", "))
 	}
 	if len(s.rows)+len(s.configs) > 0 {
-		rest = append(rest, "the saved configs, users, ACLs and quotas")
+		unrecovered = append(unrecovered, "the saved configs, users, ACLs and quotas")
 	}
-	switch p.plan.RestWaits = len(rest) > 0 && !p.LeaveRest; {
-	case p.plan.RestWaits:
-		p.warn(about("rest-waits", p.waiting...), "the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(rest, ", and "))
-	case len(rest) > 0:
-		p.warn(about("rest-is-given-up", p.waiting...), "the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(rest, ", and "))
+	switch p.plan.LeavesUnrecovered = len(unrecovered) > 0 && !p.AbandonUnrecovered; {
+	case p.plan.LeavesUnrecovered:
+		p.warn(newFinding("rest-waits", p.waiting...), "the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(unrecovered, ", and "))
+	case len(unrecovered) > 0:
+		p.warn(newFinding("rest-is-given-up", p.waiting...), "the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(unrecovered, ", and "))
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // storedPartition is what the store has of one partition beyond its catalog. The repair at a
 // start and `tier recover` both read it in this way, and then call buildChain.
-type stored struct {
+type storedPartition struct {
 	tp      cluster.TopicPartition
 	summary catalog.Summary
 	// sizes maps the key of each of the partition's objects to its size.
@@ -25,16 +25,16 @@ type stored struct {
 	manifest *manifest.Manifest // nil if there is none
 	// replacesCatalog is set if the manifest's list replaces the catalog's (V7). summary
 	// is then that of an empty tier.
-	whole bool
-	found map[string]candidate // by key
+	replacesCatalog bool
+	found           map[string]candidateSegment // by key
 	// unusableEnd is the end of the last object that no manifest names and whose footer
 	// cannot make it live.
-	unusable cluster.Offset
+	unusableEnd cluster.Offset
 	// name is the topic's name, as read from an object's footer.
 	name string
 	// damaged holds an error for each object that could not be read.
 	damaged []error
-	leftovers
+	unlistedObjects
 }
 
 func isDamage(err error) bool {
@@ -42,7 +42,7 @@ func isDamage(err error) bool {
 }
 
 // skipDamage notes and drops an error about a damaged or missing object.
-func (s *stored) skipDamage(err error) error {
+func (s *storedPartition) skipDamage(err error) error {
 	if !isDamage(err) {
 		return err
 	}
@@ -51,36 +51,36 @@ func (s *stored) skipDamage(err error) error {
 }
 
 // addManifestSegments finds the segments of a manifest that the catalog lacks.
-func (s *stored) takeManifest(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
-	s.manifest, s.found = m, map[string]candidate{}
+func (s *storedPartition) addManifestSegments(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
+	s.manifest, s.found = m, map[string]candidateSegment{}
 	switch {
 	case m == nil, m.Generation < s.summary.Generation: // the catalog has replaced some of the manifest's objects
 		return nil
 	case m.Generation > s.summary.Generation && !m.Deleted:
 		start := max(s.summary.LogStart, m.LogStart)
-		s.whole, s.summary = true, catalog.NewSummary()
+		s.replacesCatalog, s.summary = true, catalog.NewSummary()
 		s.summary.LogStart, s.summary.RemoteEnd = start, m.LiveStart
 	}
-	for seg, err := range w.Live(ctx, m) {
+	for seg, err := range w.LiveSegments(ctx, m) {
 		if err != nil {
 			return err
 		}
 		if seg.Base >= s.summary.RemoteEnd {
 			key := w.Layout.Relocate(seg.Key)
 			span := request.SegmentSpan{ID: seg.ID, Base: seg.Base, End: seg.End, LeaderEpoch: seg.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			s.found[key] = candidate{request.RestoredSegment{
+			s.found[key] = candidateSegment{request.RestoredSegment{
 				SegmentSpan: span, Object: seg.Object, FilteredAt: seg.FilteredAt, Generation: seg.Generation, UploadedMs: seg.UploadedMs,
-			}, namedRank}
+			}, inManifestRank}
 		}
 	}
 	return nil
 }
 
 // inManifestRank is the rank of a candidate that a manifest names.
-const namedRank = math.MaxInt64
+const inManifestRank = math.MaxInt64
 
 // readFooters finds the objects that neither the catalog nor the manifest covers.
-func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
+func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
 	from := max(s.summary.RemoteEnd, s.summary.Floor)
 	if m := s.manifest; m != nil && m.Compacted() && m.Generation >= s.summary.Generation {
 		from = max(from, m.RemoteEnd) // unlisted objects below the manifest's end were replaced
@@ -95,7 +95,7 @@ func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch
 			if err := s.skipDamage(err); err != nil {
 				return err
 			}
-			s.unusable = max(s.unusable, base+1)
+			s.unusableEnd = max(s.unusableEnd, base+1)
 			continue
 		}
 		f := x.Footer()
@@ -105,17 +105,17 @@ func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch
 			return err
 		case listed && seg.State == catalog.Replaced:
 		case f.Rewritten || f.Imported: // such an object becomes live only through a manifest (V7)
-			s.unusable = max(s.unusable, f.End)
+			s.unusableEnd = max(s.unusableEnd, f.End)
 		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
 			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			s.found[key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
+			s.found[key] = candidateSegment{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
 		}
 	}
 	return nil
 }
 
 // leaderEpoch returns the highest epoch of the manifest and of some segments.
-func (s *stored) leaderEpoch(segments []request.RestoredSegment) (highest cluster.LeaderEpoch) {
+func (s *storedPartition) leaderEpoch(segments []request.RestoredSegment) (highest cluster.LeaderEpoch) {
 	if s.manifest != nil {
 		highest = s.manifest.LeaderEpoch
 	}
@@ -126,9 +126,9 @@ func (s *stored) leaderEpoch(segments []request.RestoredSegment) (highest cluste
 }
 
 // restoreRequests returns, in order, the controller requests that put a chain of segments into the catalog.
-func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request {
+func (s *storedPartition) restoreRequests(c segmentChain, epoch cluster.LeaderEpoch) []request.Request {
 	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor, Replaced: s.replaced}
-	if s.whole {
+	if s.replacesCatalog {
 		// The floor stays within the segments even if some are lost, because no replica
 		// serves its own records below it.
 		restore.Generation, restore.Floor = s.manifest.Generation, min(s.manifest.Floor, c.start)
@@ -142,12 +142,12 @@ func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request 
 		segments[i].FilteredAt = min(segments[i].FilteredAt, segments[len(segments)-1].End)
 	}
 	var all []request.Request
-	for i := 0; i < len(segments) || i == 0 && s.whole; i += segmentsPerRequest {
+	for i := 0; i < len(segments) || i == 0 && s.replacesCatalog; i += segmentsPerRequest {
 		restore.Segments = segments[i:min(i+segmentsPerRequest, len(segments))]
 		all, restore.Replaced = append(all, restore), nil
 	}
 	advance := request.AdvanceLogStart{Partition: s.tp, LeaderEpoch: epoch, Offset: c.start, BatchBase: c.batchBase}
-	if s.whole {
+	if s.replacesCatalog {
 		return append(all, advance)
 	}
 	return append([]request.Request{advance}, all...)

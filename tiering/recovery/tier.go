@@ -29,15 +29,15 @@ const (
 	// storeWaitMax bounds the wait for the store's first answer.
 	storeWaitMax = 10 * time.Second
 	// concurrentScansMax bounds the partitions that are read from the store at a time.
-	scansMax = 8
+	concurrentScansMax = 8
 	// compareBytes is how much of an object is compared with its local segment.
 	compareBytes = 256 << 10
 )
 
 // partitionPlan is one partition's local and remote state, and the segments that the repair restores.
 type partitionPlan struct {
-	stored
-	topic *topic
+	storedPartition
+	topic *checkpointTopic
 	// tiered is set if the catalog is responsible for the offsets below the local log.
 	tiered bool
 	folder logdir.FoundFolder
@@ -48,13 +48,13 @@ type partitionPlan struct {
 	trimmed bool
 	// unverified is set if a manifest replaces the catalog and covers local records which cannot be compared with it.
 	unverified bool
-	chain
+	segmentChain
 }
 
 // planTier reads the store for every partition that may have objects. After an
 // error the plan still holds what was found.
-func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) error {
-	planned := map[*topic]int32{}
+func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *repairPlan) error {
+	planned := map[*checkpointTopic]int32{}
 	for _, t := range p.topics {
 		planned[t] = t.Partitions
 		for n := range t.Partitions {
@@ -66,7 +66,7 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) 
 	if len(p.partitions) == 0 {
 		return nil
 	}
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).Peek(ctx, storeWaitMax)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, storeWaitMax)
 	if err != nil {
 		return err
 	}
@@ -97,12 +97,12 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) 
 
 func (r *Recovery) scanAll(ctx context.Context, w manifest.Writer, parts []*partitionPlan) error {
 	var scans errgroup.Group
-	scans.SetLimit(scansMax)
+	scans.SetLimit(concurrentScansMax)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	for _, part := range parts {
 		scans.Go(func() error {
-			err := r.scan(ctx, w, part)
+			err := r.scanPartition(ctx, w, part)
 			if objstore.IsRetriable(err) {
 				cancel(err) // the store is down; other errors concern one partition
 			}
@@ -113,7 +113,7 @@ func (r *Recovery) scanAll(ctx context.Context, w manifest.Writer, parts []*part
 }
 
 // newPartitionPlan plans a partition as if the store had nothing new.
-func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
+func (r *Recovery) newPartitionPlan(t *checkpointTopic, n int32) *partitionPlan {
 	part := &partitionPlan{topic: t, tiered: t.TieredByDefault}
 	part.tp, part.summary = cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}, catalog.NewSummary()
 	if v, set := t.Configs[image.TierKey]; set {
@@ -124,14 +124,14 @@ func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
 	}
 	if f, ok := r.survey.Folders[part.tp]; ok {
 		part.folder = f
-		part.bases, _ = f.Bases(r.cfg.FS) // opening the log reports the error
+		part.bases, _ = f.SegmentBaseOffsets(r.cfg.FS) // opening the log reports the error
 	}
-	part.chain = link(part.summary, r.logStart(part), part.bases, nil)
+	part.segmentChain = buildChain(part.summary, r.logStart(part), part.bases, nil)
 	return part
 }
 
 // scanPartition plans one partition from its manifest and from the footers of later objects.
-func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
+func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
 	sizes := map[string]int64{}
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(part.tp), "") {
 		if err != nil {
@@ -144,7 +144,7 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 		if !part.tiered {
 			part.lost = nil // never tiered: the hole has nothing to do with the metadata
 		} else if r.behind && len(part.bases) == 0 && sum.LiveCount > 0 {
-			part.chain = chain{start: sum.RemoteEnd, lost: []locallog.Missing{{From: sum.LogStart, To: sum.RemoteEnd}}}
+			part.segmentChain = segmentChain{start: sum.RemoteEnd, lost: []locallog.MissingRange{{From: sum.LogStart, To: sum.RemoteEnd}}}
 		}
 		return nil
 	}
@@ -164,7 +164,7 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 	if err := part.readFooters(ctx, w, r.cfg.Metadata.Catalog()); err != nil {
 		return err
 	}
-	var usable []candidate
+	var usable []candidateSegment
 	for key, c := range part.found {
 		ok, err := r.agreesWithLog(ctx, w.Store, part, c, sizes[key])
 		if err != nil {
@@ -174,12 +174,12 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 			usable = append(usable, c)
 		}
 	}
-	part.tiered, part.chain = true, link(part.summary, r.logStart(part), part.bases, usable)
+	part.tiered, part.segmentChain = true, buildChain(part.summary, r.logStart(part), part.bases, usable)
 	if part.manifest == nil || part.manifest.LogStart <= part.start {
 		return nil
 	}
 	if part.storeContinuesLog() || r.rescan && len(usable) == len(part.found) && r.manifestTrimsLog(part) {
-		part.takeManifestStart(usable)
+		part.useManifestLogStart(usable)
 	}
 	return nil
 }
@@ -194,9 +194,9 @@ func (part *partitionPlan) storeContinuesLog() bool {
 }
 
 // useManifestLogStart rebuilds the chain of segments from the manifest's log start offset.
-func (part *partitionPlan) takeManifestStart(usable []candidate) {
+func (part *partitionPlan) useManifestLogStart(usable []candidateSegment) {
 	pastLog := part.storeContinuesLog() && part.manifest.LogStart >= part.segments[len(part.segments)-1].End
-	part.trimmed, part.chain = true, link(part.summary, part.manifest.LogStart, part.bases, usable)
+	part.trimmed, part.segmentChain = true, buildChain(part.summary, part.manifest.LogStart, part.bases, usable)
 	if pastLog && len(part.segments) == 0 {
 		part.batchBase = part.start // the log begins again there, without records
 	}
@@ -221,10 +221,10 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 	m, err := w.Latest(ctx, part.tp)
 	part.manifestKnown = err == nil
 	old := part.summary.Readable()
-	err = cmp.Or(err, part.takeManifest(ctx, w, m))
+	err = cmp.Or(err, part.addManifestSegments(ctx, w, m))
 	// Logs that have seen later metadata are those that the objects were made from.
 	// Otherwise a copy of this broker may have made them, from other records.
-	if uploaded := max(old.RemoteEnd, old.LogStart); part.whole && !r.behind && max(m.Floor, m.LogStart) > uploaded {
+	if uploaded := max(old.RemoteEnd, old.LogStart); part.replacesCatalog && !r.behind && max(m.Floor, m.LogStart) > uploaded {
 		end, _, err := r.logEnd(part)
 		part.unverified = err != nil || end > uploaded
 	}
@@ -233,7 +233,7 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 
 // agreesWithLog reports whether an object matches the local log (V3). A local segment is deleted once an
 // object covers it, so that object must not be missing or come from a copy of this broker with other records.
-func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part *partitionPlan, c candidate, storedBytes int64) (bool, error) {
+func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part *partitionPlan, c candidateSegment, storedBytes int64) (bool, error) {
 	bases := part.bases
 	if len(bases) > 0 && c.End <= bases[0] {
 		return true, nil // if the object is missing, reads report its key until it is restored

@@ -14,14 +14,14 @@ import (
 )
 
 // repairPlan is the wanted state of the metadata.
-type plan struct {
-	topics     map[string]*topic // by name; other topics are deleted
-	partitions []*partitionPlan  // the partitions that may have remote segments
+type repairPlan struct {
+	topics     map[string]*checkpointTopic // by name; other topics are deleted
+	partitions []*partitionPlan            // the partitions that may have remote segments
 	// local holds the topics that have a folder.
 	local map[cluster.TopicID]bool
 }
 
-func (p *plan) losses() []string {
+func (p *repairPlan) losses() []string {
 	var all []string
 	for _, part := range p.partitions {
 		for _, gone := range part.lost {
@@ -36,8 +36,8 @@ func (p *plan) losses() []string {
 func (r *Recovery) checkpointIsNewer() bool { return r.saved.Index > r.cfg.FoundIndex }
 
 // planTopics merges three sources, oldest first: metadata, checkpoint and folders.
-func (r *Recovery) planTopics() *plan {
-	p := &plan{topics: map[string]*topic{}, local: map[cluster.TopicID]bool{}}
+func (r *Recovery) planTopics() *repairPlan {
+	p := &repairPlan{topics: map[string]*checkpointTopic{}, local: map[cluster.TopicID]bool{}}
 	for tp := range r.survey.Folders {
 		p.local[tp.Topic] = true
 	}
@@ -58,7 +58,7 @@ func (r *Recovery) planTopics() *plan {
 }
 
 // addFolders adds the topics and partitions that only their folders tell of.
-func (r *Recovery) addFolders(p *plan) {
+func (r *Recovery) addFolders(p *repairPlan) {
 	folders, listedAt := r.survey.Folders, max(r.cfg.FoundIndex, r.saved.Index)
 	taken := map[cluster.TopicID]bool{}
 	for _, t := range p.topics {
@@ -91,12 +91,12 @@ func (r *Recovery) addFolders(p *plan) {
 }
 
 // guessTopic describes a topic whose configs are lost, and gives it unlimited retention.
-func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
-	t := &topic{ID: topicID{id}, Name: name, guessed: true}
+func (r *Recovery) guessTopic(name string, id cluster.TopicID) *checkpointTopic {
+	t := &checkpointTopic{ID: topicID{id}, Name: name, guessed: true}
 	t.Configs = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 	if name == cluster.SchemasTopic {
 		t.Configs = config.SchemasTopicConfigs(false)
-	} else if cluster.CoordinatorTopic(name) {
+	} else if cluster.IsCoordinatorTopic(name) {
 		t.Configs = map[string]string{
 			"cleanup.policy": "compact", "compression.type": "producer", "flush.messages": "1",
 			"segment.bytes": strconv.Itoa(max(int(r.cfg.Broker.OffsetsTopic.SegmentBytes), 1<<20)),
@@ -106,8 +106,8 @@ func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
 }
 
 // learnFromManifests takes deletions and newer configs from the store.
-func (r *Recovery) learnFromManifests(p *plan) {
-	byTopic := map[*topic][]*partitionPlan{}
+func (r *Recovery) learnFromManifests(p *repairPlan) {
+	byTopic := map[*checkpointTopic][]*partitionPlan{}
 	for _, part := range p.partitions {
 		t, m := part.topic, part.manifest
 		byTopic[t] = append(byTopic[t], part)
@@ -119,7 +119,7 @@ func (r *Recovery) learnFromManifests(p *plan) {
 		}
 	}
 	for t, parts := range byTopic {
-		r.takeConfigs(t, parts)
+		r.chooseConfigs(t, parts)
 	}
 	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool { return p.topics[part.topic.Name] == nil })
 }

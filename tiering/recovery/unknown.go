@@ -23,7 +23,7 @@ const (
 // this broker, and its name may be in use.
 func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store) error {
 	img := r.cfg.Metadata.Image()
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, probeWaitMax)
 	if err != nil || !found || owner.ClusterID != img.ClusterID() {
 		return err
 	}

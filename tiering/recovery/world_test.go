@@ -48,7 +48,7 @@ func (w *world) apply(sequence uint64, records ...command.Record) {
 
 // do applies records with the notes that the controller adds.
 func (w *world) do(records ...command.Record) {
-	w.apply(w.img.Meta().Sequence+1, append(w.img.Settle(records), records...)...)
+	w.apply(w.img.Meta().Sequence+1, append(w.img.ExclusionRecordsFor(records), records...)...)
 }
 
 func idOf(name string) (id cluster.TopicID) {
@@ -74,20 +74,20 @@ func brokerConfig(key, value string) command.Record {
 // recoverTopic does what the recovery of one chosen topic does to the metadata.
 func (w *world) recoverTopic(name string) {
 	w.owns = true
-	w.do(w.img.SetRestWaits(true)...)
+	w.do(w.img.SetUnrecoveredState(true)...)
 	w.create(name, 1, nil)
 	w.do(command.TopicHeld{Topic: idOf(name), Hold: cluster.HoldDeletion})
 }
 
 // survey describes a store with the backups of lost clusters, the earliest first, and no segments.
-func (w *world) survey(lost ...*world) *survey {
+func (w *world) survey(lost ...*world) *storeScan {
 	if w.owns {
 		lost = append(lost, w)
 	}
-	v := &survey{img: w.img, topics: map[cluster.TopicID]map[int32]*surveyed{}}
+	v := &storeScan{img: w.img, topics: map[cluster.TopicID]map[int32]*scannedPartition{}}
 	for i, l := range lost {
 		v.owner = location.Owner{ClusterID: l.img.ClusterID(), Generation: uint64(i + 1)}
-		data, err := backup.Encode(backup.Describe(l.img, l.broker))
+		data, err := backup.Encode(backup.SnapshotOf(l.img, l.broker))
 		require.NoError(w.t, err)
 		s, err := backup.Decode[backup.Snapshot]("", data)
 		require.NoError(w.t, err)

@@ -25,7 +25,7 @@ type BadObject struct {
 	Segment   catalog.Segment
 	Err       error
 	// failedAt is when a read last failed, and retryAt is when the object may be read again.
-	noted, until time.Time
+	failedAt, retryAt time.Time
 	// verified is set if the entry comes from a Finding, not from a failed fetch.
 	verified bool
 	// withheld: the store did not hand the object out, but it may be intact.
@@ -35,7 +35,7 @@ type BadObject struct {
 }
 
 // damagePosition returns the byte position of the damage in the object, or -1 if it is unknown.
-func (b BadObject) position() int64 {
+func (b BadObject) damagePosition() int64 {
 	var c *segmentobject.CorruptError
 	if errors.As(b.Err, &c) {
 		return c.Position
@@ -44,7 +44,7 @@ func (b BadObject) position() int64 {
 }
 
 // IsPersistent is false where only one read was refused or failed, which may pass by itself.
-func (b BadObject) Lasting() bool { return b.verified || !b.withheld }
+func (b BadObject) IsPersistent() bool { return b.verified || !b.withheld }
 
 // Remedy returns the operator's remedy.
 func (b BadObject) Remedy() string {
@@ -72,21 +72,21 @@ func (b BadObject) Remedy() string {
 const (
 	// refusedReadBackoff is the pause after the store refused an object. It keeps a
 	// consumer's retries from becoming as many requests.
-	refusedFor = time.Second
+	refusedReadBackoff = time.Second
 	// transientFailureTTL is how long a transient failure is reported if no read follows.
-	failureLasts = time.Minute
+	transientFailureTTL = time.Minute
 )
 
 // MaxBadObjects bounds the findings, and separately the objects that readers found
 // bad. At the limit, readers' entries are dropped in the order of their retry times.
-const BadLimit = 1000
+const MaxBadObjects = 1000
 
 // badObjects tracks the objects that failed a read or a verification, until they are
 // read successfully.
 type badObjects struct {
 	mu       sync.Mutex
 	objects  map[cluster.SegmentID]BadObject
-	findings map[string]*finding // by key
+	findings map[string]*trackedFinding // by key
 	// unrepairable holds a bool by segment id; see SetUnrepairable.
 	unrepairable sync.Map
 }
@@ -95,7 +95,7 @@ type badObjects struct {
 func (b *badObjects) get(id cluster.SegmentID) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if o, ok := b.objects[id]; ok && time.Now().Before(o.until) {
+	if o, ok := b.objects[id]; ok && time.Now().Before(o.retryAt) {
 		return o.Err
 	}
 	return nil
@@ -112,12 +112,12 @@ func (b *badObjects) add(bad BadObject) bool {
 	if known && objstore.IsRetriable(bad.Err) && !objstore.IsRetriable(before.Err) {
 		return false // an outage does not replace a lasting cause
 	}
-	bad.Key, bad.noted = bad.Segment.Key, time.Now()
+	bad.Key, bad.failedAt = bad.Segment.Key, time.Now()
 	b.objects[bad.Segment.ID] = bad
-	if len(b.objects) > BadLimit {
+	if len(b.objects) > MaxBadObjects {
 		var first cluster.SegmentID
 		for id, o := range b.objects {
-			if f, ok := b.objects[first]; !ok || o.until.Before(f.until) {
+			if f, ok := b.objects[first]; !ok || o.retryAt.Before(f.retryAt) {
 				first = id
 			}
 		}
@@ -127,14 +127,14 @@ func (b *badObjects) add(bad BadObject) bool {
 }
 
 // clearAfterGoodRead forgets a bad object if its damage was in [from, to), which was just read intact.
-func (b *badObjects) well(id cluster.SegmentID, key string, from, to int64) bool {
+func (b *badObjects) clearAfterGoodRead(id cluster.SegmentID, key string, from, to int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if f := b.findings[key]; f != nil {
 		f.read = true
 	}
 	o, ok := b.objects[id]
-	if at := o.position(); !ok || at >= 0 && (at < from || at >= to) {
+	if at := o.damagePosition(); !ok || at >= 0 && (at < from || at >= to) {
 		return false
 	}
 	delete(b.objects, id)
@@ -160,7 +160,7 @@ func (b *badObjects) all() []BadObject {
 
 // recordReadError remembers and logs an object that could not be read. It returns err,
 // with the object's key.
-func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) error {
+func (l *Log) recordReadError(tp cluster.TopicPartition, seg catalog.Segment, err error) error {
 	short := errors.Is(err, io.ErrUnexpectedEOF) && !objstore.IsRetriable(err)
 	if short && !errors.Is(err, segmentobject.ErrCorrupt) {
 		err = fmt.Errorf("object %q is shorter than the catalog says: %w", seg.Key, err)
@@ -170,37 +170,37 @@ func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) e
 		return err
 	}
 	if !bad {
-		l.noteWithheld(tp, seg, err)
+		l.recordUnavailable(tp, seg, err)
 		return err
 	}
-	o := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now().Add(l.cfg.BadFor)}
+	o := BadObject{Partition: tp, Segment: seg, Err: err, retryAt: time.Now().Add(l.cfg.BadObjectBackoff)}
 	o.onlyCompacted = l.onlyCompacted(tp.Topic)
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,
-			"topic", l.nameOf(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", o.Remedy())
+			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", o.Remedy())
 	}
 	return err
 }
 
 // recordUnavailable remembers and logs an object that the store refused or failed to send.
-func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err error) {
+func (l *Log) recordUnavailable(tp cluster.TopicPartition, seg catalog.Segment, err error) {
 	if !errors.As(err, new(*objstore.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, objstore.ErrClosed) {
 		return
 	}
-	o, log := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now(), withheld: true}, l.cfg.Logger.Warn
+	o, log := BadObject{Partition: tp, Segment: seg, Err: err, retryAt: time.Now(), withheld: true}, l.cfg.Logger.Warn
 	if !objstore.IsRetriable(err) {
-		o.until, log = o.until.Add(min(refusedFor, l.cfg.BadFor)), l.cfg.Logger.Error
+		o.retryAt, log = o.retryAt.Add(min(refusedReadBackoff, l.cfg.BadObjectBackoff)), l.cfg.Logger.Error
 	}
 	if l.bad.add(o) {
 		log("a remote object cannot be read; fetches of its records fail until it can", "key", seg.Key,
-			"topic", l.nameOf(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", objstore.Remedy(err))
+			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", objstore.Remedy(err))
 	}
 }
 
 // recordGoodRead records a range that was read and checked.
-func (l *Log) well(seg catalog.Segment, from, to int64) {
-	if l.bad.well(seg.ID, seg.Key, from, to) {
+func (l *Log) recordGoodRead(seg catalog.Segment, from, to int64) {
+	if l.bad.clearAfterGoodRead(seg.ID, seg.Key, from, to) {
 		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
 	}
 }
@@ -210,13 +210,13 @@ func (l *Log) well(seg catalog.Segment, from, to int64) {
 func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
-		gone := err == nil && (!ok || seg.State != catalog.Live) || objstore.IsRetriable(o.Err) && time.Since(o.until) > failureLasts
+		gone := err == nil && (!ok || seg.State != catalog.Live) || objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL
 		if gone {
 			l.bad.forget(o.Segment.ID)
 		}
 		return gone
 	})
-	all = append(l.verified(), all...) // if a key appears twice, the finding wins over the reader's entry
+	all = append(l.liveFindings(), all...) // if a key appears twice, the finding wins over the reader's entry
 	slices.SortStableFunc(all, func(a, b BadObject) int { return strings.Compare(a.Key, b.Key) })
 	return slices.CompactFunc(all, func(a, b BadObject) bool { return a.Key == b.Key })
 }

@@ -57,7 +57,7 @@ func (w *world) requireRefused(r *tiertest.Replica, seg catalog.Segment, whole, 
 	require.NoError(w.t, err, "%s %d: the next segment is none of it", what, at)
 	require.True(w.t, bytes.HasPrefix(local(r, seg.End), contents(w.t, next)))
 	restore()
-	time.Sleep(remotelog.DefaultBadFor + time.Second) // on the fake clock
+	time.Sleep(remotelog.DefaultBadObjectBackoff + time.Second) // on the fake clock
 	require.True(w.t, bytes.Equal(local(r, seg.Base), w.readAll(r, seg.Base, 1<<20)), "%s %d: whole again", what, at)
 	require.Empty(w.t, w.log.BadObjects())
 }

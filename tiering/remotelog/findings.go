@@ -24,7 +24,7 @@ type Finding struct {
 }
 
 // VerifyResult is the result of a verification. Everything that it covers is intact or out of use, apart from Bad.
-type Verdict struct {
+type VerifyResult struct {
 	// The result covers the whole store if WholeStore is set, or else the objects of Topics and Keys.
 	WholeStore bool              `json:"wholeStore,omitempty"`
 	Topics     []cluster.TopicID `json:"topics,omitempty"`
@@ -36,13 +36,13 @@ type Verdict struct {
 
 // The pause between two checks of a finding is a tenth of its age, within these bounds.
 const (
-	recheckMin = 2 * time.Second
-	recheckMax = 10 * time.Minute
+	recheckIntervalMin = 2 * time.Second
+	recheckIntervalMax = 10 * time.Minute
 )
 
 // trackedFinding is a Finding with its recheck schedule. It blocks no read, as other parts of the
 // object may be intact or cached. So a good read does not clear it, but triggers a recheck (R12).
-type finding struct {
+type trackedFinding struct {
 	Finding
 	segment    catalog.Segment
 	noted, due time.Time
@@ -50,15 +50,15 @@ type finding struct {
 }
 
 // RecordFinding logs and remembers what a verification on this broker has found.
-func (l *Log) Found(f Finding) {
+func (l *Log) RecordFinding(f Finding) {
 	l.counts.badObjects.Add(1)
-	if o, inUse := l.describe(f); inUse && l.bad.note(f, o.Segment, false) {
+	if o, inUse := l.badObjectOf(f); inUse && l.bad.addFinding(f, o.Segment, false) {
 		l.cfg.Logger.Error("a verification has found a bad object", "key", f.Key, "error", o.Err, "remedy", o.Remedy())
 	}
 }
 
 // ApplyVerifyResult brings the bad objects up to date with a verification, also those that readers found.
-func (l *Log) Accept(v Verdict) {
+func (l *Log) ApplyVerifyResult(v VerifyResult) {
 	began, bad, topics := time.Now().Add(-v.Took), map[string]bool{}, map[cluster.TopicID]bool{}
 	for _, f := range v.Bad {
 		bad[f.Key] = true
@@ -66,29 +66,29 @@ func (l *Log) Accept(v Verdict) {
 	for _, id := range v.Topics {
 		topics[id] = true
 	}
-	mended := func(key string, topic cluster.TopicID, noted time.Time) bool {
+	repaired := func(key string, topic cluster.TopicID, noted time.Time) bool {
 		return !bad[key] && !noted.After(began) && (v.WholeStore || topics[topic] || slices.Contains(v.Keys, key))
 	}
 	l.bad.mu.Lock()
-	maps.DeleteFunc(l.bad.objects, func(_ cluster.SegmentID, o BadObject) bool { return mended(o.Key, o.Partition.Topic, o.noted) })
-	maps.DeleteFunc(l.bad.findings, func(key string, f *finding) bool { return mended(key, f.Partition.Topic, f.noted) })
+	maps.DeleteFunc(l.bad.objects, func(_ cluster.SegmentID, o BadObject) bool { return repaired(o.Key, o.Partition.Topic, o.failedAt) })
+	maps.DeleteFunc(l.bad.findings, func(key string, f *trackedFinding) bool { return repaired(key, f.Partition.Topic, f.noted) })
 	l.bad.mu.Unlock()
 	for _, f := range v.Bad {
-		if o, inUse := l.describe(f); inUse {
-			l.bad.note(f, o.Segment, false)
+		if o, inUse := l.badObjectOf(f); inUse {
+			l.bad.addFinding(f, o.Segment, false)
 		}
 	}
 }
 
 // FindingsToRecheck returns the findings that are due for another check. A segment is due only
 // after a good read. Consumers read no other objects, so those are always checked again.
-func (l *Log) Doubts() (due []Finding) {
+func (l *Log) FindingsToRecheck() (due []Finding) {
 	l.bad.mu.Lock()
 	defer l.bad.mu.Unlock()
 	now := time.Now()
 	for _, f := range l.bad.findings {
 		if (f.read || f.Segment == cluster.SegmentID{}) && !now.Before(f.due) {
-			f.read, f.due = false, now.Add(min(max(now.Sub(f.noted)/10, recheckMin), recheckMax))
+			f.read, f.due = false, now.Add(min(max(now.Sub(f.noted)/10, recheckIntervalMin), recheckIntervalMax))
 			due = append(due, f.Finding)
 		}
 	}
@@ -96,7 +96,7 @@ func (l *Log) Doubts() (due []Finding) {
 }
 
 // badObjectOf converts a finding. It returns false if the segment is no longer live.
-func (l *Log) describe(f Finding) (BadObject, bool) {
+func (l *Log) badObjectOf(f Finding) (BadObject, bool) {
 	o := BadObject{Key: f.Key, Partition: f.Partition, Err: errors.New(f.Problem), withheld: f.Withheld, verified: true}
 	if f.Segment == (cluster.SegmentID{}) {
 		return o, true
@@ -107,7 +107,7 @@ func (l *Log) describe(f Finding) (BadObject, bool) {
 }
 
 // liveFindings returns the findings whose objects are still in use, and forgets the others.
-func (l *Log) verified() (all []BadObject) {
+func (l *Log) liveFindings() (all []BadObject) {
 	var findings []Finding
 	l.bad.mu.Lock()
 	for _, f := range l.bad.findings {
@@ -115,7 +115,7 @@ func (l *Log) verified() (all []BadObject) {
 	}
 	l.bad.mu.Unlock()
 	for _, f := range findings {
-		if o, inUse := l.describe(f); inUse {
+		if o, inUse := l.badObjectOf(f); inUse {
 			all = append(all, o)
 			continue
 		}
@@ -129,23 +129,23 @@ func (l *Log) verified() (all []BadObject) {
 
 // addFinding remembers a finding and reports whether it is new. Known damage outweighs an unconfirmed
 // finding. At the limit, the latest uploads stay, because those may still have a local copy.
-func (b *badObjects) note(f Finding, seg catalog.Segment, doubtful bool) bool {
+func (b *badObjects) addFinding(f Finding, seg catalog.Segment, doubtful bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.findings == nil {
-		b.findings = map[string]*finding{}
+		b.findings = map[string]*trackedFinding{}
 	}
 	before, known := b.findings[f.Key]
 	if known && !before.Withheld && (doubtful || f.Withheld) {
 		return false
 	}
-	if !known && len(b.findings) >= BadLimit {
-		oldest := slices.MinFunc(slices.Collect(maps.Values(b.findings)), func(a, b *finding) int { return cmp.Compare(a.segment.UploadedMs, b.segment.UploadedMs) })
+	if !known && len(b.findings) >= MaxBadObjects {
+		oldest := slices.MinFunc(slices.Collect(maps.Values(b.findings)), func(a, b *trackedFinding) int { return cmp.Compare(a.segment.UploadedMs, b.segment.UploadedMs) })
 		if oldest.segment.UploadedMs >= seg.UploadedMs {
 			return false
 		}
 		delete(b.findings, oldest.Key)
 	}
-	b.findings[f.Key] = &finding{Finding: f, segment: seg, noted: time.Now(), read: doubtful}
+	b.findings[f.Key] = &trackedFinding{Finding: f, segment: seg, noted: time.Now(), read: doubtful}
 	return !known
 }

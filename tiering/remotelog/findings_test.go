@@ -20,19 +20,19 @@ func TestAGoodReadOnlyAsksForAnotherCheck(t *testing.T) {
 		seg := w.live(r)[0]
 		found := remotelog.Finding{Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID, Problem: "damaged"}
 		retired := remotelog.Finding{Key: "retired", Partition: r.TopicPartition(), Segment: cluster.SegmentID{1}}
-		w.log.Accept(remotelog.Verdict{Bad: []remotelog.Finding{found, retired}})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{Bad: []remotelog.Finding{found, retired}})
 		require.Len(t, w.log.BadObjects(), 1)
-		require.Empty(t, w.log.Doubts())
+		require.Empty(t, w.log.FindingsToRecheck())
 
 		for range 2 {
 			require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20))
-			require.True(t, w.log.BadObjects()[0].Lasting())
-			require.Equal(t, []remotelog.Finding{found}, w.log.Doubts())
+			require.True(t, w.log.BadObjects()[0].IsPersistent())
+			require.Equal(t, []remotelog.Finding{found}, w.log.FindingsToRecheck())
 			w.readAll(r, seg.Base, 1<<20)
-			require.Empty(t, w.log.Doubts(), "checks keep their distance")
+			require.Empty(t, w.log.FindingsToRecheck(), "checks keep their distance")
 			time.Sleep(time.Minute) // on the fake clock
 		}
-		w.log.Accept(remotelog.Verdict{Keys: []string{seg.Key}})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{Keys: []string{seg.Key}})
 		require.Empty(t, w.log.BadObjects())
 	})
 }
@@ -42,9 +42,9 @@ func TestAVerdictEndsOnlyWhatItCovers(t *testing.T) {
 		w := newWorld(t, 16<<20)
 		r := w.replica(0, 2, 2, 16)
 		seg := w.live(r)[0]
-		var mended atomic.Bool
+		var repaired atomic.Bool
 		w.store.before = func(key string, _, _ int64) error {
-			if key == seg.Key && !mended.Load() {
+			if key == seg.Key && !repaired.Load() {
 				return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: objstore.ErrRange}
 			}
 			return nil
@@ -52,19 +52,19 @@ func TestAVerdictEndsOnlyWhatItCovers(t *testing.T) {
 		_, err := w.read(r, seg.Base, 1<<20)
 		require.Error(t, err)
 		snapshot := remotelog.Finding{Key: "snapshot", Problem: "damaged"}
-		w.log.Accept(remotelog.Verdict{Bad: []remotelog.Finding{snapshot, {Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID}}})
-		require.Equal(t, []remotelog.Finding{snapshot}, w.log.Doubts())
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{Bad: []remotelog.Finding{snapshot, {Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID}}})
+		require.Equal(t, []remotelog.Finding{snapshot}, w.log.FindingsToRecheck())
 
 		time.Sleep(time.Second) // on the fake clock
-		w.log.Accept(remotelog.Verdict{WholeStore: true, Took: 2 * time.Second})
-		w.log.Accept(remotelog.Verdict{Topics: []cluster.TopicID{{0xff}}})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{WholeStore: true, Took: 2 * time.Second})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{Topics: []cluster.TopicID{{0xff}}})
 		require.Len(t, w.log.BadObjects(), 2, "one verdict began earlier, and one is of another topic")
 
-		mended.Store(true)
-		w.log.Accept(remotelog.Verdict{Topics: []cluster.TopicID{r.TopicPartition().Topic}})
+		repaired.Store(true)
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{Topics: []cluster.TopicID{r.TopicPartition().Topic}})
 		require.Len(t, w.log.BadObjects(), 1)
 		require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20), "the pause after the failed read has ended")
-		w.log.Accept(remotelog.Verdict{WholeStore: true})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{WholeStore: true})
 		require.Empty(t, w.log.BadObjects())
 	})
 }

@@ -80,23 +80,23 @@ func (c *indexCache) removeLocked(e *list.Element) {
 // index returns the index of a segment's object: from memory, from the cache, or
 // with one GET.
 func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
-	return l.indexIn(ctx, seg, indexKey(seg))
+	return l.indexFromRange(ctx, seg, indexKey(seg))
 }
 
 // indexToRead returns an object's index for a caller that reads batches next. It downloads a small object whole.
 func (l *Log) indexToRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
-	if key, whole := l.wholeKey(seg); whole {
-		return l.indexIn(ctx, seg, key)
+	if key, whole := l.wholeObjectKey(seg); whole {
+		return l.indexFromRange(ctx, seg, key)
 	}
 	return l.index(ctx, seg)
 }
 
 // indexFromRange returns an object's index, and on a miss reads it from the end of the range key.
-func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.Key) (*segmentobject.Index, error) {
+func (l *Log) indexFromRange(ctx context.Context, seg catalog.Segment, key rangecache.Key) (*segmentobject.Index, error) {
 	if x := l.indexes.get(seg.ID); x != nil {
 		return x, nil
 	}
-	if err := l.check(seg); err != nil {
+	if err := l.checkReadable(seg); err != nil {
 		return nil, err
 	}
 	x, err := l.loadIndex(ctx, seg, key, l.cfg.Cache.Acquire)
@@ -106,7 +106,7 @@ func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.K
 	if err != nil {
 		return nil, err
 	}
-	l.well(seg, key.Position, key.End())
+	l.recordGoodRead(seg, key.Position, key.End())
 	return x, nil
 }
 
@@ -114,10 +114,10 @@ func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.K
 var errDamagedCache = errors.New("the cached copy of a remote range is damaged")
 
 // acquireFunc fetches byte ranges: Cache.Acquire or Cache.Bypass.
-type acquire func(context.Context, []rangecache.Key, rangecache.Source) ([]disk.Region, error)
+type acquireFunc func(context.Context, []rangecache.Key, rangecache.Source) ([]disk.Region, error)
 
-func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache.Key, from acquire) (*segmentobject.Index, error) {
-	src := &source{log: l, seg: seg}
+func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache.Key, from acquireFunc) (*segmentobject.Index, error) {
+	src := &objectSource{log: l, seg: seg}
 	regions, err := from(ctx, []rangecache.Key{key}, src)
 	if errors.Is(err, rangecache.ErrTooLarge) || errors.Is(err, rangecache.ErrStorage) {
 		regions, err = l.cfg.Cache.Bypass(ctx, []rangecache.Key{key}, src)
@@ -142,22 +142,22 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache
 }
 
 // backgroundIndexLoadsMax bounds the indexes that are loaded in the background at a time.
-const loadingLimit = 4
+const backgroundIndexLoadsMax = 4
 
 // loadIndexLater brings an index into memory in the background, unless too many are on their way.
 func (l *Log) loadIndexLater(tp cluster.TopicPartition, seg catalog.Segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.loading[seg.ID] || len(l.loading) >= loadingLimit {
+	if l.closed || l.loading[seg.ID] || len(l.loading) >= backgroundIndexLoadsMax {
 		return
 	}
 	l.loading[seg.ID] = true
 	l.jobs.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, DefaultIndexTimeout)
 		defer cancel()
-		l.owners.note(tp, seg.ID)
+		l.cached.recordUse(tp, seg.ID)
 		_, err := l.index(ctx, seg)
-		_ = l.judge(tp, seg, err) // the error is logged and remembered
+		_ = l.recordReadError(tp, seg, err) // the error is logged and remembered
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.loading, seg.ID)

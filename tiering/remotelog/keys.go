@@ -7,13 +7,13 @@ import (
 
 // wholeObjectBytesMax is the size up to which an object is read and cached as one
 // range. That saves a request and a round trip for its index.
-const wholeBytes = 5 << 19
+const wholeObjectBytesMax = 5 << 19
 
 // wholeObjectKey returns the cache key of a whole object, and whether to read it whole. That
 // is false if the object has a large key block or would take much of the cache.
-func (l *Log) wholeKey(seg catalog.Segment) (rangecache.Key, bool) {
+func (l *Log) wholeObjectKey(seg catalog.Segment) (rangecache.Key, bool) {
 	o := seg.Object
-	small := o.ObjectBytes <= min(wholeBytes, l.cfg.Cache.LimitBytes()/8)
+	small := o.ObjectBytes <= min(wholeObjectBytesMax, l.cfg.Cache.LimitBytes()/8)
 	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small && o.IndexPosition-o.SegmentBytes <= o.SegmentBytes/16
 }
 
@@ -24,9 +24,9 @@ func indexKey(seg catalog.Segment) rangecache.Key {
 }
 
 // chunkKeys are the ranges that hold the batches in [from, to).
-func (l *Log) keys(seg catalog.Segment, from, to int64) []rangecache.Key {
+func (l *Log) chunkKeys(seg catalog.Segment, from, to int64) []rangecache.Key {
 	chunk, limit := l.cfg.ChunkBytes, seg.Object.SegmentBytes
-	if key, whole := l.wholeKey(seg); whole && from < limit {
+	if key, whole := l.wholeObjectKey(seg); whole && from < limit {
 		return []rangecache.Key{key}
 	}
 	var keys []rangecache.Key

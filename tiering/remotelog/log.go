@@ -31,10 +31,10 @@ var (
 
 // Defaults of Config.
 const (
-	DefaultChunkBytes   = 1 << 20
-	DefaultIndexBytes   = 16 << 20
-	DefaultBadFor       = 30 * time.Second
-	DefaultIndexTimeout = time.Minute
+	DefaultChunkBytes       = 1 << 20
+	DefaultIndexBytes       = 16 << 20
+	DefaultBadObjectBackoff = 30 * time.Second
+	DefaultIndexTimeout     = time.Minute
 )
 
 // Config configures a Log. Store, Catalog, Submitter and Cache are required.
@@ -58,14 +58,14 @@ type Config struct {
 	// kept whatever its size.
 	IndexBytes int64
 	// BadObjectBackoff is how long an object that was found bad is not read again.
-	BadFor time.Duration
-	Logger *slog.Logger
+	BadObjectBackoff time.Duration
+	Logger           *slog.Logger
 	// Topic finds a topic in the current image. Nil: none is known.
 	Topic func(cluster.TopicID) (*image.Topic, bool)
 }
 
 // topicName returns a topic's name for log lines, or its id.
-func (l *Log) nameOf(id cluster.TopicID) string {
+func (l *Log) topicName(id cluster.TopicID) string {
 	if t, ok := l.cfg.Topic(id); ok {
 		return t.Name
 	}
@@ -91,8 +91,8 @@ func (c *Config) setDefaults() {
 	if c.IndexBytes <= 0 {
 		c.IndexBytes = DefaultIndexBytes
 	}
-	if c.BadFor <= 0 {
-		c.BadFor = DefaultBadFor
+	if c.BadObjectBackoff <= 0 {
+		c.BadObjectBackoff = DefaultBadObjectBackoff
 	}
 	if c.Clustered == nil {
 		c.Clustered = func() bool { return false }
@@ -114,11 +114,11 @@ type Log struct {
 	jobs   sync.WaitGroup
 
 	indexes indexCache
-	readers readers
+	readers readerRegistry
 	bad     badObjects
-	reach   reach
-	owners  owners
-	counts  counts
+	reach   reachabilityTracker
+	cached  cachedObjects
+	counts  counters
 
 	stateFailures atomic.Int64
 
@@ -137,8 +137,8 @@ func New(cfg Config) *Log {
 	cfg.setDefaults()
 	l := &Log{cfg: cfg, loading: map[cluster.SegmentID]bool{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.reach.partitions = map[cluster.TopicPartition]*reached{}
-	l.owners.byID, l.owners.changed = map[cluster.SegmentID]*owner{}, map[cluster.TopicPartition]bool{}
+	l.reach.partitions = map[cluster.TopicPartition]*reachableRange{}
+	l.cached.byID, l.cached.changed = map[cluster.SegmentID]*cachedObject{}, map[cluster.TopicPartition]bool{}
 	l.indexes.limit = cfg.IndexBytes
 	l.readers.byPartition = map[cluster.TopicPartition][]*reader{}
 	if cfg.Cache != nil {
@@ -232,18 +232,18 @@ func remoteError(ctx context.Context, err error) error {
 // the catalog catches up and is asked again, as the segment may have been replaced or
 // expired meanwhile, and so is the store (R5). ok is false where find found none. An
 // object that turns out bad is remembered.
-func (l *Log) onSegment(ctx context.Context, tp cluster.TopicPartition, find func() (catalog.Segment, bool, error), f func(catalog.Segment) error) (ok bool, err error) {
+func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find func() (catalog.Segment, bool, error), f func(catalog.Segment) error) (ok bool, err error) {
 	seg, ok, err := find()
 	if err != nil || !ok {
 		return ok, err
 	}
 	for repeated := false; ; {
-		l.owners.note(tp, seg.ID)
+		l.cached.recordUse(tp, seg.ID)
 		switch err = f(seg); {
 		case !errors.Is(err, objstore.ErrNotFound):
-			return true, l.judge(tp, seg, err)
+			return true, l.recordReadError(tp, seg, err)
 		case repeated:
-			return true, l.judge(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
+			return true, l.recordReadError(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
 		}
 		if err := l.cfg.CatchUp(ctx); err != nil {
 			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)

@@ -20,18 +20,18 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 	for {
 		var found partition.TimestampOffset
 		var end cluster.Offset
-		ok, err := l.onSegment(ctx, tp, func() (catalog.Segment, bool, error) {
+		ok, err := l.withSegment(ctx, tp, func() (catalog.Segment, bool, error) {
 			return l.cfg.Catalog.FindTimestamp(tp, ts, from)
 		}, func(seg catalog.Segment) error {
 			var err error
 			end = seg.End
-			return twice(func(final bool) error {
+			return retryIfCacheDamaged(func(final bool) error {
 				found, err = l.timestampIn(ctx, seg, ts, from, final)
 				return err
 			})
 		})
 		switch {
-		case errors.Is(err, errPastLast) && end > from:
+		case errors.Is(err, errPastLastBatch) && end > from:
 			from = end // this segment's matching records are below from, or were removed
 		case err != nil:
 			return partition.TimestampOffset{}, false, remoteError(ctx, err)
@@ -49,33 +49,33 @@ func (l *Log) timestampIn(ctx context.Context, seg catalog.Segment, ts int64, fr
 	}
 	where, ok := x.FindTimestamp(ts, from)
 	if !ok {
-		return none, errPastLast
+		return none, errPastLastBatch
 	}
-	r := l.newReading(ctx, seg, x.Short())
+	r := l.newObjectRead(ctx, seg, x.Short())
 	r.final = final
 	chunk := l.cfg.ChunkBytes
-	to := min(max(where.Start+lookupBytes, where.End), (where.Start/chunk+randomChunks)*chunk)
-	if err := r.open(where.Start, to); err != nil {
+	to := min(max(where.Start+lookupBytes, where.End), (where.Start/chunk+randomReadChunks)*chunk)
+	if err := r.openView(where.Start, to); err != nil {
 		return none, err
 	}
 	defer r.v.release()
-	w := r.walk(where.Start)
+	w := r.newWalker(where.Start)
 	decoder := recordbatch.NewDecoder(0)
 	for {
-		b, err := r.find(w, func(b batch) bool { return b.maxTimestamp >= ts && b.next > from })
+		b, err := r.find(w, func(b batchHeader) bool { return b.maxTimestamp >= ts && b.next > from })
 		if err != nil {
 			return none, err
 		}
-		if err := r.ensure(b.position, b.end()); err != nil {
+		if err := r.extendView(b.position, b.end()); err != nil {
 			return none, err
 		}
 		data := make([]byte, b.bytes)
 		if err := r.v.readAt(data, b.position); err != nil {
-			return none, r.damaged(err)
+			return none, r.discardDamagedChunks(err)
 		}
 		whole, _, err := recordbatch.First(data)
 		if err != nil {
-			return none, r.damaged(err)
+			return none, r.discardDamagedChunks(err)
 		}
 		o, t, ok, err := recordbatch.OffsetForTimestampFrom(whole, ts, from, decoder)
 		if err != nil {
@@ -94,13 +94,13 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 		return partition.RemoteState{}, nil
 	}
 	state := partition.RemoteState{End: sum.RemoteEnd}
-	_, err := l.onSegment(ctx, tp, func() (catalog.Segment, bool, error) {
+	_, err := l.withSegment(ctx, tp, func() (catalog.Segment, bool, error) {
 		return l.cfg.Catalog.FindOffset(tp, sum.RemoteEnd-1)
 	}, func(seg catalog.Segment) error {
 		x, err := l.index(ctx, seg)
 		if err == nil {
 			state.End = seg.End // a merge with later objects may have moved the end offset
-			state.Epochs, state.ProducerSnapshot = l.history(ctx, tp, x.Epochs(), sum.LogStart), x.ProducerSnapshot()
+			state.Epochs, state.ProducerSnapshot = l.epochHistory(ctx, tp, x.Epochs(), sum.LogStart), x.ProducerSnapshot()
 			state.Aborted = x.Aborted(seg.End, seg.End)
 		}
 		return err

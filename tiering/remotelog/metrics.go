@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-type counts struct {
+type counters struct {
 	reads, readBytes, readErrors atomic.Int64
 	badObjects                   atomic.Int64
 	aheadChunks, aheadDenied     atomic.Int64

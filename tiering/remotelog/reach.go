@@ -16,18 +16,18 @@ import (
 
 const (
 	// concurrentLookupsMax bounds the partitions whose objects are looked up at a time.
-	reachChecksMax = 8
+	concurrentLookupsMax = 8
 	// A failed lookup is repeated after a pause that doubles between these bounds.
-	reachPauseMin = 250 * time.Millisecond
-	reachPauseMax = 15 * time.Second
+	lookupBackoffMin = 250 * time.Millisecond
+	lookupBackoffMax = 15 * time.Second
 	// lookupTimeout bounds one lookup of Recheck.
-	lookupMax = 2 * time.Second
+	lookupTimeout = 2 * time.Second
 )
 
 // reachabilityTracker tracks which objects this broker has found in its own store (R7).
-type reach struct {
+type reachabilityTracker struct {
 	mu         sync.Mutex
-	partitions map[cluster.TopicPartition]*reached
+	partitions map[cluster.TopicPartition]*reachableRange
 	queue      []cluster.TopicPartition // each partition at most once
 	workers    int
 	// recheckAfter is when Recheck may ask the store again, in Unix nanoseconds. It needs no lock.
@@ -35,7 +35,7 @@ type reach struct {
 }
 
 // reachableRange says that the objects of the offsets [from, end) were found.
-type reached struct {
+type reachableRange struct {
 	from, end cluster.Offset
 	objects   []foundObject // the objects of [from, end), in order
 	// generation is the catalog's generation when the objects were last known to be live.
@@ -68,14 +68,14 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 // that an outage does not hold up retention.
 func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) {
 	for to = min(to, l.ReachableEnd(tp, from)); from < to && time.Now().UnixNano() >= l.reach.recheckAfter.Load(); {
-		bounded, cancel := context.WithTimeout(ctx, lookupMax)
+		bounded, cancel := context.WithTimeout(ctx, lookupTimeout)
 		seg, found, err := l.lookUp(bounded, tp, from)
 		cancel()
 		switch {
 		case errors.Is(err, ErrMissingObject):
-			l.Suspect(tp, seg, err)
+			l.ReportBadObject(tp, seg, err)
 		case err != nil:
-			l.reach.recheckAfter.Store(time.Now().Add(reachPauseMax).UnixNano())
+			l.reach.recheckAfter.Store(time.Now().Add(lookupBackoffMax).UnixNano())
 		case !found:
 			return
 		}
@@ -94,7 +94,7 @@ func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.O
 	defer l.reach.mu.Unlock()
 	r := l.reach.partitions[tp]
 	if r == nil {
-		r = &reached{}
+		r = &reachableRange{}
 		l.reach.partitions[tp] = r
 	}
 	if from < r.from || from > r.end {
@@ -103,24 +103,24 @@ func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.O
 	for r.from = from; len(r.objects) > 0 && r.objects[0].end <= from; {
 		r.objects = r.objects[1:]
 	}
-	l.reachOnLocked(tp, r, sum)
+	l.queueLookupsLocked(tp, r, sum)
 	return r.end
 }
 
 // lookUpReplacements looks for new objects right after a swap. Otherwise a trim could
 // meet another unseen replacement each time, and never proceed.
-func (l *Log) reachReplacements(tp cluster.TopicPartition) {
+func (l *Log) lookUpReplacements(tp cluster.TopicPartition) {
 	sum, _ := l.summary(tp)
 	l.reach.mu.Lock()
 	defer l.reach.mu.Unlock()
 	if r := l.reach.partitions[tp]; r != nil && r.generation != sum.Generation {
-		l.reachOnLocked(tp, r, sum)
+		l.queueLookupsLocked(tp, r, sum)
 	}
 }
 
 // queueLookupsLocked moves r.end back to the first object that was replaced, and
 // starts to look up the objects from there on.
-func (l *Log) reachOnLocked(tp cluster.TopicPartition, r *reached, sum catalog.Summary) {
+func (l *Log) queueLookupsLocked(tp cluster.TopicPartition, r *reachableRange, sum catalog.Summary) {
 	if r.generation != sum.Generation {
 		r.generation, r.end, r.notBefore = sum.Generation, r.from, time.Time{}
 		for i, o := range r.objects {
@@ -135,9 +135,9 @@ func (l *Log) reachOnLocked(tp cluster.TopicPartition, r *reached, sum catalog.S
 		r.busy, l.reach.queue = true, append(l.reach.queue, tp)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if !l.closed && l.reach.workers < reachChecksMax {
+		if !l.closed && l.reach.workers < concurrentLookupsMax {
 			l.reach.workers++
-			l.jobs.Go(l.checkQueued)
+			l.jobs.Go(l.runQueuedLookups)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (l *Log) Forget(tp cluster.TopicPartition) {
 }
 
 // runQueuedLookups looks up one object of each queued partition in turn, until none is left.
-func (l *Log) checkQueued() {
+func (l *Log) runQueuedLookups() {
 	l.reach.mu.Lock()
 	defer l.reach.mu.Unlock()
 	for len(l.reach.queue) > 0 && l.ctx.Err() == nil {
@@ -172,18 +172,18 @@ func (l *Log) checkQueued() {
 			}
 			l.reach.queue = append(l.reach.queue, tp)
 		case err != nil:
-			r.notBefore = time.Now().Add(backoff.Pause(r.failures, reachPauseMin, reachPauseMax))
+			r.notBefore = time.Now().Add(backoff.Pause(r.failures, lookupBackoffMin, lookupBackoffMax))
 			r.failures++
 		}
 		if errors.Is(err, ErrMissingObject) && seg.Repairable() {
 			l.bad.add(BadObject{Partition: tp, Segment: seg, Err: err, onlyCompacted: l.onlyCompacted(tp.Topic)})
 		} else if r.busy && r.missing == seg.ID {
-			l.well(seg, 0, 0)
+			l.recordGoodRead(seg, 0, 0)
 		}
 		if errors.Is(err, ErrMissingObject) && r.missing != seg.ID {
 			r.missing = seg.ID
 			l.cfg.Logger.Error("this broker's store lacks a remote segment, so the replica keeps its local segments from there on",
-				"topic", l.nameOf(tp.Topic), "partition", tp.Partition, "offset", at, "store", l.cfg.Store.Location(), "error", err,
+				"topic", l.topicName(tp.Topic), "partition", tp.Partition, "offset", at, "store", l.cfg.Store.Location(), "error", err,
 				"remedy", "give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`")
 		}
 	}

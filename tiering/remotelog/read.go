@@ -18,17 +18,17 @@ import (
 // randomReadChunks bounds the chunks of a read at a new position, and
 // sequentialReadChunks those of a read that continues an earlier read.
 const (
-	randomChunks     = 2
-	sequentialChunks = 8
+	randomReadChunks     = 2
+	sequentialReadChunks = 8
 )
 
 // cacheBypassTime is how long a reader bypasses a cache whose disk has failed. Each
 // try of the cache downloads bytes that may be lost.
-const uncachedFor = 5 * time.Second
+const cacheBypassTime = 5 * time.Second
 
 // errPastLastBatch tells that a segment has no batch that reaches past the offset,
 // though the offset is in its range: compaction removed it.
-var errPastLast = errors.New("no batch at or after the offset in this segment")
+var errPastLastBatch = errors.New("no batch at or after the offset in this segment")
 
 // Read implements partition.RemoteLog. A slice ends with its segment at the
 // latest. It is empty, with NextOffset where to go on, if the rest of the remote
@@ -47,28 +47,28 @@ func (l *Log) Read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 
 func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead) (partition.RemoteSlice, error) {
 	first := rd.Offset
-	reader := l.readers.take(tp, first)
-	claim := reader.claim
+	reader := l.readers.acquire(tp, first)
+	claim := reader.readAheadShare
 	defer func() {
-		reader.pace = reader.pace.seen(time.Now())
-		l.readers.put(reader, claim)
+		reader.pace = reader.pace.afterRead(time.Now())
+		l.readers.release(reader, claim)
 	}()
 	for {
-		var r *reading
+		var r *objectRead
 		var slice partition.RemoteSlice
 		var end cluster.Offset
-		ok, err := l.onSegment(ctx, tp, func() (catalog.Segment, bool, error) {
+		ok, err := l.withSegment(ctx, tp, func() (catalog.Segment, bool, error) {
 			return l.cfg.Catalog.FindOffset(tp, rd.Offset)
 		}, func(seg catalog.Segment) error {
 			var err error
 			end = seg.End
-			return twice(func(final bool) error {
+			return retryIfCacheDamaged(func(final bool) error {
 				r, slice, err = l.readSegment(ctx, reader, seg, rd, final)
 				return err
 			})
 		})
 		switch {
-		case errors.Is(err, errPastLast) && end > rd.Offset:
+		case errors.Is(err, errPastLastBatch) && end > rd.Offset:
 			rd.Offset = end
 		case err != nil:
 			return partition.RemoteSlice{}, err
@@ -79,7 +79,7 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 		default:
 			if slice.Bytes > 0 {
 				rd.Offset = first
-				claim = l.goOn(reader, r, rd, slice)
+				claim = l.advanceReader(reader, r, rd, slice)
 			}
 			return slice, nil
 		}
@@ -87,7 +87,7 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 }
 
 // retryIfCacheDamaged calls f again where the cached copy of the object was damaged.
-func twice(f func(final bool) error) error {
+func retryIfCacheDamaged(f func(final bool) error) error {
 	err := f(false)
 	if errors.Is(err, errDamagedCache) {
 		err = f(true)
@@ -96,24 +96,24 @@ func twice(f func(final bool) error) error {
 }
 
 // skipsEmptiedObject reports whether a read skips an object, because compaction has emptied it.
-func passedOver(seg catalog.Segment, rd partition.RemoteRead) bool {
+func skipsEmptiedObject(seg catalog.Segment, rd partition.RemoteRead) bool {
 	return rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported) && seg.Object.RecordCount == 0 && seg.End < rd.Bound
 }
 
-func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segment, rd partition.RemoteRead, final bool) (*reading, partition.RemoteSlice, error) {
+func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segment, rd partition.RemoteRead, final bool) (*objectRead, partition.RemoteSlice, error) {
 	none := partition.RemoteSlice{}
-	if passedOver(seg, rd) {
-		return nil, none, errPastLast
+	if skipsEmptiedObject(seg, rd) {
+		return nil, none, errPastLastBatch
 	}
 	rd.SkipEmptied = rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported)
-	if err := l.check(seg); err != nil {
+	if err := l.checkReadable(seg); err != nil {
 		return nil, none, err
 	}
 	sequential := reader.to > reader.from && (rd.Offset > reader.from || reader.pace.wanted > 0)
 	short, start, reach := reader.short, reader.position, int64(0)
 	if reader.segment != seg.ID || reader.next != rd.Offset {
 		if sequential && rd.Offset == seg.Base {
-			l.notice(reader, seg, 0, 1) // waiting for the index also counts as waiting for the store
+			l.recordCacheWait(reader, seg, 0, 1) // waiting for the index also counts as waiting for the store
 		}
 		x, err := l.indexToRead(ctx, seg)
 		if err != nil {
@@ -122,44 +122,44 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		// A restored segment's range also covers a hole before its object.
 		where, ok := x.Find(max(rd.Offset, x.Footer().Base))
 		if !ok {
-			return nil, none, errPastLast
+			return nil, none, errPastLastBatch
 		}
 		short, start = x.Short(), where.Start
 		if rd.MinOneBatch {
 			reach = where.End // the batch ends here at the latest, so one download covers it
 		}
 	}
-	chunk, chunks := l.cfg.ChunkBytes, int64(randomChunks)
+	chunk, chunks := l.cfg.ChunkBytes, int64(randomReadChunks)
 	if sequential {
-		chunks = sequentialChunks
+		chunks = sequentialReadChunks
 	}
 	to := min(max(reach, start+max(1, int64(rd.MaxBytes))), (start/chunk+chunks)*chunk)
 	if sequential {
-		l.notice(reader, seg, start, to)
+		l.recordCacheWait(reader, seg, start, to)
 	}
-	r := l.newReading(ctx, seg, short)
+	r := l.newObjectRead(ctx, seg, short)
 	r.final, r.uncached = final, time.Now().Before(reader.uncachedUntil)
 	wasUncached := r.uncached
 	slice, err := r.slice(start, to, rd)
 	if r.uncached && !wasUncached {
-		reader.uncachedUntil = time.Now().Add(uncachedFor)
+		reader.uncachedUntil = time.Now().Add(cacheBypassTime)
 	}
 	if slice.Bytes > 0 {
 		if rd.Committed {
 			slice.Aborted = short.Aborted(rd.Offset, slice.NextOffset)
 		}
-		l.well(seg, r.from, r.seen)
+		l.recordGoodRead(seg, r.from, r.seen)
 	}
 	return r, slice, err
 }
 
 // objectRead is one read of one object's batches.
-type reading struct {
+type objectRead struct {
 	log *Log
 	ctx context.Context
 	seg catalog.Segment
-	src *source
-	v   view
+	src *objectSource
+	v   chunkView
 	// from and seen are the start and end positions of the last view, kept after its release.
 	from, seen int64
 	// end is the position after the last batch returned.
@@ -170,19 +170,19 @@ type reading struct {
 	uncached bool
 }
 
-func (l *Log) newReading(ctx context.Context, seg catalog.Segment, short *segmentobject.ShortIndex) *reading {
-	return &reading{log: l, ctx: ctx, seg: seg, src: &source{log: l, seg: seg, short: short}}
+func (l *Log) newObjectRead(ctx context.Context, seg catalog.Segment, short *segmentobject.ShortIndex) *objectRead {
+	return &objectRead{log: l, ctx: ctx, seg: seg, src: &objectSource{log: l, seg: seg, short: short}}
 }
 
 // slice returns the batches from the one that reaches past rd.Offset on. The walk
 // begins at start, with the chunks up to position to.
-func (r *reading) slice(start, to int64, rd partition.RemoteRead) (partition.RemoteSlice, error) {
-	if err := r.open(start, to); err != nil {
+func (r *objectRead) slice(start, to int64, rd partition.RemoteRead) (partition.RemoteSlice, error) {
+	if err := r.openView(start, to); err != nil {
 		return partition.RemoteSlice{}, err
 	}
 	defer r.v.release()
-	w := r.walk(start)
-	first, err := r.find(w, func(b batch) bool {
+	w := r.newWalker(start)
+	first, err := r.find(w, func(b batchHeader) bool {
 		return b.next > rd.Offset && (!rd.SkipEmptied || !b.emptied || b.next >= rd.Bound)
 	})
 	if err != nil {
@@ -192,7 +192,7 @@ func (r *reading) slice(start, to int64, rd partition.RemoteRead) (partition.Rem
 	if first.next > rd.Bound || first.bytes > int64(rd.MaxBytes) && !rd.MinOneBatch {
 		return empty, nil
 	}
-	if err := r.ensure(first.position, first.end()); err != nil {
+	if err := r.extendView(first.position, first.end()); err != nil {
 		return partition.RemoteSlice{}, err
 	}
 	end, next := first.end(), first.next
@@ -209,28 +209,28 @@ func (r *reading) slice(start, to int64, rd partition.RemoteRead) (partition.Rem
 	}
 	r.from, r.seen, r.end = r.v.start, r.v.end, end
 	out := partition.RemoteSlice{NextOffset: next, Bytes: int(end - first.position)}
-	out.Regions = r.v.cut(first.position, end)
+	out.Regions = r.v.takeRegions(first.position, end)
 	return out, nil
 }
 
-func (r *reading) walk(start int64) *walker {
-	return &walker{v: &r.v, position: start, limit: r.seg.Object.SegmentBytes}
+func (r *objectRead) newWalker(start int64) *batchWalker {
+	return &batchWalker{v: &r.v, position: start, limit: r.seg.Object.SegmentBytes}
 }
 
 // find returns the first wanted batch, downloading more chunks as needed. It returns
 // errPastLastBatch if there is none.
-func (r *reading) find(w *walker, wanted func(batch) bool) (batch, error) {
+func (r *objectRead) find(w *batchWalker, wanted func(batchHeader) bool) (batchHeader, error) {
 	for {
 		b, err := w.next()
 		switch {
 		case errors.Is(err, errBeyondView):
-			if err := r.ensure(w.position, w.position+recordbatch.HeaderBytes); err != nil {
-				return batch{}, err
+			if err := r.extendView(w.position, w.position+recordbatch.HeaderBytes); err != nil {
+				return batchHeader{}, err
 			}
 		case errors.Is(err, io.EOF):
-			return batch{}, errPastLast
+			return batchHeader{}, errPastLastBatch
 		case err != nil:
-			return batch{}, r.damaged(err)
+			return batchHeader{}, r.discardDamagedChunks(err)
 		case wanted(b):
 			return b, nil
 		}
@@ -240,7 +240,7 @@ func (r *reading) find(w *walker, wanted func(batch) bool) (batch, error) {
 // discardDamagedChunks evicts the view's chunks, which were intact when downloaded, so
 // that they are fetched again. If they were just fetched again, it reports a corrupt
 // object or a failed cache disk.
-func (r *reading) damaged(err error) error {
+func (r *objectRead) discardDamagedChunks(err error) error {
 	switch {
 	case r.final && errors.Is(err, errMalformed):
 		return fmt.Errorf("object %q: %w: %w", r.seg.Key, segmentobject.ErrCorrupt, err)
@@ -248,7 +248,7 @@ func (r *reading) damaged(err error) error {
 		return fmt.Errorf("object %q: %w: %w", r.seg.Key, rangecache.ErrStorage, err)
 	}
 	r.log.cfg.Logger.Warn("the cached copy of a remote object is damaged and is fetched again", "key", r.seg.Key, "error", err)
-	for _, k := range r.log.keys(r.seg, r.v.start, r.v.end) {
+	for _, k := range r.log.chunkKeys(r.seg, r.v.start, r.v.end) {
 		r.log.cfg.Cache.Discard(k)
 	}
 	return errDamagedCache
@@ -256,35 +256,35 @@ func (r *reading) damaged(err error) error {
 
 // openView loads the chunks that cover [from, to) into the view, or as many as the
 // cache has room for.
-func (r *reading) open(from, to int64) error {
-	keys := r.log.keys(r.seg, from, to)
+func (r *objectRead) openView(from, to int64) error {
+	keys := r.log.chunkKeys(r.seg, from, to)
 	if len(keys) == 0 {
-		return errPastLast
+		return errPastLastBatch
 	}
-	around := min(keys[min(len(keys), randomChunks)-1].End(), r.seg.Object.SegmentBytes)
+	around := min(keys[min(len(keys), randomReadChunks)-1].End(), r.seg.Object.SegmentBytes)
 	if r.uncached {
-		return r.bypass(from, around)
+		return r.readUncached(from, around)
 	}
 	regions, err := r.log.cfg.Cache.Acquire(r.ctx, keys, r.src)
 	if r.uncached = errors.Is(err, rangecache.ErrStorage); r.uncached || errors.Is(err, rangecache.ErrTooLarge) {
-		return r.bypass(from, around)
+		return r.readUncached(from, around)
 	}
 	if err != nil {
 		return err
 	}
-	r.v = view{start: keys[0].Position, end: keys[0].Position}
+	r.v = chunkView{start: keys[0].Position, end: keys[0].Position}
 	r.v.add(regions)
 	return nil
 }
 
 // extendView makes the view cover [from, to); from lies in the view or right after it.
 // If the cache has no room, the range is read into memory.
-func (r *reading) ensure(from, to int64) error {
+func (r *objectRead) extendView(from, to int64) error {
 	if to <= r.v.end {
 		return nil
 	}
 	if !r.uncached {
-		r.v.add(r.log.cfg.Cache.Extend(r.ctx, r.log.keys(r.seg, r.v.end, to), r.src))
+		r.v.add(r.log.cfg.Cache.AcquireMore(r.ctx, r.log.chunkKeys(r.seg, r.v.end, to), r.src))
 	}
 	if to <= r.v.end {
 		return nil
@@ -293,19 +293,19 @@ func (r *reading) ensure(from, to int64) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
-	return r.bypass(from, to)
+	return r.readUncached(from, to)
 }
 
-func (r *reading) bypass(from, to int64) error {
-	keys := r.log.keys(r.seg, from, to)
+func (r *objectRead) readUncached(from, to int64) error {
+	keys := r.log.chunkKeys(r.seg, from, to)
 	if len(keys) == 0 || keys[len(keys)-1].End() < to {
-		return r.damaged(fmt.Errorf("%w: position %d", errMalformed, from))
+		return r.discardDamagedChunks(fmt.Errorf("%w: position %d", errMalformed, from))
 	}
 	regions, err := r.log.cfg.Cache.Bypass(r.ctx, keys, r.src)
 	if err != nil {
 		return err
 	}
-	r.v = view{start: keys[0].Position, end: keys[0].Position}
+	r.v = chunkView{start: keys[0].Position, end: keys[0].Position}
 	r.v.add(regions)
 	return nil
 }

@@ -12,35 +12,35 @@ import (
 )
 
 // readerProgress is a reader's position and the state of its read-ahead.
-type progress struct {
+type readerProgress struct {
 	// The batch at offset next lies at position in segment. short is that object's index.
 	next     cluster.Offset
 	segment  cluster.SegmentID
 	position int64
 	short    *segmentobject.ShortIndex
 
-	pace pace
+	pace readRate
 	// waited: the reader has waited for the store since its last read.
 	waited bool
-	plan   plan
+	plan   readAheadPlan
 	// Until uncachedUntil, the reader bypasses the cache and gets no read-ahead.
 	uncachedUntil time.Time
 }
 
 // readAheadPlan lists adjacent objects, from the reader's current object on.
 // Everything up to the position asked in the last object has been prefetched.
-type plan struct {
+type readAheadPlan struct {
 	objects []catalog.Segment
 	asked   int64
 }
 
 // moveTo drops the objects before seg, of which the reader has seen everything up to a
 // position. A plan without seg starts anew: its objects were replaced.
-func (p *plan) moveTo(seg catalog.Segment, seen int64) {
+func (p *readAheadPlan) moveTo(seg catalog.Segment, seen int64) {
 	if i := p.indexOf(seg); i >= 0 {
 		p.objects = p.objects[i:]
 	} else {
-		*p = plan{objects: []catalog.Segment{seg}}
+		*p = readAheadPlan{objects: []catalog.Segment{seg}}
 	}
 	if len(p.objects) == 1 {
 		p.asked = max(p.asked, seen)
@@ -48,61 +48,61 @@ func (p *plan) moveTo(seg catalog.Segment, seen int64) {
 }
 
 // bytesFrom is the size of the plan from a position in its first object on.
-func (p *plan) bytesFrom(position int64) int64 {
+func (p *readAheadPlan) bytesFrom(position int64) int64 {
 	n := p.asked - position
 	for i := range len(p.objects) - 1 {
-		n += p.objects[i].Object.SegmentBytes + objectCharge
+		n += p.objects[i].Object.SegmentBytes + objectOverheadBytes
 	}
 	return n
 }
 
 // covers reports whether everything before a position in seg has been prefetched.
-func (p *plan) covers(seg catalog.Segment, to int64) bool {
+func (p *readAheadPlan) covers(seg catalog.Segment, to int64) bool {
 	i := p.indexOf(seg)
 	return i >= 0 && (i < len(p.objects)-1 || min(to, seg.Object.SegmentBytes) <= p.asked)
 }
 
-func (p *plan) indexOf(seg catalog.Segment) int {
+func (p *readAheadPlan) indexOf(seg catalog.Segment) int {
 	return slices.IndexFunc(p.objects, func(s catalog.Segment) bool { return s.ID == seg.ID })
 }
 
 // recordCacheWait records whether a sequential reader is about to wait for [from, to).
-func (l *Log) notice(rd *reader, seg catalog.Segment, from, to int64) {
-	found := l.cfg.Cache.Presence(l.keys(seg, from, to))
+func (l *Log) recordCacheWait(rd *reader, seg catalog.Segment, from, to int64) {
+	found := l.cfg.Cache.Presence(l.chunkKeys(seg, from, to))
 	rd.waited = rd.waited || found != rangecache.Cached
 	if found == rangecache.Missing && rd.plan.covers(seg, to) {
 		// Reading ahead has failed, or its ranges were evicted. It starts again, small.
-		rd.plan, rd.pace.wanted = plan{}, 0
+		rd.plan, rd.pace.wanted = readAheadPlan{}, 0
 	}
 }
 
 // advanceReader moves a reader past the batches that r returned, and reads ahead unless this
 // was its first read. It returns the reader's new share of the read-ahead budget.
-func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice partition.RemoteSlice) claim {
+func (l *Log) advanceReader(rd *reader, r *objectRead, read partition.RemoteRead, slice partition.RemoteSlice) readAheadShare {
 	now, end := time.Now(), r.end
-	rd.pace = rd.pace.seen(now)
-	c := claim{from: read.Offset, to: max(rd.to, slice.NextOffset)}
+	rd.pace = rd.pace.afterRead(now)
+	c := readAheadShare{from: read.Offset, to: max(rd.to, slice.NextOffset)}
 	chunk, size := l.cfg.ChunkBytes, r.seg.Object.SegmentBytes
 	bytes, unread := int64(slice.Bytes), end/chunk*chunk
 	if end == size {
-		bytes, unread = bytes+objectCharge, size
+		bytes, unread = bytes+objectOverheadBytes, size
 	}
 	if read.Offset > rd.from {
-		rd.pace = rd.pace.advanced(bytes, rd.waited, chunk)
+		rd.pace = rd.pace.afterSequentialRead(bytes, rd.waited, chunk)
 	}
 	rd.next, rd.segment, rd.position, rd.short, rd.waited = slice.NextOffset, r.seg.ID, end, r.src.short, false
 	if r.uncached {
-		rd.plan, rd.pace.wanted = plan{}, 0
+		rd.plan, rd.pace.wanted = readAheadPlan{}, 0
 	}
 	if c.demand = rd.pace.window(chunk); c.demand == 0 {
 		return c
 	}
 	if unread < size {
-		l.cfg.Cache.Keep(l.keys(r.seg, unread, r.seen))
+		l.cfg.Cache.MarkUnread(l.chunkKeys(r.seg, unread, r.seen))
 	}
 	rd.plan.moveTo(r.seg, min(r.seen, size))
-	window := l.readers.grant(rd, c.demand, now)
-	more := l.extend(rd, read, rd.plan.bytesFrom(unread), window)
+	window := l.readers.grantBudget(rd, c.demand, now)
+	more := l.extendReadAhead(rd, read, rd.plan.bytesFrom(unread), window)
 	c.held = rd.plan.bytesFrom(unread)
 	switch {
 	case !more:
@@ -115,27 +115,27 @@ func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice part
 
 // extendReadAhead asks for GETs while they fit into the window, of which held bytes
 // are in use. It returns false if the reader needs nothing more from the tier.
-func (l *Log) extend(rd *reader, read partition.RemoteRead, held, window int64) (more bool) {
-	p, get := &rd.plan, getBytes(window, l.cfg.ChunkBytes)
+func (l *Log) extendReadAhead(rd *reader, read partition.RemoteRead, held, window int64) (more bool) {
+	p, get := &rd.plan, bytesPerGet(window, l.cfg.ChunkBytes)
 	for held < window {
 		seg := p.objects[len(p.objects)-1]
 		need := l.neededBytes(seg, read, get)
 		if p.asked >= need {
 			next, ok, err := l.cfg.Catalog.FindOffset(rd.tp, seg.End)
-			if err != nil || !ok || next.Base != seg.End || read.LocalFrom > 0 && next.Base >= read.LocalFrom || l.check(next) != nil {
+			if err != nil || !ok || next.Base != seg.End || read.LocalFrom > 0 && next.Base >= read.LocalFrom || l.checkReadable(next) != nil {
 				return false
 			}
-			l.owners.note(rd.tp, next.ID)
-			held += seg.Object.SegmentBytes - p.asked + objectCharge
+			l.cached.recordUse(rd.tp, next.ID)
+			held += seg.Object.SegmentBytes - p.asked + objectOverheadBytes
 			p.objects, p.asked = append(p.objects, next), 0
 			continue
 		}
-		keys := l.keys(seg, p.asked, min(p.asked+get, need))
+		keys := l.chunkKeys(seg, p.asked, min(p.asked+get, need))
 		to := min(keys[len(keys)-1].End(), seg.Object.SegmentBytes)
 		if held += to - p.asked; held > window {
 			break
 		}
-		src := &source{log: l, seg: seg}
+		src := &objectSource{log: l, seg: seg}
 		if seg.ID == rd.segment {
 			src.short = rd.short
 		}
@@ -149,7 +149,7 @@ func (l *Log) extend(rd *reader, read partition.RemoteRead, held, window int64) 
 // log starts inside the object, only the index can tell; the first GET brings it in.
 func (l *Log) neededBytes(seg catalog.Segment, read partition.RemoteRead, get int64) int64 {
 	size := seg.Object.SegmentBytes
-	if passedOver(seg, read) {
+	if skipsEmptiedObject(seg, read) {
 		return 0
 	}
 	if read.LocalFrom <= 0 || read.LocalFrom >= seg.End {

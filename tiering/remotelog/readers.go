@@ -14,7 +14,7 @@ const (
 	// been idle longest starts again without reading ahead.
 	readersLimit = 4096
 	// budgetRebalanceInterval is how often the read-ahead budget is divided among the readers again.
-	shareEvery = 100 * time.Millisecond
+	budgetRebalanceInterval = 100 * time.Millisecond
 )
 
 // reader is one consumer's progress through a partition. Fetches carry no identity, so
@@ -24,12 +24,12 @@ type reader struct {
 	elem *list.Element
 	// busy is set between acquire and release. The read then owns readerProgress, and may read readAheadShare.
 	busy bool
-	claim
-	progress
+	readAheadShare
+	readerProgress
 }
 
 // readAheadShare is a reader's offsets and its part of the read-ahead budget. readerRegistry.mu guards changes.
-type claim struct {
+type readAheadShare struct {
 	// from is the start offset of the last read, and to is the highest end offset of any read.
 	from, to cluster.Offset
 	// demand is the window that the reader wants; held is what it has of the budget.
@@ -37,7 +37,7 @@ type claim struct {
 }
 
 // readerRegistry remembers the readers, and shares the broker's budget for reading ahead (R10).
-type readers struct {
+type readerRegistry struct {
 	budget int64
 
 	mu          sync.Mutex
@@ -49,7 +49,7 @@ type readers struct {
 }
 
 // acquire returns the reader of an offset, or a new one. The caller must release it.
-func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
+func (r *readerRegistry) acquire(tp cluster.TopicPartition, o cluster.Offset) *reader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var found *reader
@@ -59,7 +59,7 @@ func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
 		}
 	}
 	if found == nil {
-		found = &reader{tp: tp, claim: claim{from: o, to: o}}
+		found = &reader{tp: tp, readAheadShare: readAheadShare{from: o, to: o}}
 		found.elem = r.recent.PushFront(found)
 		r.byPartition[tp] = append(r.byPartition[tp], found)
 	}
@@ -72,24 +72,24 @@ func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
 }
 
 // grantBudget returns how many of the demanded read-ahead bytes a reader may have now.
-func (r *readers) grant(rd *reader, demand int64, now time.Time) int64 {
+func (r *readerRegistry) grantBudget(rd *reader, demand int64, now time.Time) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rd.demand = demand
-	if now.Sub(r.sharedAt) >= shareEvery {
-		r.shareLocked(now)
+	if now.Sub(r.sharedAt) >= budgetRebalanceInterval {
+		r.rebalanceLocked(now)
 	}
 	return min(demand, r.share, r.budget-r.held+rd.held)
 }
 
 // rebalanceLocked reclaims the read-ahead budget of idle readers, and computes the fair share again.
-func (r *readers) shareLocked(now time.Time) {
+func (r *readerRegistry) rebalanceLocked(now time.Time) {
 	var demands []int64
 	for e := r.recent.Front(); e != nil; e = e.Next() {
 		rd := e.Value.(*reader)
-		if !rd.busy && rd.pace.lapsed(now) {
+		if !rd.busy && rd.pace.isIdle(now) {
 			r.held -= rd.held
-			rd.demand, rd.held, rd.plan = 0, 0, plan{}
+			rd.demand, rd.held, rd.plan = 0, 0, readAheadPlan{}
 		}
 		if rd.demand > 0 {
 			demands = append(demands, rd.demand)
@@ -99,11 +99,11 @@ func (r *readers) shareLocked(now time.Time) {
 }
 
 // release ends a read. Of two readers that have met at an offset, the one with more read-ahead stays.
-func (r *readers) put(rd *reader, c claim) {
+func (r *readerRegistry) release(rd *reader, c readAheadShare) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.held += c.held - rd.held
-	rd.claim, rd.busy = c, false
+	rd.readAheadShare, rd.busy = c, false
 	for _, other := range r.byPartition[rd.tp] {
 		if other != rd && !other.busy && other.to == rd.to {
 			if other.held > rd.held {
@@ -115,7 +115,7 @@ func (r *readers) put(rd *reader, c claim) {
 	}
 }
 
-func (r *readers) removeLocked(rd *reader) {
+func (r *readerRegistry) removeLocked(rd *reader) {
 	r.held -= rd.held
 	r.recent.Remove(rd.elem)
 	r.byPartition[rd.tp] = slices.DeleteFunc(r.byPartition[rd.tp], func(other *reader) bool { return other == rd })
@@ -125,9 +125,9 @@ func (r *readers) removeLocked(rd *reader) {
 }
 
 // heldBytes is how much of the read-ahead budget is in use.
-func (r *readers) heldBytes() int64 {
+func (r *readerRegistry) heldBytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.shareLocked(time.Now())
+	r.rebalanceLocked(time.Now())
 	return r.held
 }

@@ -575,13 +575,13 @@ func testBadObjects(t *testing.T, valueBytes int) {
 				require.ErrorIs(t, err, partition.ErrRemote)
 				require.Equal(t, gets, w.store.gets.Load(), "not asked for again at once")
 				require.EqualValues(t, 1, w.log.BadObjectsTotal())
-				time.Sleep(remotelog.DefaultBadFor + time.Second) // on the fake clock
+				time.Sleep(remotelog.DefaultBadObjectBackoff + time.Second) // on the fake clock
 				_, err = w.read(r, 0, 1<<20)
 				require.ErrorIs(t, err, partition.ErrRemote)
 				lines.requireOne(t, w, seg)
 
 				w.store.body = nil
-				time.Sleep(remotelog.DefaultBadFor + time.Second)
+				time.Sleep(remotelog.DefaultBadObjectBackoff + time.Second)
 				require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)), "repaired")
 				require.Empty(t, w.log.BadObjects())
 			})

@@ -15,18 +15,18 @@ func (b BadObject) Finding() Finding {
 }
 
 // ReportBadObject records an object that another task has found damaged or missing.
-func (l *Log) Suspect(tp cluster.TopicPartition, seg catalog.Segment, err error) {
+func (l *Log) ReportBadObject(tp cluster.TopicPartition, seg catalog.Segment, err error) {
 	if seg.Repairable() {
-		l.Learn([]Finding{{Key: seg.Key, Partition: tp, Segment: seg.ID, Problem: err.Error()}})
+		l.AddUnconfirmedFindings([]Finding{{Key: seg.Key, Partition: tp, Segment: seg.ID, Problem: err.Error()}})
 	}
 }
 
 // AddUnconfirmedFindings records findings that may be out of date, and schedules a recheck of the new ones.
-func (l *Log) Learn(findings []Finding) {
+func (l *Log) AddUnconfirmedFindings(findings []Finding) {
 	for _, f := range findings {
-		if o, inUse := l.describe(f); inUse {
+		if o, inUse := l.badObjectOf(f); inUse {
 			f.Key = cmp.Or(o.Segment.Key, f.Key) // the store may have moved
-			l.bad.note(f, o.Segment, true)
+			l.bad.addFinding(f, o.Segment, true)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func (b *badObjects) damaged(tp cluster.TopicPartition) (all []catalog.Segment) 
 // Damage names one of a partition's damaged or missing objects, or returns nil.
 func (l *Log) Damage(tp cluster.TopicPartition) error {
 	for _, s := range l.bad.damaged(tp) {
-		if _, inUse := l.describe(Finding{Partition: tp, Segment: s.ID}); inUse {
+		if _, inUse := l.badObjectOf(Finding{Partition: tp, Segment: s.ID}); inUse {
 			return fmt.Errorf("the object %q with offsets %d to %d is damaged or missing; see `strandline tier status`", s.Key, s.Base, s.End-1)
 		}
 	}

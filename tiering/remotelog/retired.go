@@ -12,16 +12,16 @@ import (
 
 // cacheCleanupInterval is how often the caches are searched for objects that are no longer
 // live. A download can end after its object was replaced, so one search is not enough.
-const dropEvery = 5 * time.Second
+const cacheCleanupInterval = 5 * time.Second
 
 // cachedObjects remembers the partition of each cached object, since the caches know only ids.
-type owners struct {
+type cachedObjects struct {
 	mu      sync.Mutex
-	byID    map[cluster.SegmentID]*owner
+	byID    map[cluster.SegmentID]*cachedObject
 	changed map[cluster.TopicPartition]bool // partitions whose catalog entry has changed since the last cleanup
 }
 
-type owner struct {
+type cachedObject struct {
 	tp cluster.TopicPartition
 	// live: the object was seen live after its partition's last change.
 	live bool
@@ -29,17 +29,17 @@ type owner struct {
 	used bool
 }
 
-func (o *owners) note(tp cluster.TopicPartition, id cluster.SegmentID) {
+func (o *cachedObjects) recordUse(tp cluster.TopicPartition, id cluster.SegmentID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if known := o.byID[id]; known != nil {
 		known.used = true
 		return
 	}
-	o.byID[id] = &owner{tp: tp, used: true}
+	o.byID[id] = &cachedObject{tp: tp, used: true}
 }
 
-func (o *owners) partitionChanged(tp cluster.TopicPartition) {
+func (o *cachedObjects) partitionChanged(tp cluster.TopicPartition) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.changed[tp] = true
@@ -47,7 +47,7 @@ func (o *owners) partitionChanged(tp cluster.TopicPartition) {
 
 // cleanupCandidates starts a cache cleanup. It returns the cached objects that may have stopped
 // being live, and those of unknown partitions. It forgets objects that have left the caches.
-func (o *owners) review(cached map[cluster.SegmentID]bool) (doubtful map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
+func (o *cachedObjects) cleanupCandidates(cached map[cluster.SegmentID]bool) (doubtful map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	doubtful, unknown = map[cluster.SegmentID]cluster.TopicPartition{}, maps.Clone(cached)
@@ -66,17 +66,17 @@ func (o *owners) review(cached map[cluster.SegmentID]bool) (doubtful map[cluster
 	return doubtful, unknown
 }
 
-func (o *owners) seenLive(tp cluster.TopicPartition, id cluster.SegmentID) {
+func (o *cachedObjects) markLive(tp cluster.TopicPartition, id cluster.SegmentID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.byID[id] = &owner{tp: tp, live: true, used: true}
+	o.byID[id] = &cachedObject{tp: tp, live: true, used: true}
 }
 
 // Start begins to drop the cached ranges and indexes of objects that are no longer
 // live (R8). The caller must report every change of the catalog to CatalogChanged.
 func (l *Log) Start() {
 	l.jobs.Go(func() {
-		ticker := time.NewTicker(dropEvery)
+		ticker := time.NewTicker(cacheCleanupInterval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -91,8 +91,8 @@ func (l *Log) Start() {
 
 // CatalogChanged takes note that a partition's catalog entry has changed. It does not block.
 func (l *Log) CatalogChanged(tp cluster.TopicPartition) {
-	l.owners.partitionChanged(tp)
-	l.reachReplacements(tp)
+	l.cached.partitionChanged(tp)
+	l.lookUpReplacements(tp)
 }
 
 // dropRetired evicts the objects that are no longer live. If the catalog fails, the next call tries again.
@@ -101,26 +101,26 @@ func (l *Log) dropRetired() {
 	for _, id := range slices.Concat(l.cfg.Cache.Objects(), l.indexes.ids()) {
 		cached[id] = true
 	}
-	doubtful, unknown := l.owners.review(cached)
+	doubtful, unknown := l.cached.cleanupCandidates(cached)
 	for id, tp := range doubtful {
 		switch seg, ok, err := l.cfg.Catalog.Find(tp, id); {
 		case err != nil:
 		case ok && seg.State == catalog.Live:
-			l.owners.seenLive(tp, id)
+			l.cached.markLive(tp, id)
 		default:
-			l.drop(id)
+			l.dropFromCaches(id)
 		}
 	}
-	if len(unknown) > 0 && l.findOwners(unknown) {
+	if len(unknown) > 0 && l.findPartitionsOf(unknown) {
 		for id := range unknown {
-			l.drop(id)
+			l.dropFromCaches(id)
 		}
 	}
 }
 
 // findPartitionsOf reads the whole catalog for objects that an earlier run has cached,
 // and removes the live ones from ids. It returns false if it could not finish.
-func (l *Log) findOwners(ids map[cluster.SegmentID]bool) bool {
+func (l *Log) findPartitionsOf(ids map[cluster.SegmentID]bool) bool {
 	for tp := range l.cfg.Catalog.Partitions() {
 		for seg, err := range l.cfg.Catalog.Live(tp, 0) {
 			if err != nil || l.ctx.Err() != nil {
@@ -129,7 +129,7 @@ func (l *Log) findOwners(ids map[cluster.SegmentID]bool) bool {
 			if !ids[seg.ID] {
 				continue
 			}
-			l.owners.note(tp, seg.ID)
+			l.cached.recordUse(tp, seg.ID)
 			if delete(ids, seg.ID); len(ids) == 0 {
 				return true
 			}
@@ -138,7 +138,7 @@ func (l *Log) findOwners(ids map[cluster.SegmentID]bool) bool {
 	return true
 }
 
-func (l *Log) drop(id cluster.SegmentID) {
+func (l *Log) dropFromCaches(id cluster.SegmentID) {
 	l.cfg.Cache.Drop(id)
 	l.indexes.remove(id)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // objectSource gives the cache ranges of an object: batches, the index, or both.
-type source struct {
+type objectSource struct {
 	log *Log
 	seg catalog.Segment
 	// short has the checksums that verify the batches. If it is nil, Open loads it first.
@@ -25,7 +25,7 @@ type source struct {
 }
 
 // Open implements rangecache.Source.
-func (s *source) Open(ctx context.Context, position, n int64) (io.ReadCloser, error) {
+func (s *objectSource) Open(ctx context.Context, position, n int64) (io.ReadCloser, error) {
 	if s.short == nil && position+n < s.seg.Object.ObjectBytes {
 		x, err := s.log.index(ctx, s.seg)
 		if err != nil {
@@ -37,7 +37,7 @@ func (s *source) Open(ctx context.Context, position, n int64) (io.ReadCloser, er
 }
 
 // Check implements rangecache.Source.
-func (s *source) Check(position int64, data []byte) error {
+func (s *objectSource) Check(position int64, data []byte) error {
 	o := s.seg.Object
 	if position+int64(len(data)) < o.ObjectBytes {
 		return cmp.Or(s.short, s.loaded.Load()).VerifyChunks(position, data)
@@ -56,7 +56,7 @@ func (s *source) Check(position int64, data []byte) error {
 // Retriable implements rangecache.Source. The store handles most retries. This
 // retries a truncated body, and retries a checksum mismatch once in case the
 // damage happened in transit.
-func (s *source) Retriable(err error) bool {
+func (s *objectSource) Retriable(err error) bool {
 	if errors.Is(err, segmentobject.ErrCorrupt) {
 		return s.corrupt.Add(1) == 1
 	}
@@ -64,7 +64,7 @@ func (s *source) Retriable(err error) bool {
 }
 
 // checkReadable fails for a segment that is known to be bad or lies in another location.
-func (l *Log) check(seg catalog.Segment) error {
+func (l *Log) checkReadable(seg catalog.Segment) error {
 	if err := l.bad.get(seg.ID); err != nil {
 		return err
 	}
@@ -77,4 +77,4 @@ func (l *Log) check(seg catalog.Segment) error {
 	return nil
 }
 
-var _ rangecache.Source = (*source)(nil)
+var _ rangecache.Source = (*objectSource)(nil)

@@ -11,25 +11,25 @@ import (
 )
 
 // chunkView is a contiguous part of an object's batches in Regions that it owns.
-type view struct {
+type chunkView struct {
 	start, end int64 // positions in the object
 	regions    []disk.Region
 }
 
-func (v *view) add(regions []disk.Region) {
+func (v *chunkView) add(regions []disk.Region) {
 	for _, r := range regions {
 		v.end += r.Bytes
 	}
 	v.regions = append(v.regions, regions...)
 }
 
-func (v *view) release() {
+func (v *chunkView) release() {
 	releaseAll(v.regions)
 	v.regions, v.end = nil, v.start
 }
 
 // readAt fills p from a position in the object; all of it lies in the view.
-func (v *view) readAt(p []byte, position int64) error {
+func (v *chunkView) readAt(p []byte, position int64) error {
 	at := v.start
 	for _, r := range v.regions {
 		if position < at+r.Bytes {
@@ -48,7 +48,7 @@ func (v *view) readAt(p []byte, position int64) error {
 }
 
 // takeRegions returns the Regions of [from, to), and releases the other parts of the view.
-func (v *view) cut(from, to int64) []disk.Region {
+func (v *chunkView) takeRegions(from, to int64) []disk.Region {
 	var out []disk.Region
 	at := v.start
 	for _, r := range v.regions {
@@ -78,7 +78,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 }
 
 // batchHeader holds a batch's position and header fields.
-type batch struct {
+type batchHeader struct {
 	position, bytes int64
 	base, next      cluster.Offset
 	maxTimestamp    int64
@@ -86,7 +86,7 @@ type batch struct {
 	emptied         bool // it has no records
 }
 
-func (b batch) end() int64 { return b.position + b.bytes }
+func (b batchHeader) end() int64 { return b.position + b.bytes }
 
 // errBeyondView means that the next batch header is not wholly in the loaded chunks.
 var errBeyondView = errors.New("past the chunks at hand")
@@ -102,8 +102,8 @@ const (
 )
 
 // batchWalker goes from batch to batch by their headers.
-type walker struct {
-	v        *view
+type batchWalker struct {
+	v        *chunkView
 	position int64 // byte position of the next batch
 	limit    int64 // end of the batches in the object
 	lastNext cluster.Offset
@@ -114,34 +114,34 @@ type walker struct {
 }
 
 // next returns the next batch; io.EOF after the last one.
-func (w *walker) next() (batch, error) {
+func (w *batchWalker) next() (batchHeader, error) {
 	if w.position == w.limit {
-		return batch{}, io.EOF
+		return batchHeader{}, io.EOF
 	}
 	if w.position+recordbatch.HeaderBytes > w.limit {
-		return batch{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
+		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
 	}
 	if w.position+recordbatch.HeaderBytes > w.v.end {
-		return batch{}, errBeyondView
+		return batchHeader{}, errBeyondView
 	}
 	h, err := w.header()
 	if err != nil {
-		return batch{}, err
+		return batchHeader{}, err
 	}
-	b := batch{
+	b := batchHeader{
 		position: w.position, bytes: int64(h.Bytes()),
 		base: h.BaseOffset(), next: h.NextOffset(),
 		maxTimestamp: h.MaxTimestamp(), leaderEpoch: h.PartitionLeaderEpoch(), emptied: h.RecordCount() == 0,
 	}
 	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext || b.next <= b.base {
-		return batch{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
+		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
 	}
 	w.position, w.lastNext, w.lastSize = b.end(), b.next, b.bytes
 	return b, nil
 }
 
 // header reads the header at the position; it lies in the view.
-func (w *walker) header() (recordbatch.Batch, error) {
+func (w *batchWalker) header() (recordbatch.Batch, error) {
 	if off := w.position - w.windowAt; off >= 0 && off+recordbatch.HeaderBytes <= int64(len(w.window)) {
 		return recordbatch.Batch(w.window[off : off+recordbatch.HeaderBytes]), nil
 	}

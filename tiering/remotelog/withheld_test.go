@@ -22,9 +22,9 @@ func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
 			w := newWorld(t, 16<<20, func(c *remotelog.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 			r := w.replica(0, 2, 2, 16)
 			seg := w.live(r)[0]
-			var mended atomic.Bool
+			var repaired atomic.Bool
 			w.store.before = func(key string, _, _ int64) error {
-				if key == seg.Key && !mended.Load() {
+				if key == seg.Key && !repaired.Load() {
 					return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: class, Remedy: "mend it"}
 				}
 				return nil
@@ -40,7 +40,7 @@ func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
 			require.Equal(t, 1, strings.Count(log.String(), "\n"), log.String())
 			require.Contains(t, log.String(), seg.Key)
 			require.Contains(t, log.String(), "mend it")
-			mended.Store(true)
+			repaired.Store(true)
 			require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20))
 			require.Empty(t, w.log.BadObjects())
 		})

@@ -27,13 +27,13 @@ import (
 
 const (
 	// roundInterval is how often the bad objects are shared and their repairs are tried.
-	roundEvery = 500 * time.Millisecond
+	roundInterval = 500 * time.Millisecond
 	// followerStagger is how much later each follower begins, so that most repairs take one upload.
-	turnEvery = time.Second
+	followerStagger = time.Second
 	// backoffMax is the longest pause after a failure. Each attempt reads the records, so
 	// the pause grows by a second for each retryBytesPerSecond bytes.
-	pauseMax  = 5 * time.Second
-	retryRate = 8 << 20
+	backoffMax          = 5 * time.Second
+	retryBytesPerSecond = 8 << 20
 )
 
 // Config configures a Repairer. Every field is required.
@@ -72,8 +72,8 @@ type Repairer struct {
 	saved  []remotelog.Finding
 	// last holds the findings of the previous round, and acknowledged those that each
 	// broker has confirmed. Only the goroutine of shareFindings uses them.
-	last []remotelog.Finding
-	told sync.Map
+	last         []remotelog.Finding
+	acknowledged sync.Map
 	// tasks belongs to the goroutine that repairs.
 	tasks map[cluster.SegmentID]*task
 }
@@ -84,27 +84,27 @@ type task struct {
 	due      time.Time
 	// blocks says that the last failure would affect the partition's other objects too.
 	blocks  bool
-	intent  intent
-	stretch upload.Stretch
+	intent  uploadIntent
+	timeout upload.AdaptiveTimeout
 }
 
 // Open returns once this broker knows of the bad objects (M3).
 func Open(cfg Config) *Repairer {
 	r := &Repairer{cfg: cfg}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.load()
-	peer.Handle(cfg.Mesh, methodExchange, peer.InterBroker, r.answer)
-	r.exchange(true)
+	r.loadFindings()
+	peer.Handle(cfg.Mesh, methodExchange, peer.InterBroker, r.handleExchange)
+	r.exchangeFindings(true)
 	return r
 }
 
 // Start begins to share findings and to repair.
 func (r *Repairer) Start(sweeper *sweep.Sweeper, verifier *verify.Service) {
 	r.sweeper, r.verifier = sweeper, verifier
-	for _, round := range []func(){r.share, r.repairAll} {
+	for _, round := range []func(){r.shareFindings, r.repairAll} {
 		r.done.Go(func() {
 			for round(); r.ctx.Err() == nil; round() {
-				chans.Sleep(r.ctx, roundEvery)
+				chans.Sleep(r.ctx, roundInterval)
 			}
 		})
 	}
@@ -128,29 +128,29 @@ func (r *Repairer) repairAll() {
 		if t == nil {
 			t = &task{}
 			if _, state, ok := r.cfg.Image().Partition(o.Partition); ok && state.Leader != r.cfg.Self {
-				t.due = time.Now().Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * turnEvery)
+				t.due = time.Now().Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * followerStagger)
 			}
 		}
 		if tasks[o.Segment.ID] = t; !blocked[o.Partition] && !time.Now().Before(t.due) {
-			r.attempt(p, o, t)
+			r.attemptRepair(p, o, t)
 		}
 		blocked[o.Partition] = blocked[o.Partition] || t.blocks
 	}
 	r.tasks = tasks
 }
 
-func (r *Repairer) attempt(p *partition.Partition, o remotelog.BadObject, t *task) {
+func (r *Repairer) attemptRepair(p *partition.Partition, o remotelog.BadObject, t *task) {
 	err := r.repair(p, o, t)
 	if now, _, _ := r.cfg.Catalog.Find(o.Partition, o.Segment.ID); err == nil || !now.Repairable() || r.ctx.Err() != nil {
 		t.blocks = false
 		return
 	}
-	cannot, longest := errors.Is(err, errCannot), pauseMax+time.Duration(o.Segment.Object.ObjectBytes/retryRate)*time.Second
+	cannot, longest := errors.Is(err, errCannotRepair), backoffMax+time.Duration(o.Segment.Object.ObjectBytes/retryBytesPerSecond)*time.Second
 	r.cfg.Remote.SetUnrepairable(o.Segment.ID, cannot)
 	if t.failures == 0 || t.blocks == cannot {
 		r.cfg.Logger.Warn("a bad object is not uploaded again yet, so the replica keeps its local segments from there on",
 			"topic", p.Topic(), "partition", o.Partition.Partition, "key", o.Key, "error", err)
 	}
-	t.blocks, t.due = !cannot, time.Now().Add(backoff.Pause(t.failures, roundEvery, longest))
+	t.blocks, t.due = !cannot, time.Now().Add(backoff.Pause(t.failures, roundInterval, longest))
 	t.failures++
 }

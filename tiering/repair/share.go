@@ -19,22 +19,22 @@ import (
 const (
 	methodExchange = "repair.exchange"
 	// exchangeTimeout bounds the wait for another broker.
-	exchangeMax = 2 * time.Second
+	exchangeTimeout = 2 * time.Second
 	// fileName, in metadata.log.dir, keeps the findings over a restart.
 	fileName = "bad-objects.json"
 )
 
-func (r *Repairer) file() string { return path.Join(r.cfg.Files.MetadataDir, fileName) }
+func (r *Repairer) findingsPath() string { return path.Join(r.cfg.Files.MetadataDir, fileName) }
 
-func (r *Repairer) load() {
-	data, err := disk.ReadFile(r.cfg.Files.FS, r.file())
+func (r *Repairer) loadFindings() {
+	data, err := disk.ReadFile(r.cfg.Files.FS, r.findingsPath())
 	if err == nil {
 		err = json.Unmarshal(data, &r.saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.cfg.Logger.Warn("the list of bad objects cannot be read", "file", r.file(), "error", err, "remedy", "remove the file, and run `strandline tier verify`")
+		r.cfg.Logger.Warn("the list of bad objects cannot be read", "file", r.findingsPath(), "error", err, "remedy", "remove the file, and run `strandline tier verify`")
 	}
-	r.cfg.Remote.Learn(r.saved)
+	r.cfg.Remote.AddUnconfirmedFindings(r.saved)
 	r.last = r.findings()
 }
 
@@ -46,24 +46,24 @@ func (r *Repairer) findings() (all []remotelog.Finding) {
 }
 
 // SaveFindings brings bad-objects.json up to date. After a failure, the next round tries again.
-func (r *Repairer) Save() {
+func (r *Repairer) SaveFindings() {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	if now := r.findings(); !slices.Equal(now, r.saved) {
-		if data, err := json.Marshal(now); err == nil && disk.WriteFileAtomic(r.cfg.Files.Ballast, r.file(), data) == nil {
+		if data, err := json.Marshal(now); err == nil && disk.WriteFileAtomic(r.cfg.Files.Ballast, r.findingsPath(), data) == nil {
 			r.saved = now
 		}
 	}
 }
 
-func (r *Repairer) share() {
-	r.Save()
+func (r *Repairer) shareFindings() {
+	r.SaveFindings()
 	now := r.findings()
 	if !slices.Equal(now, r.last) {
-		r.sweeper.Hasten() // a recovery would use the bad object as long as the manifest lists it
+		r.sweeper.WriteManifestsNow() // a recovery would use the bad object as long as the manifest lists it
 	}
 	r.last = now
-	r.exchange(false)
+	r.exchangeFindings(false)
 }
 
 // hostedBy returns the findings in partitions of which a broker has a replica.
@@ -76,33 +76,33 @@ func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []
 }
 
 // exchangeFindings calls the brokers that lack some findings. At a start it calls all running brokers.
-func (r *Repairer) exchange(starting bool) {
+func (r *Repairer) exchangeFindings(starting bool) {
 	peer.AskAll(slices.All(r.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		news := r.hostedBy(b.ID, r.last)
-		told, _ := r.told.LoadOrStore(b.ID, []remotelog.Finding(nil))
+		told, _ := r.acknowledged.LoadOrStore(b.ID, []remotelog.Finding(nil))
 		if b.ID == r.cfg.Self || slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced) {
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.ctx, exchangeMax)
+		ctx, cancel := context.WithTimeout(r.ctx, exchangeTimeout)
 		defer cancel()
 		if theirs, err := peer.CallBroker[[]remotelog.Finding](ctx, r.cfg.Mesh, b.ID, methodExchange, news); err == nil {
-			r.told.Store(b.ID, news)
+			r.acknowledged.Store(b.ID, news)
 			if starting {
-				_ = r.learn(ctx, theirs) // the start has just brought the metadata up to date
+				_ = r.addPeerFindings(ctx, theirs) // the start has just brought the metadata up to date
 			}
 		}
 	})
 }
 
-func (r *Repairer) answer(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {
-	return r.hostedBy(from.Node, r.findings()), r.learn(ctx, theirs)
+func (r *Repairer) handleExchange(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {
+	return r.hostedBy(from.Node, r.findings()), r.addPeerFindings(ctx, theirs)
 }
 
 // addPeerFindings records another broker's findings. It fails if the catalog may not know their segments yet.
-func (r *Repairer) learn(ctx context.Context, findings []remotelog.Finding) error {
-	if r.cfg.Remote.Learn(findings); len(findings) == 0 {
+func (r *Repairer) addPeerFindings(ctx context.Context, findings []remotelog.Finding) error {
+	if r.cfg.Remote.AddUnconfirmedFindings(findings); len(findings) == 0 {
 		return nil
 	}
-	defer r.cfg.Remote.Learn(findings)
+	defer r.cfg.Remote.AddUnconfirmedFindings(findings)
 	return r.cfg.CatchUp(ctx)
 }

@@ -20,37 +20,37 @@ import (
 )
 
 // submitTimeout bounds the wait for the controller to commit one request.
-const submitMax = 30 * time.Second
+const submitTimeout = 30 * time.Second
 
 // errCannotRepair marks a failed repair whose cause is not a temporary outage.
-var errCannot = errors.New("this replica cannot repair the object")
+var errCannotRepair = errors.New("this replica cannot repair the object")
 
 // uploadIntent is the catalog's record of a repair's upload. Later attempts use it
 // until its deadline, so that an outage does not fill the catalog with intents.
-type intent struct {
+type uploadIntent struct {
 	span    request.SegmentSpan
 	created time.Time
 	// cancelAt is the upload's deadline. It is zero until the catalog has the intent.
-	giveUp time.Time
+	cancelAt time.Time
 }
 
 // repair returns nil once the object is replaced or has proved intact.
 func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task) error {
-	if why := r.cfg.Image().RepairObstacle(); why != "" || !p.Settings().Tiered {
-		return fmt.Errorf("%w: %s", errCannot, cmp.Or(why, "the topic's tier is off"))
+	if why := r.cfg.Image().RepairUnsupportedReason(); why != "" || !p.Settings().Tiered {
+		return fmt.Errorf("%w: %s", errCannotRepair, cmp.Or(why, "the topic's tier is off"))
 	}
 	layout, err := r.cfg.Ownership.Check(r.ctx)
-	if err = cmp.Or(err, p.Withheld(), r.cfg.Permit()); err != nil {
+	if err = cmp.Or(err, p.CheckWritable(), r.cfg.Permit()); err != nil {
 		return err
 	}
 	old, in := o.Segment, &t.intent
 	epoch, _ := p.Leading()
-	if in.span.LeaderEpoch != epoch || !time.Now().Before(in.giveUp) {
-		if bad, err := r.verifier.Confirm(r.ctx, o.Finding()); !bad { // replace only an object that this broker has found bad (M1)
+	if in.span.LeaderEpoch != epoch || !time.Now().Before(in.cancelAt) {
+		if bad, err := r.verifier.ConfirmFinding(r.ctx, o.Finding()); !bad { // replace only an object that this broker has found bad (M1)
 			return err
 		}
 		id := cluster.NewSegmentID()
-		*in = intent{created: r.cfg.Now(), span: request.SegmentSpan{
+		*in = uploadIntent{created: r.cfg.Now(), span: request.SegmentSpan{
 			ID: id, Base: old.Base, End: old.End, LeaderEpoch: epoch, Location: layout.Location, Key: layout.SegmentKey(o.Partition, old.Base, id),
 		}}
 	}
@@ -64,20 +64,20 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 			keys = file
 		}
 	}
-	object, span, err := r.build(p, old, in, keys)
+	object, span, err := r.buildObject(p, old, in, keys)
 	if span != nil {
 		defer span.Release()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errCannot, err)
+		return fmt.Errorf("%w: %w", errCannotRepair, err)
 	}
-	return r.replace(p, old, object, t)
+	return r.uploadAndSwap(p, old, object, t)
 }
 
 // buildObject makes the new object (M2). The caller releases the span, also after an error.
-func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent, keys segmentobject.Scratch) (_ *segmentobject.Object, span *locallog.Span, err error) {
+func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *uploadIntent, keys segmentobject.Scratch) (_ *segmentobject.Object, span *locallog.Span, err error) {
 	tp, stable := p.TopicPartition(), p.LastStableOffset()
-	if _, err = p.Copying(func(log *locallog.Log) (err error) {
+	if _, err = p.RunCopyStep(func(log *locallog.Log) (err error) {
 		if end := log.EndOffset(); end < old.End {
 			return fmt.Errorf("its log ends at offset %d", end)
 		}
@@ -111,42 +111,42 @@ func (r *Repairer) build(p *partition.Partition, old catalog.Segment, in *intent
 
 // uploadAndSwap announces the object, uploads it and swaps it in. A follower does so
 // under its leader's epoch.
-func (r *Repairer) replace(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
-	tp, in, allowed := p.TopicPartition(), &t.intent, t.stretch.Of(r.cfg.UploadDeadline)
+func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
+	tp, in, allowed := p.TopicPartition(), &t.intent, t.timeout.Scale(r.cfg.UploadDeadline)
 	span, epoch := in.span, in.span.LeaderEpoch
-	if in.giveUp.IsZero() {
+	if in.cancelAt.IsZero() {
 		if err := r.cfg.Limit.Take(object.Size()).Wait(r.ctx); err != nil {
 			return err
 		}
-		giveUp, lasts := time.Now().Add(allowed), upload.IntentLasts(allowed)
+		giveUp, lasts := time.Now().Add(allowed), upload.IntentTTL(allowed)
 		start := request.StartSegment{Partition: tp, LeaderEpoch: epoch, Span: span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true}
 		if err := r.submit(start); err != nil {
 			return fmt.Errorf("announce the upload: %w", err)
 		}
-		in.giveUp = giveUp
+		in.cancelAt = giveUp
 	}
-	ctx, cancel := context.WithDeadline(r.ctx, in.giveUp)
+	ctx, cancel := context.WithDeadline(r.ctx, in.cancelAt)
 	defer cancel()
 	options := object.PutOptions()
 	options.DefaultClass = p.Settings().TierCompacted
 	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
-	if t.stretch.Failed(err); err == nil {
+	if t.timeout.Failed(err); err == nil {
 		err = r.submit(request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()})
-	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadLeft) {
+	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadNotAborted) {
 		return err
 	}
-	if *in = (intent{}); err != nil {
+	if *in = (uploadIntent{}); err != nil {
 		// If this fails too, the sweeper finds the intent by its deadline.
 		_ = r.submit(request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: span.ID})
 		return err
 	}
-	r.sweeper.Hasten()
+	r.sweeper.WriteManifestsNow()
 	r.cfg.Logger.Info("a bad object was uploaded again from this replica", "topic", p.Topic(), "partition", tp.Partition, "key", old.Key, "new_key", span.Key)
 	return nil
 }
 
 func (r *Repairer) submit(req request.Request) error {
-	ctx, cancel := context.WithTimeout(r.ctx, submitMax)
+	ctx, cancel := context.WithTimeout(r.ctx, submitTimeout)
 	defer cancel()
 	_, err := r.cfg.Submitter.Submit(ctx, req)
 	return err

@@ -26,11 +26,11 @@ type Object struct {
 func (s *Source) validate() error {
 	switch {
 	case s.Base < 0 || s.End <= s.Base:
-		return fmt.Errorf("%w: offsets [%d, %d)", ErrSource, s.Base, s.End)
+		return fmt.Errorf("%w: offsets [%d, %d)", ErrInvalidSource, s.Base, s.End)
 	case s.Batches == nil || s.Position < 0 || s.Bytes <= 0:
-		return fmt.Errorf("%w: %d bytes at position %d", ErrSource, s.Bytes, s.Position)
+		return fmt.Errorf("%w: %d bytes at position %d", ErrInvalidSource, s.Bytes, s.Position)
 	case s.Topic.IsZero() || s.TopicName == "" || len(s.TopicName) > 1<<16-1 || s.Partition < 0:
-		return fmt.Errorf("%w: topic %q (%s), partition %d", ErrSource, s.TopicName, s.Topic, s.Partition)
+		return fmt.Errorf("%w: topic %q (%s), partition %d", ErrInvalidSource, s.TopicName, s.Topic, s.Partition)
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 		b := buf[:min(int64(len(buf)), src.Bytes-pos)]
 		if n, err := src.Batches.ReadAt(b, src.Position+pos); n < len(b) {
 			if err == nil || errors.Is(err, io.EOF) {
-				return nil, corrupt("", pos+int64(n), "the segment has fewer bytes than it should: %w", io.ErrUnexpectedEOF)
+				return nil, corruptError("", pos+int64(n), "the segment has fewer bytes than it should: %w", io.ErrUnexpectedEOF)
 			}
 			return nil, fmt.Errorf("read the segment at byte %d: %w", src.Position+pos, err)
 		}
@@ -116,7 +116,7 @@ func assemble(src Source, sc *scanner, chunks []uint32, keyBlock []Section) *Obj
 	aborted, abortedCount := appendAborted(nil, src.Aborted, src.Base, src.End)
 	epochs, epochCount := appendEpochs(nil, src.Epochs, src.End)
 	tail := make([]byte, 0, len(sc.offsets)+len(sc.times)+len(aborted)+len(src.ProducerSnapshot)+len(epochs)+
-		fixedBytes+len(src.TopicName)+6*sectionBytes+4*len(chunks)+trailerBytes)
+		footerFixedBytes+len(src.TopicName)+6*sectionBytes+4*len(chunks)+trailerBytes)
 	for _, s := range []struct {
 		t     SectionType
 		b     []byte
@@ -129,7 +129,7 @@ func assemble(src Source, sc *scanner, chunks []uint32, keyBlock []Section) *Obj
 		{SectionEpochs, epochs, epochCount},
 	} {
 		f.Sections = append(f.Sections, Section{
-			Type: s.t, Flags: mandatory, Position: f.indexPosition() + int64(len(tail)),
+			Type: s.t, Flags: flagMandatory, Position: f.indexPosition() + int64(len(tail)),
 			Bytes: int64(len(s.b)), CRC32C: objstore.CRC32C(s.b), Count: s.count,
 		})
 		tail = append(tail, s.b...)
@@ -222,4 +222,4 @@ func (o *Object) PutOptions() objstore.PutOptions {
 	}
 }
 
-var _ objstore.RangeSummer = (*Object)(nil)
+var _ objstore.RangeChecksummer = (*Object)(nil)

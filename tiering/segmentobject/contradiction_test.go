@@ -529,7 +529,7 @@ func TestSourcesAtTheirBounds(t *testing.T) {
 		c.change(&src)
 		o, err := segmentobject.Build(t.Context(), src)
 		if !c.ok {
-			require.ErrorIs(t, err, segmentobject.ErrSource, c.name)
+			require.ErrorIs(t, err, segmentobject.ErrInvalidSource, c.name)
 			continue
 		}
 		require.NoError(t, err, c.name)

@@ -13,7 +13,7 @@ import (
 
 // Dump is segment.Dump for an object in a local file. It emits the batches up to the first
 // damaged chunk, and then checks all that Verify does.
-func Dump(ctx context.Context, fs disk.FS, name string, deep bool, emit func(segment.Item) error) error {
+func Dump(ctx context.Context, fs disk.FS, name string, deep bool, emit func(segment.DumpItem) error) error {
 	f, err := fs.OpenReadOnly(name)
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func Dump(ctx context.Context, fs disk.FS, name string, deep bool, emit func(seg
 	return errors.Join(err, f.Close())
 }
 
-func dump(ctx context.Context, s objstore.Store, name string, size int64, deep bool, emit func(segment.Item) error) error {
+func dump(ctx context.Context, s objstore.Store, name string, size int64, deep bool, emit func(segment.DumpItem) error) error {
 	x, err := OpenIndex(ctx, s, name, size)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func dump(ctx context.Context, s objstore.Store, name string, size int64, deep b
 	var decoder recordbatch.Decoder
 	for b, err := range x.Batches(ctx, s) {
 		if err == nil {
-			err = emit(segment.Item{Position: position, Batch: b})
+			err = emit(segment.DumpItem{Position: position, Batch: b})
 		}
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func dump(ctx context.Context, s objstore.Store, name string, size int64, deep b
 				if err != nil {
 					return &CorruptError{Key: name, Position: position, Cause: err}
 				}
-				if err := emit(segment.Item{Position: position, Batch: b, Record: &r}); err != nil {
+				if err := emit(segment.DumpItem{Position: position, Batch: b, Record: &r}); err != nil {
 					return err
 				}
 			}

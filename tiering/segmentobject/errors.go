@@ -12,7 +12,7 @@ var ErrCorrupt = errors.New("corrupt segment object")
 var ErrVersion = errors.New("segment object of a newer format")
 
 // ErrInvalidSource is a Source that contradicts itself.
-var ErrSource = errors.New("not a valid source of a segment object")
+var ErrInvalidSource = errors.New("not a valid source of a segment object")
 
 // CorruptError says which bytes of an object are wrong. The read is never retried, and
 // the affected data is neither served nor deleted.
@@ -35,6 +35,6 @@ func (e *CorruptError) Error() string {
 // Unwrap matches ErrCorrupt and the cause.
 func (e *CorruptError) Unwrap() []error { return []error{ErrCorrupt, e.Cause} }
 
-func corrupt(key string, position int64, format string, a ...any) error {
+func corruptError(key string, position int64, format string, a ...any) error {
 	return &CorruptError{Key: key, Position: position, Cause: fmt.Errorf(format, a...)}
 }

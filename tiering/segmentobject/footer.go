@@ -24,9 +24,9 @@ const magic = "SLSEGOBJ"
 
 // Sizes of the format; FORMAT.md draws them.
 const (
-	fixedBytes   = 132 // size of the footer up to the topic name
-	sectionBytes = 28  // size of an entry of the section table
-	trailerBytes = 16
+	footerFixedBytes = 132 // size of the footer up to the topic name
+	sectionBytes     = 28  // size of an entry of the section table
+	trailerBytes     = 16
 	// maxFooterBytes is more than any segment needs.
 	maxFooterBytes = 16 << 20
 	minChunkBytes  = 4 << 10
@@ -47,7 +47,7 @@ const (
 )
 
 // flagMandatory is the flag of a section that a reader must understand.
-const mandatory = 1
+const flagMandatory = 1
 
 // Section is an entry of the section table.
 type Section struct {
@@ -182,31 +182,31 @@ func (f *Footer) append(b []byte) []byte {
 // footerBytes reads the trailer at the end of tail.
 func footerBytes(key string, tail []byte, objectBytes int64) (int64, error) {
 	if len(tail) < trailerBytes || objectBytes < trailerBytes {
-		return 0, corrupt(key, 0, "%d bytes are too few for a segment object", objectBytes)
+		return 0, corruptError(key, 0, "%d bytes are too few for a segment object", objectBytes)
 	}
 	t := tail[len(tail)-trailerBytes:]
 	if string(t[8:]) != magic {
-		return 0, corrupt(key, objectBytes-8, "not a segment object: it ends with %q", t[8:])
+		return 0, corruptError(key, objectBytes-8, "not a segment object: it ends with %q", t[8:])
 	}
 	n := int64(binary.BigEndian.Uint32(t))
-	if n < fixedBytes+trailerBytes || n > maxFooterBytes || n > objectBytes {
-		return 0, corrupt(key, objectBytes-trailerBytes, "footer of %d bytes in an object of %d", n, objectBytes)
+	if n < footerFixedBytes+trailerBytes || n > maxFooterBytes || n > objectBytes {
+		return 0, corruptError(key, objectBytes-trailerBytes, "footer of %d bytes in an object of %d", n, objectBytes)
 	}
 	return n, nil
 }
 
 // fieldReader reads big-endian numbers from the front of b, which must be long enough.
-type fields struct{ b []byte }
+type fieldReader struct{ b []byte }
 
-func (r *fields) take(n int) []byte {
+func (r *fieldReader) take(n int) []byte {
 	b := r.b[:n]
 	r.b = r.b[n:]
 	return b
 }
 
-func (r *fields) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }
-func (r *fields) u32() uint32 { return binary.BigEndian.Uint32(r.take(4)) }
-func (r *fields) i64() int64  { return int64(binary.BigEndian.Uint64(r.take(8))) }
+func (r *fieldReader) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }
+func (r *fieldReader) u32() uint32 { return binary.BigEndian.Uint32(r.take(4)) }
+func (r *fieldReader) i64() int64  { return int64(binary.BigEndian.Uint64(r.take(8))) }
 
 // parseFooter decodes b, a footer as long as footerBytes says, of an object of
 // objectBytes. Its checksum is compared first; the fields are checked all the same,
@@ -216,19 +216,19 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	start := objectBytes - n
 	sum := binary.BigEndian.Uint32(b[n-12:])
 	if got := objstore.CRC32C(b[:n-12]); got != sum {
-		return nil, corrupt(key, start, "footer checksum: stored %08x, computed %08x", sum, got)
+		return nil, corruptError(key, start, "footer checksum: stored %08x, computed %08x", sum, got)
 	}
-	r := fields{b: b[:n-trailerBytes]}
+	r := fieldReader{b: b[:n-trailerBytes]}
 	f := &Footer{FormatVersion: int16(r.u16())}
 	switch v := f.FormatVersion; {
 	case v > FormatVersion:
 		return nil, fmt.Errorf("%w: %s has version %d, this program reads up to %d", ErrVersion, key, v, FormatVersion)
 	case v < 1:
-		return nil, corrupt(key, start, "format version %d", v)
+		return nil, corruptError(key, start, "format version %d", v)
 	}
 	chunks, sections, name := f.readFixed(&r)
 	if int64(len(r.b)) != int64(name)+int64(sections)*sectionBytes+int64(chunks)*4 {
-		return nil, corrupt(key, start, "footer of %d bytes does not fit its %d sections and %d chunks", n, sections, chunks)
+		return nil, corruptError(key, start, "footer of %d bytes does not fit its %d sections and %d chunks", n, sections, chunks)
 	}
 	f.readTables(&r, chunks, sections, name)
 	if err := f.check(start); err != nil {
@@ -237,7 +237,7 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	return f, nil
 }
 
-func (f *Footer) readFixed(r *fields) (chunks uint32, sections, name uint16) {
+func (f *Footer) readFixed(r *fieldReader) (chunks uint32, sections, name uint16) {
 	flags := r.u16()
 	f.Sparse = flags&flagSparse != 0
 	if f.FormatVersion >= 2 {
@@ -257,7 +257,7 @@ func (f *Footer) readFixed(r *fields) (chunks uint32, sections, name uint16) {
 	return r.u32(), r.u16(), r.u16()
 }
 
-func (f *Footer) readTables(r *fields, chunks uint32, sections, name uint16) {
+func (f *Footer) readTables(r *fieldReader, chunks uint32, sections, name uint16) {
 	f.TopicName = string(r.take(int(name)))
 	f.Sections = make([]Section, sections)
 	for i := range f.Sections {

@@ -19,8 +19,8 @@ type Index struct {
 	footer   *Footer
 	sum      request.ObjectSummary
 	bytes    int64
-	offsets  pairs
-	times    pairs
+	offsets  indexEntries
+	times    indexEntries
 	aborted  []producerstate.AbortedTxn
 	snapshot []byte
 	epochs   []leaderepoch.Entry
@@ -32,7 +32,7 @@ type Index struct {
 func ReadIndex(ctx context.Context, s objstore.Store, key string, sum request.ObjectSummary) (*Index, error) {
 	n := sum.IndexBytes + sum.FooterBytes
 	if n <= 0 || n > sum.ObjectBytes || sum.IndexPosition != sum.ObjectBytes-n {
-		return nil, corrupt(key, 0, "the catalog says that the index lies at [%d, +%d) of %d bytes", sum.IndexPosition, n, sum.ObjectBytes)
+		return nil, corruptError(key, 0, "the catalog says that the index lies at [%d, +%d) of %d bytes", sum.IndexPosition, n, sum.ObjectBytes)
 	}
 	b, err := objstore.ReadRange(ctx, s, key, sum.IndexPosition, n)
 	if err != nil {
@@ -49,7 +49,7 @@ func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error)
 		return nil, err
 	}
 	if x.sum != sum {
-		return nil, corrupt(key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", x.sum, sum)
+		return nil, corruptError(key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", x.sum, sum)
 	}
 	return x, nil
 }
@@ -68,8 +68,8 @@ func OpenIndex(ctx context.Context, s objstore.Store, key string, size int64) (*
 		}
 		size = info.Bytes
 	}
-	if size < fixedBytes+trailerBytes {
-		return nil, corrupt(key, 0, "%d bytes are too few for a segment object", size)
+	if size < footerFixedBytes+trailerBytes {
+		return nil, corruptError(key, 0, "%d bytes are too few for a segment object", size)
 	}
 	n := min(size, openTailBytes)
 	tail, err := objstore.ReadRange(ctx, s, key, size-n, n)
@@ -105,7 +105,7 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 		return nil, err
 	}
 	if n > int64(len(b)) {
-		return nil, corrupt(key, objectBytes-n, "footer of %d bytes in an index of %d", n, len(b))
+		return nil, corruptError(key, objectBytes-n, "footer of %d bytes in an index of %d", n, len(b))
 	}
 	sections, footer := b[:int64(len(b))-n], b[int64(len(b))-n:]
 	f, err := parseFooter(key, footer, objectBytes)
@@ -113,7 +113,7 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 		return nil, err
 	}
 	if f.indexPosition() != objectBytes-int64(len(b)) {
-		return nil, corrupt(key, objectBytes-n, "the index begins at %d, expected %d", f.indexPosition(), objectBytes-int64(len(b)))
+		return nil, corruptError(key, objectBytes-n, "the index begins at %d, expected %d", f.indexPosition(), objectBytes-int64(len(b)))
 	}
 	x := &Index{key: key, footer: f, sum: f.summary(footer), bytes: int64(len(b)) + int64(len(f.ChunkCRC32C))*4}
 	seen := map[SectionType]bool{}
@@ -125,41 +125,41 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 	for _, s := range table {
 		data := sections[s.Position-f.indexPosition():][:s.Bytes]
 		if got := objstore.CRC32C(data); got != s.CRC32C {
-			return nil, corrupt(key, s.Position, "section of type %d: stored checksum %08x, computed %08x", s.Type, s.CRC32C, got)
+			return nil, corruptError(key, s.Position, "section of type %d: stored checksum %08x, computed %08x", s.Type, s.CRC32C, got)
 		}
 		if seen[s.Type] {
-			return nil, corrupt(key, s.Position, "second section of type %d", s.Type)
+			return nil, corruptError(key, s.Position, "second section of type %d", s.Type)
 		}
 		seen[s.Type] = true
-		if err := x.take(s, data); err != nil {
+		if err := x.addSection(s, data); err != nil {
 			return nil, err
 		}
 	}
 	for t := SectionOffsets; t <= SectionEpochs; t++ {
 		if !seen[t] {
-			return nil, corrupt(key, objectBytes-n, "no section of type %d", t)
+			return nil, corruptError(key, objectBytes-n, "no section of type %d", t)
 		}
 	}
 	if x.offsets.len() == 0 || x.offsets.position(0) != 0 || x.offsets.first(x.offsets.len()-1) >= int64(f.End-f.Base) {
-		return nil, corrupt(key, f.indexPosition(), "the offset index does not cover the batches")
+		return nil, corruptError(key, f.indexPosition(), "the offset index does not cover the batches")
 	}
 	return x, nil
 }
 
 // addSection adds a section to the index. Its checksum is already verified.
-func (x *Index) take(s Section, data []byte) error {
+func (x *Index) addSection(s Section, data []byte) error {
 	entryBytes := map[SectionType]int64{
 		SectionOffsets: offsetEntryBytes, SectionTimes: timeEntryBytes,
 		SectionAborted: abortedBytes, SectionEpochs: epochBytes,
 	}[s.Type]
 	if s.Bytes != int64(s.Count)*entryBytes && entryBytes != 0 {
-		return corrupt(x.key, s.Position, "section of type %d: %d bytes for %d entries", s.Type, s.Bytes, s.Count)
+		return corruptError(x.key, s.Position, "section of type %d: %d bytes for %d entries", s.Type, s.Bytes, s.Count)
 	}
 	switch s.Type {
 	case SectionOffsets:
-		x.offsets = pairs(data)
+		x.offsets = indexEntries(data)
 	case SectionTimes:
-		x.times = pairs(data)
+		x.times = indexEntries(data)
 	case SectionAborted:
 		x.aborted = parseAborted(data)
 	case SectionProducerSnapshot:
@@ -167,13 +167,13 @@ func (x *Index) take(s Section, data []byte) error {
 	case SectionEpochs:
 		x.epochs = parseEpochs(data)
 	default:
-		if s.Flags&mandatory != 0 {
+		if s.Flags&flagMandatory != 0 {
 			return fmt.Errorf("%w: %s has a section of type %d", ErrVersion, x.key, s.Type)
 		}
 	}
 	if s.Type == SectionOffsets || s.Type == SectionTimes {
-		if !pairs(data).rising(x.footer.SegmentBytes) {
-			return corrupt(x.key, s.Position, "entries of section type %d do not rise", s.Type)
+		if !indexEntries(data).strictlyIncreasing(x.footer.SegmentBytes) {
+			return corruptError(x.key, s.Position, "entries of section type %d do not rise", s.Type)
 		}
 	}
 	return nil
@@ -266,7 +266,7 @@ func (x *Index) VerifyChunks(position int64, b []byte) error {
 	for pos := position; pos < end; pos += c {
 		got := objstore.CRC32C(b[pos-position:][:min(c, end-pos)])
 		if want := x.footer.ChunkCRC32C[pos/c]; got != want {
-			return corrupt(x.key, pos, "chunk checksum: stored %08x, computed %08x", want, got)
+			return corruptError(x.key, pos, "chunk checksum: stored %08x, computed %08x", want, got)
 		}
 	}
 	return nil

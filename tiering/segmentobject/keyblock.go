@@ -27,7 +27,7 @@ const (
 	maxFrameBytes = 2 << 20
 	// segmentToKeyBlockRatio is how many times the batches must be larger than their key
 	// block. A larger block saves too little beside reading the batches.
-	keyBlockShare = 5
+	segmentToKeyBlockRatio = 5
 )
 
 // keyWriter writes a key block to a scratch file, one frame at a time. The block
@@ -52,14 +52,14 @@ func newKeyWriter(src *Source) *keyWriter {
 		zstd.WithWindowSize(frameBytes), zstd.WithLowerEncoderMem(true))
 	return &keyWriter{
 		encoder: encoder, gaveUp: err != nil,
-		to: src.KeyScratch, limit: src.Bytes / keyBlockShare, entries: entryReader{aborted: newAbortedSet(src.Aborted)},
+		to: src.KeyScratch, limit: src.Bytes / segmentToKeyBlockRatio, entries: entryReader{aborted: newAbortedSet(src.Aborted)},
 		next: src.Base, section: Section{Type: SectionKeys, Position: src.Bytes},
 	}
 }
 
 // add appends a key entry for each record of a verified batch.
 func (w *keyWriter) add(b recordbatch.Batch) {
-	for e, err := range w.entries.of(b) {
+	for e, err := range w.entries.entriesOf(b) {
 		if w.gaveUp || err != nil || len(e.Key) > maxKeyBytes || w.section.Count == math.MaxUint32 {
 			w.gaveUp = true
 			return
@@ -117,7 +117,7 @@ func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, 
 			return
 		}
 		defer decoder.Close()
-		r := frameReader{key: x.key, decoder: decoder, from: newWindow(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
+		r := frameReader{key: x.key, decoder: decoder, from: newRangeReader(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
 		next, count := x.footer.Base, int64(0)
 		for r.position < r.end {
 			at := r.position
@@ -125,7 +125,7 @@ func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, 
 			for err == nil && len(frame) > 0 {
 				var e KeyEntry
 				if e, frame, err = parseEntry(frame, next, x.footer.End); err != nil {
-					err = corrupt(x.key, at, "key block: %w", err)
+					err = corruptError(x.key, at, "key block: %w", err)
 				} else if !yield(e, nil) {
 					return
 				}
@@ -137,7 +137,7 @@ func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, 
 			}
 		}
 		if r.crc != s.CRC32C || count != int64(s.Count) {
-			yield(KeyEntry{}, corrupt(x.key, s.Position, "key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
+			yield(KeyEntry{}, corruptError(x.key, s.Position, "key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
 		}
 	}
 }
@@ -157,32 +157,32 @@ func (r *frameReader) next() ([]byte, error) {
 	var header [frameHeaderBytes]byte
 	left := r.end - r.position - frameHeaderBytes
 	if left < 0 {
-		return nil, corrupt(r.key, r.position, "key block: it ends within a frame's header")
+		return nil, corruptError(r.key, r.position, "key block: it ends within a frame's header")
 	}
 	if _, err := io.ReadFull(r.from, header[:]); err != nil {
 		return nil, err
 	}
 	n, sum := int64(binary.BigEndian.Uint32(header[:])), binary.BigEndian.Uint32(header[4:])
 	if n > min(left, maxFrameBytes) {
-		return nil, corrupt(r.key, r.position, "key block: frame of %d bytes, %d are left", n, left)
+		return nil, corruptError(r.key, r.position, "key block: frame of %d bytes, %d are left", n, left)
 	}
 	r.packed = append(r.packed[:0], make([]byte, n)...)
 	if _, err := io.ReadFull(r.from, r.packed); err != nil {
 		return nil, err
 	}
 	if got := objstore.CRC32C(r.packed); got != sum {
-		return nil, corrupt(r.key, r.position, "key block: frame checksum: stored %08x, computed %08x", sum, got)
+		return nil, corruptError(r.key, r.position, "key block: frame checksum: stored %08x, computed %08x", sum, got)
 	}
 	var err error
 	if r.frame, err = r.decoder.DecodeAll(r.packed, r.frame[:0]); err != nil {
-		return nil, corrupt(r.key, r.position, "key block: %w", err)
+		return nil, corruptError(r.key, r.position, "key block: %w", err)
 	}
 	r.crc = objstore.UpdateCRC32C(objstore.UpdateCRC32C(r.crc, header[:]), r.packed)
 	r.position += frameHeaderBytes + n
 	return r.frame, nil
 }
 
-var errEntryCut = errors.New("an entry is cut off or holds too large a number")
+var errEntryTruncated = errors.New("an entry is cut off or holds too large a number")
 
 // parseEntry reads the entry at the front of b, which is not empty. Its offset must
 // lie in [next, end).
@@ -193,14 +193,14 @@ func parseEntry(b []byte, next, end cluster.Offset) (e KeyEntry, rest []byte, er
 	}
 	gap, n := binary.Uvarint(b)
 	if n <= 0 {
-		return e, nil, errEntryCut
+		return e, nil, errEntryTruncated
 	}
 	if gap >= uint64(end-next) {
 		return e, nil, fmt.Errorf("entry %d past offset %d in an object that ends at %d", gap, next, end)
 	}
 	size, m := binary.Uvarint(b[n:])
 	if m <= 0 || size > math.MaxInt32 {
-		return e, nil, errEntryCut
+		return e, nil, errEntryTruncated
 	}
 	e.Offset, e.Bytes, b = next+cluster.Offset(gap), int(size), b[n+m:]
 	if !e.Kind.hasKey() {
@@ -208,7 +208,7 @@ func parseEntry(b []byte, next, end cluster.Offset) (e KeyEntry, rest []byte, er
 	}
 	length, n := binary.Uvarint(b)
 	if n <= 0 || length > uint64(len(b)-n) {
-		return e, nil, errEntryCut
+		return e, nil, errEntryTruncated
 	}
 	b = b[n:]
 	e.Key = b[:length:length]

@@ -47,7 +47,7 @@ type entryReader struct {
 }
 
 // entriesOf yields the entries of a verified batch. It stops after an error.
-func (r *entryReader) of(b recordbatch.Batch) iter.Seq2[KeyEntry, error] {
+func (r *entryReader) entriesOf(b recordbatch.Batch) iter.Seq2[KeyEntry, error] {
 	return func(yield func(KeyEntry, error) bool) {
 		whole := func(kind KeyKind) { yield(KeyEntry{Offset: b.LastOffset(), Kind: kind, Bytes: len(b)}, nil) }
 		switch {
@@ -58,7 +58,7 @@ func (r *entryReader) of(b recordbatch.Batch) iter.Seq2[KeyEntry, error] {
 			whole(KindMarker)
 			return
 		}
-		aborted := r.aborted.holds(b)
+		aborted := r.aborted.containsBatch(b)
 		for record, err := range r.decoder.Keys(b) {
 			e := KeyEntry{Offset: record.Offset, Bytes: record.Bytes}
 			switch {
@@ -94,7 +94,7 @@ func newAbortedSet(txns []producerstate.AbortedTxn) abortedSet {
 }
 
 // containsBatch reports whether b is a data batch of one of the transactions.
-func (s abortedSet) holds(b recordbatch.Batch) bool {
+func (s abortedSet) containsBatch(b recordbatch.Batch) bool {
 	if !b.IsTransactional() || b.IsControl() {
 		return false
 	}

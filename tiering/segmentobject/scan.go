@@ -78,7 +78,7 @@ func (s *scanner) feed(b []byte) error {
 			s.pos += int64(n)
 			b = b[n:]
 			if s.have == len(s.header) {
-				if err := s.begin(); err != nil {
+				if err := s.beginBatch(); err != nil {
 					return err
 				}
 			}
@@ -101,17 +101,17 @@ func (s *scanner) feed(b []byte) error {
 }
 
 // beginBatch checks a batch's header.
-func (s *scanner) begin() error {
-	size, err := recordbatch.PeekBytes(s.header[:])
+func (s *scanner) beginBatch() error {
+	size, err := recordbatch.PeekSize(s.header[:])
 	if err != nil {
 		return &CorruptError{Key: s.key, Position: s.start, Cause: err}
 	}
 	b := recordbatch.Batch(s.header[:])
 	if b.Magic() != 2 {
-		return corrupt(s.key, s.start, "%w %d", recordbatch.ErrBadMagic, b.Magic())
+		return corruptError(s.key, s.start, "%w %d", recordbatch.ErrBadMagic, b.Magic())
 	}
 	if int64(size) > s.bytes-s.start {
-		return corrupt(s.key, s.start, "%w: batch of %d bytes, %d are left", recordbatch.ErrTruncated, size, s.bytes-s.start)
+		return corruptError(s.key, s.start, "%w: batch of %d bytes, %d are left", recordbatch.ErrTruncated, size, s.bytes-s.start)
 	}
 	s.left = int64(size) - recordbatch.HeaderBytes
 	s.crc = objstore.CRC32C(s.header[crcStart:])
@@ -125,17 +125,17 @@ func (s *scanner) begin() error {
 func (s *scanner) finishBatch() error {
 	b := recordbatch.Batch(s.header[:])
 	if s.crc != b.CRC() {
-		return corrupt(s.key, s.start, "%w: stored %08x, computed %08x", recordbatch.ErrBadCRC, b.CRC(), s.crc)
+		return corruptError(s.key, s.start, "%w: stored %08x, computed %08x", recordbatch.ErrBadCRC, b.CRC(), s.crc)
 	}
 	if b.LastOffsetDelta() < 0 || b.RecordCount() < 0 {
-		return corrupt(s.key, s.start, "%w: %d records, last offset delta %d", recordbatch.ErrBadCount, b.RecordCount(), b.LastOffsetDelta())
+		return corruptError(s.key, s.start, "%w: %d records, last offset delta %d", recordbatch.ErrBadCount, b.RecordCount(), b.LastOffsetDelta())
 	}
 	base, next := b.BaseOffset(), b.NextOffset()
 	if base < s.next || base != s.next && !s.sparse {
-		return corrupt(s.key, s.start, "the batch starts at offset %d, expected %d", base, s.next)
+		return corruptError(s.key, s.start, "the batch starts at offset %d, expected %d", base, s.next)
 	}
 	if next > s.end {
-		return corrupt(s.key, s.start, "the batch ends at offset %d, the segment at %d", next, s.end)
+		return corruptError(s.key, s.start, "the batch ends at offset %d, the segment at %d", next, s.end)
 	}
 	if s.onBatch != nil {
 		if err := s.onBatch(b, s.start, s.stats.maxTimestamp); err != nil {
@@ -144,7 +144,7 @@ func (s *scanner) finishBatch() error {
 	} else {
 		s.indexBatch(b)
 	}
-	s.count(b)
+	s.addToStats(b)
 	s.next, s.have = next, 0
 	if s.onWhole != nil {
 		return s.onWhole(s.whole)
@@ -166,7 +166,7 @@ func (s *scanner) indexBatch(b recordbatch.Batch) {
 }
 
 // addToStats adds a verified batch to the statistics.
-func (s *scanner) count(b recordbatch.Batch) {
+func (s *scanner) addToStats(b recordbatch.Batch) {
 	st := &s.stats
 	first, last := b.FirstTimestamp(), b.MaxTimestamp()
 	if b.LogAppendTime() || b.HasDeleteHorizon() {
@@ -188,9 +188,9 @@ func (s *scanner) count(b recordbatch.Batch) {
 func (s *scanner) finish() error {
 	switch {
 	case s.have != 0 || s.pos != s.bytes:
-		return corrupt(s.key, s.start, "%w: the batches end at byte %d of %d", recordbatch.ErrTruncated, s.pos, s.bytes)
+		return corruptError(s.key, s.start, "%w: the batches end at byte %d of %d", recordbatch.ErrTruncated, s.pos, s.bytes)
 	case s.next != s.end && !s.sparse:
-		return corrupt(s.key, s.start, "the last batch ends at offset %d, expected %d", s.next, s.end)
+		return corruptError(s.key, s.start, "the last batch ends at offset %d, expected %d", s.next, s.end)
 	}
 	return nil
 }

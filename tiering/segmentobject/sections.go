@@ -35,24 +35,24 @@ func appendTimeEntry(b []byte, e timeEntry) []byte {
 }
 
 // indexEntries is an encoded offset or time index: increasing pairs of a key and a position, read in place.
-type pairs []byte
+type indexEntries []byte
 
-func (p pairs) len() int             { return len(p) / 16 }
-func (p pairs) first(i int) int64    { return int64(binary.BigEndian.Uint64(p[i*16:])) }
-func (p pairs) position(i int) int64 { return int64(binary.BigEndian.Uint64(p[i*16+8:])) }
+func (p indexEntries) len() int             { return len(p) / 16 }
+func (p indexEntries) first(i int) int64    { return int64(binary.BigEndian.Uint64(p[i*16:])) }
+func (p indexEntries) position(i int) int64 { return int64(binary.BigEndian.Uint64(p[i*16+8:])) }
 
 // searchFirst returns the smallest i with first(i) > v, or len.
-func (p pairs) searchFirst(v int64) int {
+func (p indexEntries) searchFirst(v int64) int {
 	return sort.Search(p.len(), func(i int) bool { return p.first(i) > v })
 }
 
 // searchAtLeast returns the smallest i with first(i) >= v, or len.
-func (p pairs) searchAtLeast(v int64) int {
+func (p indexEntries) searchAtLeast(v int64) int {
 	return sort.Search(p.len(), func(i int) bool { return p.first(i) >= v })
 }
 
 // lastBefore returns the highest position below end, or 0.
-func (p pairs) lastBefore(end int64) int64 {
+func (p indexEntries) lastBefore(end int64) int64 {
 	i := sort.Search(p.len(), func(i int) bool { return p.position(i) >= end })
 	if i == 0 {
 		return 0
@@ -61,7 +61,7 @@ func (p pairs) lastBefore(end int64) int64 {
 }
 
 // strictlyIncreasing reports whether both columns rise strictly and positions stay below end.
-func (p pairs) rising(end int64) bool {
+func (p indexEntries) strictlyIncreasing(end int64) bool {
 	for i := range p.len() {
 		if p.first(i) < 0 || p.position(i) < 0 || p.position(i) >= end {
 			return false
@@ -89,7 +89,7 @@ func appendAborted(b []byte, txns []producerstate.AbortedTxn, base, end cluster.
 
 func parseAborted(b []byte) []producerstate.AbortedTxn {
 	txns := make([]producerstate.AbortedTxn, 0, len(b)/abortedBytes)
-	for r := (fields{b: b}); len(r.b) >= abortedBytes; {
+	for r := (fieldReader{b: b}); len(r.b) >= abortedBytes; {
 		txns = append(txns, producerstate.AbortedTxn{
 			ProducerID: cluster.ProducerID(r.i64()), First: cluster.Offset(r.i64()),
 			Last: cluster.Offset(r.i64()), LastStableOffset: cluster.Offset(r.i64()),
@@ -113,7 +113,7 @@ func appendEpochs(b []byte, epochs []leaderepoch.Entry, end cluster.Offset) ([]b
 
 func parseEpochs(b []byte) []leaderepoch.Entry {
 	epochs := make([]leaderepoch.Entry, 0, len(b)/epochBytes)
-	for r := (fields{b: b}); len(r.b) >= epochBytes; {
+	for r := (fieldReader{b: b}); len(r.b) >= epochBytes; {
 		epochs = append(epochs, leaderepoch.Entry{Epoch: cluster.LeaderEpoch(r.u32()), Start: cluster.Offset(r.i64())})
 	}
 	return epochs

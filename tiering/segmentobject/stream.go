@@ -35,18 +35,18 @@ func fromStore(s objstore.Store, key string) getRange {
 }
 
 // rangeReader reads a range of an object in order, windowBytes at a time.
-type window struct {
+type rangeReader struct {
 	ctx           context.Context
 	get           getRange
 	position, end int64 // of the bytes that are not fetched yet
 	buf, unread   []byte
 }
 
-func newWindow(ctx context.Context, get getRange, position, n int64) *window {
-	return &window{ctx: ctx, get: get, position: position, end: position + n, buf: make([]byte, min(n, windowBytes))}
+func newRangeReader(ctx context.Context, get getRange, position, n int64) *rangeReader {
+	return &rangeReader{ctx: ctx, get: get, position: position, end: position + n, buf: make([]byte, min(n, windowBytes))}
 }
 
-func (w *window) Read(p []byte) (int, error) {
+func (w *rangeReader) Read(p []byte) (int, error) {
 	if w.ctx.Err() != nil {
 		return 0, context.Cause(w.ctx)
 	}
@@ -84,7 +84,7 @@ func (x *Index) batches(ctx context.Context, get getRange) iter.Seq2[recordbatch
 			}
 			return nil
 		}
-		err := x.scan(newWindow(ctx, get, 0, x.footer.SegmentBytes), sc)
+		err := x.scan(newRangeReader(ctx, get, 0, x.footer.SegmentBytes), sc)
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(nil, err)
 		}
@@ -127,7 +127,7 @@ func (x *Index) HasKeyBlock() bool {
 
 // IsAborted reports whether b, a batch of this object, holds records of an aborted
 // transaction.
-func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().holds(b) }
+func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().containsBatch(b) }
 
 // Keys yields the object's key entries in offset order, bypassing the cache. It reads
 // the key block, or the batches if there is none; the entries are the same. It stops
@@ -150,7 +150,7 @@ func (x *Index) batchKeys(ctx context.Context, get getRange) iter.Seq2[KeyEntry,
 				yield(KeyEntry{}, err)
 				return
 			}
-			for e, err := range entries.of(b) {
+			for e, err := range entries.entriesOf(b) {
 				if err != nil {
 					yield(KeyEntry{}, &CorruptError{Key: x.key, Position: position, Cause: err})
 					return

@@ -25,7 +25,7 @@ func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Ind
 	defer func() { _ = r.Close() }()
 	sc := x.scanner()
 	check := indexCheck{x: x}
-	sc.onBatch = check.batch
+	sc.onBatch = check.checkBatch
 	if err := x.scan(r, sc); err != nil {
 		return nil, err
 	}
@@ -34,10 +34,10 @@ func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Ind
 		sc.stats.widenEpochs(f.FirstEpoch, f.LastEpoch)
 	}
 	if sc.stats != st {
-		return nil, corrupt(key, f.end(), "the footer says %+v of batches that are %+v", st, sc.stats)
+		return nil, corruptError(key, f.end(), "the footer says %+v of batches that are %+v", st, sc.stats)
 	}
 	if check.offsets != x.offsets.len() || check.times != x.times.len() {
-		return nil, corrupt(key, f.indexPosition(), "index entries for positions at which no batch starts")
+		return nil, corruptError(key, f.indexPosition(), "index entries for positions at which no batch starts")
 	}
 	if x.HasKeyBlock() {
 		if err := x.verifyKeyBlock(ctx, fromStore(s, key)); err != nil {
@@ -60,12 +60,12 @@ func (x *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
 			return err
 		}
 		if got.Offset != want.Offset || got.Kind != want.Kind || got.Bytes != want.Bytes || !bytes.Equal(got.Key, want.Key) {
-			return corrupt(x.key, x.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
+			return corruptError(x.key, x.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
 		}
 	}
 	extra, err, more := next()
 	if more && err == nil {
-		err = corrupt(x.key, x.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
+		err = corruptError(x.key, x.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
 	}
 	return err
 }
@@ -77,12 +77,12 @@ type indexCheck struct {
 	offsets, times int // how many entries of each index are checked
 }
 
-func (c *indexCheck) batch(b recordbatch.Batch, position, maxBefore int64) error {
+func (c *indexCheck) checkBatch(b recordbatch.Batch, position, maxBefore int64) error {
 	x := c.x
 	indexed := c.offsets < x.offsets.len() && x.offsets.position(c.offsets) == position
 	if indexed {
 		if want := int64(b.BaseOffset() - x.footer.Base); x.offsets.first(c.offsets) != want {
-			return corrupt(x.key, position, "the offset index says %d of a batch at %d", x.offsets.first(c.offsets), want)
+			return corruptError(x.key, position, "the offset index says %d of a batch at %d", x.offsets.first(c.offsets), want)
 		}
 		c.offsets++
 	}
@@ -93,11 +93,11 @@ func (c *indexCheck) batch(b recordbatch.Batch, position, maxBefore int64) error
 	timed := c.times < x.times.len() && x.times.position(c.times) == position
 	switch {
 	case timed && (!indexed || x.times.first(c.times) != maxBefore):
-		return corrupt(x.key, position, "the time index says %d where the highest timestamp was %d", x.times.first(c.times), maxBefore)
+		return corruptError(x.key, position, "the time index says %d where the highest timestamp was %d", x.times.first(c.times), maxBefore)
 	case timed:
 		c.times++
 	case indexed && maxBefore > last:
-		return corrupt(x.key, position, "the time index lacks the highest timestamp %d", maxBefore)
+		return corruptError(x.key, position, "the time index lacks the highest timestamp %d", maxBefore)
 	}
 	return nil
 }

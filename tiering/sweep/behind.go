@@ -14,7 +14,7 @@ import (
 var ErrCatalogBehind = errors.New("the metadata is older than the store")
 
 // checkCatalogNotBehind refuses a catalog that is behind the latest manifest, which may be nil.
-func checkAgainst(latest *manifest.Manifest, sum catalog.Summary) error {
+func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error {
 	if latest == nil || !latest.AheadOf(sum) {
 		return nil
 	}
@@ -27,7 +27,7 @@ func checkAgainst(latest *manifest.Manifest, sum catalog.Summary) error {
 // Swaps in restored metadata would reach the manifest's generation and hide that the
 // metadata is older. It asks the store only until the epoch has written a manifest.
 func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	if _, written := s.latest(tp, epoch); written {
+	if _, written := s.latestCoverage(tp, epoch); written {
 		return nil
 	}
 	layout, err := s.cfg.Ownership.Check(ctx)
@@ -38,12 +38,12 @@ func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, e
 	if err != nil && !errors.Is(err, manifest.ErrCorrupt) { // a damaged manifest gets replaced
 		return fmt.Errorf("read the partition's manifest: %w", err)
 	}
-	if sum, _ := s.cfg.Catalog.Summary(tp); checkAgainst(m, sum) == nil {
+	if sum, _ := s.cfg.Catalog.Summary(tp); checkCatalogNotBehind(m, sum) == nil {
 		return nil
 	}
 	if err := s.confirmLeader(ctx, tp, epoch); err != nil { // a later leader may have written the manifest
 		return err
 	}
 	sum, _ := s.cfg.Catalog.Summary(tp)
-	return checkAgainst(m, sum)
+	return checkCatalogNotBehind(m, sum)
 }

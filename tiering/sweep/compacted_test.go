@@ -115,7 +115,7 @@ func TestManifestAheadOfTheCatalogStays(t *testing.T) {
 		r := w.replicas[0]
 		w.stop()
 		// The metadata was saved during the first rewrite, which the store has seen succeed.
-		r.Change(func(s *config.Topic) { s.TierCompacted = true })
+		r.ChangeSettings(func(s *config.Topic) { s.TierCompacted = true })
 		output := w.put(0, w.live(r)[0].End, 10, true)
 		ahead := *w.manifest(r)
 		ahead.Sequence, ahead.Generation = ahead.Sequence+1, 1
@@ -154,13 +154,13 @@ func TestImportHasNoManifestAndNoRetention(t *testing.T) {
 			w.submit(request.PublishSegment{Partition: r.TP, LeaderEpoch: 1, ID: w.put(s.Base, s.End, s.Object.ObjectBytes, false).ID, Object: s.Object})
 		}
 		upload(old[0])
-		r.Change(func(s *config.Topic) { s.RetentionTime = time.Second })
+		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Second })
 		w.pass(time.Minute)
 		require.Equal(t, before, w.manifest(r))
 		require.Len(t, w.keys(manifest.SegmentSuffix), 3, "the last manifest still names the discarded objects")
 		require.Len(t, w.live(r), 1)
 
-		r.Change(func(s *config.Topic) { s.RetentionTime = config.Forever })
+		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = config.Forever })
 		upload(old[1])
 		w.pass(5 * time.Second)
 		w.requireInStep()
@@ -200,7 +200,7 @@ func TestRewriteDoesNotPostponeRetention(t *testing.T) {
 		r := w.replicas[0]
 		r.SetClock(time.Now().Add(24 * time.Hour).UnixMilli()) // so the upload time counts
 		r.AddSegment(3, 100)
-		r.Change(func(s *config.Topic) {
+		r.ChangeSettings(func(s *config.Topic) {
 			s.CleanupPolicy, s.RetentionTime = config.CleanupCompact|config.CleanupDelete, time.Minute
 		})
 		w.start()

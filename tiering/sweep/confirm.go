@@ -13,26 +13,26 @@ import (
 )
 
 // confirmTimeout bounds one wait for the controller.
-const confirmMax = 10 * time.Second
+const confirmTimeout = 10 * time.Second
 
 var (
 	// errLeadershipLost ends the work on a partition that has a new leader epoch. It is no failure.
-	errDeposed = errors.New("the leader epoch is over")
+	errLeadershipLost = errors.New("the leader epoch is over")
 	// errUnconfirmed ends a round of sweeping, because the other partitions would wait in vain too.
 	errUnconfirmed = errors.New("the cluster has not confirmed that this broker may change the store")
 )
 
 // isLeadershipLost reports whether an error only says that the partition has left this broker.
-func deposed(err error) bool {
-	return errors.Is(err, errDeposed) || errors.Is(err, request.ErrFencedLeaderEpoch)
+func isLeadershipLost(err error) bool {
+	return errors.Is(err, errLeadershipLost) || errors.Is(err, request.ErrFencedLeaderEpoch)
 }
 
 // confirmWithCluster brings image and catalog up to date with the controller (W9).
-func (s *Sweeper) confirm(ctx context.Context) error {
+func (s *Sweeper) confirmWithCluster(ctx context.Context) error {
 	if !s.cfg.Clustered() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmMax)
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	if err := s.cfg.Confirm(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errUnconfirmed, err)
@@ -42,7 +42,7 @@ func (s *Sweeper) confirm(ctx context.Context) error {
 
 // isCurrentEpoch reports whether the image has the partition at this leader epoch. A
 // replica learns of a change later than the image does.
-func (s *Sweeper) current(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) bool {
+func (s *Sweeper) isCurrentEpoch(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) bool {
 	if !s.cfg.Clustered() {
 		return true
 	}
@@ -52,11 +52,11 @@ func (s *Sweeper) current(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) 
 
 // confirmLeader fails unless the epoch was still the partition's when the call began.
 func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	if err := s.confirm(ctx); err != nil {
+	if err := s.confirmWithCluster(ctx); err != nil {
 		return err
 	}
-	if !s.current(tp, epoch) {
-		return errDeposed
+	if !s.isCurrentEpoch(tp, epoch) {
+		return errLeadershipLost
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, 
 // confirmDead returns the segments that can never be live again. An upload that looks
 // overdue may be published already, or a moment later by a controller with another
 // clock. It is therefore abandoned in the catalog first.
-func (s *Sweeper) condemn(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
+func (s *Sweeper) confirmDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
 	if len(due) == 0 {
 		return nil, nil
 	}
@@ -102,7 +102,7 @@ func (s *Sweeper) awaitsSweep(id cluster.TopicID) bool {
 
 // deleteLateManifest deletes a manifest that may have arrived after another broker emptied
 // the prefix of its deleted topic. If that fails, the scrubber reports the object.
-func (s *Sweeper) retract(ctx context.Context, key string) {
+func (s *Sweeper) deleteLateManifest(ctx context.Context, key string) {
 	if err := s.cfg.Ownership.Delete(ctx, key); err != nil {
 		s.cfg.Logger.Debug("a late manifest of a deleted topic stays in the store", "key", key, "error", err)
 	}

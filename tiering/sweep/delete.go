@@ -20,8 +20,8 @@ import (
 // deleteBatchSize bounds the objects of one DELETE and the segments of one command,
 // deleteBatchesPerRound how many follow each other in one round for one partition.
 const (
-	deleteBatch   = 500
-	deleteBatches = 20
+	deleteBatchSize       = 500
+	deleteBatchesPerRound = 20
 )
 
 // deletable tells whether a segment's object may be deleted now (W2, W3). omitted
@@ -35,12 +35,12 @@ func (s *Sweeper) graceEnds(seg catalog.Segment) time.Time {
 	if seg.State == catalog.Started { // no manifest has ever listed this segment
 		return time.UnixMilli(seg.DeadlineMs).Add(s.cfg.DeleteDelay)
 	}
-	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.grace())
+	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.gracePeriod())
 }
 
 // deleteDead deletes the expired, replaced and abandoned objects of a partition that this broker leads.
 // It returns when the first grace time of those objects ends.
-func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, edge datedManifest) (next time.Time, _ error) {
+func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, oldest datedManifest) (next time.Time, _ error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
@@ -50,19 +50,19 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 	if sum.Importing() { // deleteAbandonedImports has a shorter grace time
 		next = s.cfg.Now()
 	}
-	latest, written := s.latest(tp, epoch)
+	latest, written := s.latestCoverage(tp, epoch)
 	if !written && compacted(r, sum) {
-		s.mark(tp)
+		s.markManifestOutdated(tp)
 		return s.cfg.Now(), nil // the store's manifest may list objects that this catalog has only as intents (W11)
 	}
 	omitted := func(seg catalog.Segment) bool {
 		if !written || !latest.omits(seg) {
-			s.mark(tp) // no manifest without this segment is written yet
+			s.markManifestOutdated(tp) // no manifest without this segment is written yet
 			return false
 		}
-		return edge.omits(seg)
+		return oldest.omits(seg)
 	}
-	for range deleteBatches {
+	for range deleteBatchesPerRound {
 		var batch []catalog.Segment
 		for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
 			if err != nil {
@@ -71,18 +71,18 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 			if seg.State == catalog.Live {
 				continue
 			}
-			if next = due.First(next, s.graceEnds(seg)); s.deletable(seg, omitted) {
+			if next = due.Earliest(next, s.graceEnds(seg)); s.deletable(seg, omitted) {
 				batch = append(batch, seg)
 			}
-			if left--; left <= 0 || len(batch) == deleteBatch {
+			if left--; left <= 0 || len(batch) == deleteBatchSize {
 				break
 			}
 		}
-		batch, err := s.condemn(ctx, tp, epoch, batch)
+		batch, err := s.confirmDead(ctx, tp, epoch, batch)
 		if err != nil {
 			return next, err
 		}
-		if err := s.deleteObjects(ctx, tp, epoch, batch); err != nil || len(batch) < deleteBatch {
+		if err := s.deleteObjects(ctx, tp, epoch, batch); err != nil || len(batch) < deleteBatchSize {
 			return next, err
 		}
 		sum, _ = s.cfg.Catalog.Summary(tp)
@@ -137,7 +137,7 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 
 // deniedDeletesMax is the number of denied objects after which a round assumes that
 // the store denies all.
-const deniedMax = 16
+const deniedDeletesMax = 16
 
 // deleteKeys deletes objects and returns those that are known to be gone. If the
 // store denies the batch, the keys are tried singly, so that one protected object
@@ -157,7 +157,7 @@ func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) (deleted []stri
 			continue
 		}
 		failure = cmp.Or(failure, err)
-		if !errors.Is(err, objstore.ErrAccess) || i+1-len(deleted) == deniedMax {
+		if !errors.Is(err, objstore.ErrAccess) || i+1-len(deleted) == deniedDeletesMax {
 			break
 		}
 	}
@@ -171,7 +171,7 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	if err != nil {
 		return err
 	}
-	if err := s.confirm(ctx); err != nil || !s.awaitsSweep(topic.Topic) {
+	if err := s.confirmWithCluster(ctx); err != nil || !s.awaitsSweep(topic.Topic) {
 		return err
 	}
 	remaining, intents := false, false
@@ -188,10 +188,10 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 		}
 	}
 	now := s.cfg.Now()
-	if remaining || len(failures) > 0 || now.Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.grace() {
+	if remaining || len(failures) > 0 || now.Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() {
 		return errors.Join(failures...)
 	}
-	if intents && !s.mayEmpty(topic) {
+	if intents && !s.mayEmptyPrefixes(topic) {
 		return nil
 	}
 	for n := range topic.Partitions {
@@ -228,12 +228,12 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 // mayEmptyPrefixes tells whether the prefixes of a deleted topic may be emptied
 // although announced uploads may still arrive: once, a grace time after the final
 // manifests.
-func (s *Sweeper) mayEmpty(topic catalog.DeletedTopic) bool {
+func (s *Sweeper) mayEmptyPrefixes(topic catalog.DeletedTopic) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for n := range topic.Partitions {
 		since, ok := s.finals[cluster.TopicPartition{Topic: topic.Topic, Partition: n}]
-		if ok && time.Since(since) < s.cfg.grace() {
+		if ok && time.Since(since) < s.cfg.gracePeriod() {
 			return false
 		}
 	}
@@ -246,7 +246,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	if _, known := s.cfg.Catalog.Summary(tp); !known {
 		return false, false, nil
 	}
-	since, err := s.finalManifest(ctx, layout, topic, tp)
+	since, err := s.ensureFinalManifest(ctx, layout, topic, tp)
 	if err != nil {
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
@@ -256,21 +256,21 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		if err != nil {
 			return true, false, err
 		}
-		if s.deletable(topic.Effective(seg), omitted) {
+		if s.deletable(topic.EffectiveSegment(seg), omitted) {
 			batch = append(batch, seg)
 		} else if seg.State == catalog.Started {
 			waiting = true
 		} else {
 			left = true
 		}
-		if len(batch) == deleteBatch {
+		if len(batch) == deleteBatchSize {
 			left = true
 			break
 		}
 	}
 	if len(batch) > 0 && s.cfg.RecoveryWindow > 0 {
 		// The topic may have been recovered just before the recovery window ended.
-		if err := s.confirm(ctx); err != nil || !s.awaitsSweep(tp.Topic) {
+		if err := s.confirmWithCluster(ctx); err != nil || !s.awaitsSweep(tp.Topic) {
 			return true, false, err
 		}
 	}
@@ -282,7 +282,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 
 // ensureFinalManifest makes sure that the last manifest of a partition says that the
 // topic is deleted, and returns since when it does.
-func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
+func (s *Sweeper) ensureFinalManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
 	s.mu.Lock()
 	since, ok := s.finals[tp]
 	s.mu.Unlock()
@@ -290,7 +290,7 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 		return since, nil
 	}
 	w := manifest.Writer{Store: s.cfg.Store, Layout: layout}
-	p, err := s.adopt(ctx, w, tp)
+	p, err := s.loadManifests(ctx, w, tp)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -298,7 +298,7 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 		since = p.history.manifests[len(p.history.manifests)-1].since
 	} else {
 		sum, _ := s.cfg.Catalog.Summary(tp)
-		m := s.describe(topic.Name, tp, sum)
+		m := s.manifestHeader(topic.Name, tp, sum)
 		m.Deleted, m.PartitionCount, m.Version = true, topic.Partitions, manifest.Version{Sequence: 1}
 		if p.latest != nil {
 			m.Configs = p.latest.Configs
@@ -315,8 +315,8 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 			return time.Time{}, err
 		}
 		s.counts.manifests.Add(1)
-		if s.confirm(ctx) == nil && !s.awaitsSweep(tp.Topic) {
-			s.retract(ctx, layout.ManifestKey(tp, m.Version))
+		if s.confirmWithCluster(ctx) == nil && !s.awaitsSweep(tp.Topic) {
+			s.deleteLateManifest(ctx, layout.ManifestKey(tp, m.Version))
 		}
 		since = time.Now()
 	}
@@ -333,7 +333,7 @@ func (s *Sweeper) emptyPrefix(ctx context.Context, prefix string) error {
 		if err != nil {
 			return err
 		}
-		if keys = append(keys, info.Key); len(keys) == deleteBatch {
+		if keys = append(keys, info.Key); len(keys) == deleteBatchSize {
 			if err := s.cfg.Ownership.Delete(ctx, keys...); err != nil {
 				return err
 			}

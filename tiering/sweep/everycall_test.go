@@ -160,7 +160,7 @@ func (w *tier) start() {
 	require.NoError(w.t, err)
 	w.disk.SetInjector(w.inject)
 	w.log = remotelog.New(remotelog.Config{
-		Store: w.store, Catalog: w.catalog, Submitter: w.catalog, Cache: cache, Location: w.own.Location, BadFor: 5 * time.Second,
+		Store: w.store, Catalog: w.catalog, Submitter: w.catalog, Cache: cache, Location: w.own.Location, BadObjectBackoff: 5 * time.Second,
 	})
 	w.archive.Start()
 	w.sweep.Start()
@@ -207,7 +207,7 @@ func (w *tier) checkDeleted(object string) {
 	if err != nil || m == nil || m.Deleted {
 		return
 	}
-	for s, err := range writer.Live(context.Background(), m) {
+	for s, err := range writer.LiveSegments(context.Background(), m) {
 		if err != nil || s.Key == object {
 			w.fail("I5: an object that the manifest names is deleted: %s (%v)", object, err)
 		}
@@ -228,13 +228,13 @@ func (s watchedStore) Delete(ctx context.Context, keys ...string) error {
 }
 
 // failureTimeout is how long, on the fake clock, one failure may delay anything.
-const patience = 30 * time.Minute
+const failureTimeout = 30 * time.Minute
 
 // eventually waits for a condition.
 func (w *tier) eventually(what string, cond func() bool) {
 	w.t.Helper()
-	for end := time.Now().Add(patience); !cond(); {
-		require.Truef(w.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v", patience, what, w.archive.Status(), w.sweep.Status())
+	for end := time.Now().Add(failureTimeout); !cond(); {
+		require.Truef(w.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v", failureTimeout, what, w.archive.Status(), w.sweep.Status())
 		time.Sleep(time.Second)
 		synctest.Wait()
 	}
@@ -342,7 +342,7 @@ func (w *tier) life() {
 	w.write(w.kept, 2)
 	w.kept.DropLocal(before.RemoteEnd)
 	keep := 3 * w.kept.Segments()[0].Bytes
-	w.kept.Change(func(c *config.Topic) { c.RetentionBytes = keep })
+	w.kept.ChangeSettings(func(c *config.Topic) { c.RetentionBytes = keep })
 	w.gone.Store(true)
 	w.catalog.DeleteTopic(w.deleted.TP.Topic, "deleted", 1)
 	w.archived(w.kept)
@@ -376,7 +376,7 @@ func (w *tier) inStep() bool {
 	if m == nil {
 		return false
 	}
-	for s, err := range writer.Live(ctx, m) {
+	for s, err := range writer.LiveSegments(ctx, m) {
 		require.NoError(w.t, err)
 		named = append(named, s.Key)
 	}

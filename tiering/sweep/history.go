@@ -14,29 +14,31 @@ import (
 //
 // The oldest protected manifest is the one that was the latest when the window began.
 // It and all later manifests stay, with every object that they list.
-type history struct {
+type manifestHistory struct {
 	manifests []datedManifest // oldest version first
 	runs      []droppedRun
 }
 
 type datedManifest struct {
-	key     string
-	version manifest.Version
-	since   time.Time // a time by which the manifest was durable
-	reach             // zero while the manifest is unread
-	unread  bool
+	key              string
+	version          manifest.Version
+	since            time.Time // a time by which the manifest was durable
+	manifestCoverage           // zero while the manifest is unread
+	unread           bool
 }
 
 // manifestCoverage is the start offset and generation that a manifest reflects. The zero value omits no segment.
-type reach struct {
+type manifestCoverage struct {
 	start      cluster.Offset // every segment in the manifest ends above this offset
 	generation int64
 }
 
-func reachOf(m *manifest.Manifest) reach { return reach{max(m.LiveStart, m.LogStart), m.Generation} }
+func coverageOf(m *manifest.Manifest) manifestCoverage {
+	return manifestCoverage{max(m.LiveStart, m.LogStart), m.Generation}
+}
 
 // omits reports whether the manifest, and so every later one, lacks a dead segment.
-func (r reach) omits(seg catalog.Segment) bool {
+func (r manifestCoverage) omits(seg catalog.Segment) bool {
 	if seg.State == catalog.Replaced {
 		return seg.Generation <= r.generation
 	}
@@ -50,15 +52,15 @@ type droppedRun struct {
 }
 
 // modTimePrecision is the coarsest unit of a store's modification times.
-const stampPrecision = time.Second
+const modTimePrecision = time.Second
 
 // listedHistory dates listed manifests. storeNow is a time that the store's clock
 // had reached by now. If it is zero, all count as new.
-func listedHistory(list []manifest.Stored, storeNow, now time.Time) *history {
-	h := &history{}
+func listedHistory(list []manifest.ListedManifest, storeNow, now time.Time) *manifestHistory {
+	h := &manifestHistory{}
 	for _, m := range list {
 		since := now
-		if latest := m.Modified.Add(stampPrecision); !m.Modified.IsZero() && latest.Before(storeNow) {
+		if latest := m.Modified.Add(modTimePrecision); !m.Modified.IsZero() && latest.Before(storeNow) {
 			since = now.Add(latest.Sub(storeNow))
 		}
 		h.manifests = append(h.manifests, datedManifest{key: m.Key, version: m.Version, since: since, unread: true})
@@ -67,13 +69,13 @@ func listedHistory(list []manifest.Stored, storeNow, now time.Time) *history {
 }
 
 // add appends a manifest that has just become durable. previous may be nil.
-func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time) {
-	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, reach: reachOf(m)})
+func (h *manifestHistory) add(key string, m, previous *manifest.Manifest, now time.Time) {
+	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, manifestCoverage: coverageOf(m)})
 	if previous == nil {
 		return
 	}
 	for _, run := range previous.Runs {
-		if !m.NamesRun(run.Key) {
+		if !m.ListsRun(run.Key) {
 			h.runs = append(h.runs, droppedRun{run.Key, m.Version})
 		}
 	}
@@ -81,12 +83,12 @@ func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time)
 
 // setContent records the content of a listed manifest. Later manifests create no run
 // with a key below runsFrom.
-func (h *history) learn(m *manifest.Manifest, runsFrom string) {
+func (h *manifestHistory) setContent(m *manifest.Manifest, runsFrom string) {
 	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
-		h.manifests[i].reach, h.manifests[i].unread = reachOf(m), false
+		h.manifests[i].manifestCoverage, h.manifests[i].unread = coverageOf(m), false
 	}
 	for i, run := range h.runs {
-		if m.Less(run.from) && run.key < runsFrom && !m.NamesRun(run.key) {
+		if m.Less(run.from) && run.key < runsFrom && !m.ListsRun(run.key) {
 			h.runs[i].from = m.Version
 		}
 	}
@@ -94,26 +96,26 @@ func (h *history) learn(m *manifest.Manifest, runsFrom string) {
 
 // oldestProtected returns the manifest that was the latest at start, when the recovery
 // window began. It returns the zero value if every manifest is newer.
-func (h *history) edge(start time.Time) (edge datedManifest) {
+func (h *manifestHistory) oldestProtected(start time.Time) (oldest datedManifest) {
 	for _, m := range h.manifests {
 		if m.since.After(start) {
 			break
 		}
-		edge = m
+		oldest = m
 	}
-	return edge
+	return oldest
 }
 
 // obsoleteKeys returns the keys of the manifests and runs that precede the oldest protected manifest.
-func (h *history) obsolete(edge datedManifest) (keys []string) {
+func (h *manifestHistory) obsoleteKeys(oldest datedManifest) (keys []string) {
 	for _, m := range h.manifests {
-		if !m.version.Less(edge.version) {
+		if !m.version.Less(oldest.version) {
 			break
 		}
 		keys = append(keys, m.key)
 	}
 	for _, run := range h.runs {
-		if !edge.version.Less(run.from) {
+		if !oldest.version.Less(run.from) {
 			keys = append(keys, run.key)
 		}
 	}
@@ -121,7 +123,7 @@ func (h *history) obsolete(edge datedManifest) (keys []string) {
 }
 
 // remove forgets deleted manifests and runs.
-func (h *history) remove(keys []string) {
+func (h *manifestHistory) remove(keys []string) {
 	gone := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		gone[key] = true

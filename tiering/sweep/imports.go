@@ -43,7 +43,7 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 	if n := len(manifests); n > 0 {
 		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool { return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch })
 	}
-	if left, err = s.condemn(ctx, tp, epoch, left[:min(len(left), deleteBatch)]); err != nil {
+	if left, err = s.confirmDead(ctx, tp, epoch, left[:min(len(left), deleteBatchSize)]); err != nil {
 		return err
 	}
 	return s.deleteObjects(ctx, tp, epoch, left)

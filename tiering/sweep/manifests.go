@@ -18,13 +18,13 @@ import (
 )
 
 // manifestState tracks a partition's manifests under one leader epoch.
-type published struct {
+type manifestState struct {
 	epoch  cluster.LeaderEpoch
 	latest *manifest.Manifest
 	// summary is the catalog's summary when latest was written. No new manifest is
 	// needed until it or the topic changes.
 	summary catalog.Summary
-	history *history // guarded by Sweeper.mu
+	history *manifestHistory // guarded by Sweeper.mu
 	// unsure is set after a failed put, which the store may have carried out.
 	unsure bool
 }
@@ -41,14 +41,14 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	slots, failed := make(chan struct{}, manifestWriters), make(chan struct{}, 1)
 	var writers sync.WaitGroup
 	defer writers.Wait()
-	confirmed := sync.OnceValue(func() error { return s.confirm(ctx) })
+	confirmed := sync.OnceValue(func() error { return s.confirmWithCluster(ctx) })
 	now := s.cfg.Now()
 	s.toManifest.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		r, epoch, leading := s.leader(tp)
-		if !s.outdated(tp) || !leading {
+		if !s.manifestOutdated(tp) || !leading {
 			return due.Never
 		}
-		if r.Withheld() != nil {
+		if r.CheckWritable() != nil {
 			return now
 		}
 		if err := confirmed(); err != nil {
@@ -73,20 +73,20 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 
 // ManifestCovers reports whether this leader epoch has written a manifest that reaches a log start, an
 // end and a generation. If not, the next one is written at once; the error is that of the last attempt.
-func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
+func (s *Sweeper) ManifestCovers(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start && p.latest.RemoteEnd >= end &&
 		p.latest.Generation >= generation {
 		return true, nil
 	}
-	s.markLocked(tp)
-	s.Hasten()
+	s.markManifestOutdatedLocked(tp)
+	s.WriteManifestsNow()
 	return false, errors.Join(s.manifestErrs[tp], s.cfg.Ownership.MayDelete())
 }
 
 // WriteManifestsNow starts writing the outdated manifests without waiting for the interval.
-func (s *Sweeper) Hasten() { chans.Signal(s.hasten) }
+func (s *Sweeper) WriteManifestsNow() { chans.Signal(s.writeNow) }
 
 // refreshManifest writes one manifest and reports whether the round should go on.
 // A denied or archived object, or an old catalog, may concern this partition alone.
@@ -97,8 +97,8 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
 	s.toSweep.Add(tp)
-	if deposed(err) {
-		s.mark(tp)
+	if isLeadershipLost(err) {
+		s.markManifestOutdated(tp)
 		return true
 	}
 	s.mu.Lock()
@@ -110,7 +110,7 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	if err == nil {
 		return true
 	}
-	s.mark(tp)
+	s.markManifestOutdated(tp)
 	s.counts.manifestFailures.Add(1)
 	if ctx.Err() == nil && !failedBefore {
 		s.cfg.Logger.Warn("a manifest could not be written and is tried again", "topic", r.Topic(), "partition", tp.Partition, "error", err)
@@ -120,7 +120,7 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 
 // manifestOutdated reports whether a partition is marked for a new manifest. It drops
 // the mark if the topic is gone, because no one will write that manifest.
-func (s *Sweeper) outdated(tp cluster.TopicPartition) bool {
+func (s *Sweeper) manifestOutdated(tp cluster.TopicPartition) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.cfg.Topic(tp.Topic); !ok {
@@ -137,8 +137,8 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if !known || !exists || sum.Importing() {
 		return nil
 	}
-	if !s.current(tp, epoch) {
-		return errDeposed
+	if !s.isCurrentEpoch(tp, epoch) {
+		return errLeadershipLost
 	}
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
@@ -149,7 +149,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	p := s.manifests[tp]
 	s.mu.Unlock()
 	if p == nil || p.unsure || p.epoch != epoch {
-		if p, err = s.takeOver(ctx, w, tp, epoch); err != nil {
+		if p, err = s.loadManifestsAsLeader(ctx, w, tp, epoch); err != nil {
 			return err
 		}
 	}
@@ -160,10 +160,10 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if err != nil || sum.Importing() {
 		return err
 	}
-	if err := checkAgainst(p.latest, sum); err != nil {
+	if err := checkCatalogNotBehind(p.latest, sum); err != nil {
 		return err
 	}
-	m := s.describe(r.Topic(), tp, sum)
+	m := s.manifestHeader(r.Topic(), tp, sum)
 	m.Version = manifest.Version{LeaderEpoch: epoch, Sequence: 1}
 	if p.latest != nil && p.latest.LeaderEpoch >= epoch {
 		m.Version = manifest.Version{LeaderEpoch: p.latest.LeaderEpoch, Sequence: p.latest.Sequence + 1}
@@ -175,12 +175,12 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		m.LiveStart = seg.Base
 		break
 	}
-	if p.says(m, sum) {
+	if p.matches(m, sum) {
 		return nil
 	}
 	written, err := w.Write(ctx, p.latest, m, entriesOf(live))
 	if _, exists := s.cfg.Topic(tp.Topic); !exists && s.cfg.Clustered() {
-		s.retract(ctx, layout.ManifestKey(tp, m.Version))
+		s.deleteLateManifest(ctx, layout.ManifestKey(tp, m.Version))
 		return nil
 	}
 	if errors.Is(err, manifest.ErrSuperseded) {
@@ -195,13 +195,13 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.history.add(layout.ManifestKey(tp, written.Version), written, p.latest, time.Now())
-	s.manifests[tp] = &published{epoch: epoch, latest: written, summary: sum, history: p.history}
+	s.manifests[tp] = &manifestState{epoch: epoch, latest: written, summary: sum, history: p.history}
 	s.counts.manifests.Add(1)
 	return nil
 }
 
 // matches reports whether the latest manifest already matches m.
-func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
+func (p *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
 	l := p.latest
 	return l != nil && l.LeaderEpoch == m.LeaderEpoch && l.LiveStart == m.LiveStart &&
 		l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs) &&
@@ -212,8 +212,8 @@ func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 // loadManifestsAsLeader adopts the manifests for a leader epoch. A manifest of a later
 // epoch is a successor's, unless the controller confirms this epoch after the listing.
 // In that case it dates from before a restore of the metadata, and is continued.
-func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*published, error) {
-	p, err := s.adopt(ctx, w, tp)
+func (s *Sweeper) loadManifestsAsLeader(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*manifestState, error) {
+	p, err := s.loadManifests(ctx, w, tp)
 	if err == nil && p.latest != nil && p.latest.LeaderEpoch > epoch {
 		err = s.confirmLeader(ctx, tp, epoch)
 	}
@@ -221,10 +221,10 @@ func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.To
 }
 
 // loadManifests finds out what manifests a partition has, after a start or an election.
-func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*published, error) {
+func (s *Sweeper) loadManifests(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*manifestState, error) {
 	list, err := w.List(ctx, tp)
 	if err != nil || len(list) == 0 {
-		return &published{history: &history{}}, err
+		return &manifestState{history: &manifestHistory{}}, err
 	}
 	var storeNow time.Time
 	if s.cfg.RecoveryWindow > 0 {
@@ -232,7 +232,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 			return nil, err
 		}
 	}
-	p := &published{history: listedHistory(list, storeNow, time.Now())}
+	p := &manifestState{history: listedHistory(list, storeNow, time.Now())}
 	last := list[len(list)-1]
 	if p.latest, err = w.Read(ctx, last.Key); err != nil {
 		if !errors.Is(err, manifest.ErrCorrupt) {
@@ -247,7 +247,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	}
 	runs, err := w.ListRuns(ctx, tp)
 	for _, key := range runs {
-		if !p.latest.NamesRun(key) {
+		if !p.latest.ListsRun(key) {
 			p.history.runs = append(p.history.runs, droppedRun{key, last.Version})
 		}
 	}
@@ -255,7 +255,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 }
 
 // manifestHeader fills in a partition's manifest apart from its segments.
-func (s *Sweeper) describe(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
+func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
 	m := manifest.Manifest{
 		ClusterID: s.cfg.ClusterID, TopicName: topic, Partition: tp, CreatedMs: s.cfg.Now().UnixMilli(),
 		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
@@ -305,48 +305,48 @@ func entriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset)
 
 // oldestProtectedManifest returns a partition's oldest manifest within the recovery window. It
 // reads the manifest if an earlier leadership wrote it. The result is usable after an error too.
-func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (edge datedManifest, _ error) {
+func (s *Sweeper) oldestProtectedManifest(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (oldest datedManifest, _ error) {
 	s.mu.Lock()
 	p := s.manifests[tp]
 	if p != nil && p.epoch != epoch {
-		s.markLocked(tp) // other leaders may have written since
+		s.markManifestOutdatedLocked(tp) // other leaders may have written since
 	} else if p != nil {
-		edge = p.history.edge(time.Now().Add(-s.cfg.RecoveryWindow))
+		oldest = p.history.oldestProtected(time.Now().Add(-s.cfg.RecoveryWindow))
 	}
 	s.mu.Unlock()
-	if !edge.unread {
-		return edge, nil
+	if !oldest.unread {
+		return oldest, nil
 	}
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
-		return edge, err
+		return oldest, err
 	}
-	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Read(ctx, edge.key)
+	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Read(ctx, oldest.key)
 	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
-		m = &manifest.Manifest{Version: edge.version} // deletions wait until the recovery window reaches the next manifest
+		m = &manifest.Manifest{Version: oldest.version} // deletions wait until the recovery window reaches the next manifest
 	} else if err != nil {
-		return edge, fmt.Errorf("read the oldest manifest of the recovery window: %w", err)
+		return oldest, fmt.Errorf("read the oldest manifest of the recovery window: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.history.learn(m, layout.RunPrefix(tp, m.LiveStart))
-	edge.reach = reachOf(m)
-	return edge, nil
+	p.history.setContent(m, layout.RunPrefix(tp, m.LiveStart))
+	oldest.manifestCoverage = coverageOf(m)
+	return oldest, nil
 }
 
 // nextManifestExpiry returns when a manifest of the partition next leaves the recovery window or needs deleting.
-func (s *Sweeper) edgeMoves(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) time.Time {
+func (s *Sweeper) nextManifestExpiry(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
 	if p == nil || p.epoch != epoch {
 		return due.Never
 	}
-	if len(p.history.obsolete(edge)) > 0 {
+	if len(p.history.obsoleteKeys(oldest)) > 0 {
 		return s.cfg.Now()
 	}
 	for _, m := range p.history.manifests {
-		if edge.version.Less(m.version) {
+		if oldest.version.Less(m.version) {
 			return s.cfg.Now().Add(time.Until(m.since.Add(s.cfg.RecoveryWindow)))
 		}
 	}
@@ -355,12 +355,12 @@ func (s *Sweeper) edgeMoves(tp cluster.TopicPartition, epoch cluster.LeaderEpoch
 
 // dropSuperseded deletes the manifests and runs of a partition that the recovery
 // window no longer protects.
-func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) error {
+func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) error {
 	var keys []string
 	s.mu.Lock()
 	p := s.manifests[tp]
 	if p != nil && p.epoch == epoch {
-		keys = p.history.obsolete(edge)
+		keys = p.history.obsoleteKeys(oldest)
 	}
 	s.mu.Unlock()
 	if len(keys) == 0 {
@@ -372,7 +372,7 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 	if err := s.confirmLeader(ctx, tp, epoch); err != nil {
 		return err
 	}
-	keys, err := s.deleteKeys(ctx, keys[:min(len(keys), deleteBatch)])
+	keys, err := s.deleteKeys(ctx, keys[:min(len(keys), deleteBatchSize)])
 	if err != nil {
 		err = fmt.Errorf("delete superseded manifests: %w", err)
 	}
@@ -383,12 +383,12 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 }
 
 // latestCoverage returns the coverage of this leader epoch's latest durable manifest, if it has one.
-func (s *Sweeper) latest(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (reach, bool) {
+func (s *Sweeper) latestCoverage(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (manifestCoverage, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
 	if p == nil || p.epoch != epoch || p.latest == nil {
-		return reach{}, false
+		return manifestCoverage{}, false
 	}
-	return reachOf(p.latest), true
+	return coverageOf(p.latest), true
 }

@@ -286,7 +286,7 @@ func (b *broker) settled(p *partition.Partition) {
 			return false
 		}
 		var named, want []string
-		for s, err := range w.Live(context.Background(), m) {
+		for s, err := range w.LiveSegments(context.Background(), m) {
 			require.NoError(b.t, err)
 			named = append(named, s.Key)
 		}
@@ -409,12 +409,12 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 		partitions = append(partitions, b.leader(cluster.TopicPartition{Topic: id, Partition: int32(n)}))
 		want[n] = b.produce(partitions[n], 60, 500)
 	}
-	faults.Outage(true)
+	faults.SetOutage(true)
 	for n, p := range partitions { // writes and local reads go on
 		want[n] = append(want[n], b.produce(p, 60, 500)...)
 	}
 	b.eventually("the outage is seen", func() bool { return !b.archiver.Store().OK })
-	faults.Outage(false)
+	faults.SetOutage(false)
 	for _, p := range partitions {
 		b.eventually("everything arrives", func() bool { return p.Status().PendingSegments == 0 })
 		b.eventually("local segments leave", func() bool { return p.Status().LocalBytes < 80_000 })

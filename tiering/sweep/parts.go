@@ -17,8 +17,8 @@ const (
 	// those queued at a crash, stay until their topic is deleted.
 	deadUploadsMax = 10_000
 	// abortPauseMin is the shortest pause after a failure.
-	abortPauseMin = 5 * time.Second
-	partsStay     = "the parts of failed uploads cannot be removed and may take space in the store; " +
+	abortPauseMin      = 5 * time.Second
+	abortFailedWarning = "the parts of failed uploads cannot be removed and may take space in the store; " +
 		"a lifecycle rule that aborts incomplete multipart uploads also removes them"
 )
 
@@ -30,14 +30,14 @@ type deadUploads struct {
 }
 
 // abortQueue holds the unfinished multipart uploads that are still to be aborted.
-type partsQueue struct {
+type abortQueue struct {
 	todo chan deadUploads
 
 	mu      sync.Mutex
 	lastErr error
 }
 
-func (q *partsQueue) add(d deadUploads) {
+func (q *abortQueue) add(d deadUploads) {
 	select {
 	case q.todo <- d:
 	default:
@@ -45,12 +45,12 @@ func (q *partsQueue) add(d deadUploads) {
 }
 
 // addKey queues the uploads of a segment whose object has been deleted.
-func (q *partsQueue) addKey(key string) {
+func (q *abortQueue) addKey(key string) {
 	q.add(deadUploads{key, func(k string) bool { return k == key }})
 }
 
 // addPartition queues the segment uploads of a deleted topic's partition.
-func (q *partsQueue) addPartition(layout manifest.Layout, prefix string) {
+func (q *abortQueue) addPartition(layout manifest.Layout, prefix string) {
 	q.add(deadUploads{prefix, func(key string) bool {
 		_, kind, _ := layout.ParseKey(key)
 		return kind == manifest.SegmentObject
@@ -58,7 +58,7 @@ func (q *partsQueue) addPartition(layout manifest.Layout, prefix string) {
 }
 
 // record keeps an outcome, and reports whether it is the first failure in a row.
-func (q *partsQueue) record(err error) bool {
+func (q *abortQueue) record(err error) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	first := err != nil && q.lastErr == nil
@@ -73,7 +73,7 @@ func (s *Sweeper) Warnings() []string {
 	if s.parts.lastErr == nil {
 		return nil
 	}
-	return []string{partsStay + ": " + s.parts.lastErr.Error()}
+	return []string{abortFailedWarning + ": " + s.parts.lastErr.Error()}
 }
 
 // abortDeadUploads works through the queue. It has its own goroutine, so a store
@@ -90,11 +90,11 @@ func (s *Sweeper) abortDeadUploads() {
 			_, err := objstore.AbortUploads(ctx, s.cfg.Store, next.prefix, next.dead)
 			return err
 		})
-		if s.ctx.Err() != nil || errors.Is(err, location.ErrCopy) {
+		if s.ctx.Err() != nil || errors.Is(err, location.ErrDiskCopy) {
 			return
 		}
 		if s.parts.record(err) {
-			s.cfg.Logger.Warn(partsStay, "error", err)
+			s.cfg.Logger.Warn(abortFailedWarning, "error", err)
 		}
 		if err != nil {
 			s.parts.add(next)

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-type holdings struct {
+type retentionInput struct {
 	now      time.Time
 	settings config.Topic
 	logStart cluster.Offset
@@ -28,7 +28,7 @@ type holdings struct {
 // The age of a segment is that of its highest timestamp. A timestamp in the
 // future, or none, says nothing about age: the time of the upload stands for it,
 // so that one wrong record does not keep a topic for ever.
-func expire(h holdings) (start cluster.Offset, futureStamped int, next time.Time, err error) {
+func logStartAfterRetention(h retentionInput) (start cluster.Offset, futureStamped int, next time.Time, err error) {
 	start = h.logStart
 	if !h.settings.CleanupPolicy.Delete() {
 		return start, 0, due.Never, nil
@@ -66,13 +66,13 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, next time.Time
 // applyRetention applies total retention to one partition. The broker's own retention
 // handles local-only data, which during an import is all of it. It returns when the
 // next segment expires.
-func (s *Sweeper) retain(ctx context.Context, r Replica) (time.Time, error) {
+func (s *Sweeper) applyRetention(ctx context.Context, r Replica) (time.Time, error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	if !known || sum.Readable().LiveCount == 0 {
 		return due.Never, nil
 	}
-	h := holdings{
+	h := retentionInput{
 		now: s.cfg.Now(), settings: r.Settings(), logStart: sum.LogStart,
 		live: s.cfg.Catalog.Live(tp, 0), bytes: sum.LiveSegmentBytes,
 	}
@@ -81,7 +81,7 @@ func (s *Sweeper) retain(ctx context.Context, r Replica) (time.Time, error) {
 			h.bytes += segment.Bytes
 		}
 	}
-	start, future, next, err := expire(h)
+	start, future, next, err := logStartAfterRetention(h)
 	s.counts.futureStamped.Add(int64(future))
 	if err != nil || start <= sum.LogStart {
 		return next, err

@@ -36,7 +36,7 @@ type ScrubReport struct {
 	Samples []string
 }
 
-func (r *ScrubReport) note(n *int64, key, what string) {
+func (r *ScrubReport) addProblem(n *int64, key, what string) {
 	*n++
 	if *n <= scrubSamples {
 		r.Samples = append(r.Samples, what+": "+key)
@@ -84,7 +84,7 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	if err != nil {
 		return ScrubReport{}, err
 	}
-	if err := s.confirm(ctx); err != nil {
+	if err := s.confirmWithCluster(ctx); err != nil {
 		return ScrubReport{}, err
 	}
 	report, err := s.Compare(ctx, layout, []string{layout.Root()}, nil)
@@ -101,9 +101,9 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 // partition. Without listed, the bad objects go to Config.ReportBadObject.
 func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes []string, listed func(info objstore.Info, named bool)) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
-	c := &comparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
+	c := &scrubComparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
 	if listed == nil {
-		listed, c.tell = func(objstore.Info, bool) {}, s.cfg.Suspect
+		listed, c.onBadObject = func(objstore.Info, bool) {}, s.cfg.ReportBadObject
 	}
 	for info, err := range s.listAll(ctx, prefixes) {
 		if err != nil {
@@ -112,37 +112,37 @@ func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes 
 		report.Objects++
 		report.Bytes += info.Bytes
 		tp, kind, ok := layout.ParseKey(info.Key)
-		if err := c.turnTo(ctx, tp, ok); err != nil {
+		if err := c.switchPartition(ctx, tp, ok); err != nil {
 			return ScrubReport{}, err
 		}
 		listed(info, c.keys[info.Key] || c.known && (kind == manifest.ManifestObject || kind == manifest.RunObject))
-		old := report.At.Sub(info.Modified) >= s.cfg.grace()
+		old := report.At.Sub(info.Modified) >= s.cfg.gracePeriod()
 		switch {
 		case strings.HasPrefix(info.Key, backup.Prefix(layout)):
 		case kind == manifest.ManifestObject || kind == manifest.RunObject:
 			if !c.known && old {
 				report.OrphanBytes += info.Bytes
-				report.note(&report.Orphans, info.Key, "orphan")
+				report.addProblem(&report.Orphans, info.Key, "orphan")
 			}
-		case !c.keys[info.Key] && old && !c.swept(ctx, info.Key):
+		case !c.keys[info.Key] && old && !c.deletedSinceListing(ctx, info.Key):
 			report.OrphanBytes += info.Bytes
-			report.note(&report.Orphans, info.Key, "orphan")
+			report.addProblem(&report.Orphans, info.Key, "orphan")
 		case c.live[info.Key] != 0 && c.live[info.Key] != info.Bytes:
-			report.note(&report.WrongSize, info.Key, "wrong size")
-			c.suspect(info.Key, "has another size than the catalog says")
+			report.addProblem(&report.WrongSize, info.Key, "wrong size")
+			c.reportBadObject(info.Key, "has another size than the catalog says")
 		}
 		delete(c.live, info.Key)
 	}
-	if err := c.turnTo(ctx, cluster.TopicPartition{}, false); err != nil {
+	if err := c.switchPartition(ctx, cluster.TopicPartition{}, false); err != nil {
 		return ScrubReport{}, err
 	}
 	// Partitions of which the bucket has nothing at all.
 	for tp := range s.cfg.Catalog.Partitions() {
 		if !c.seen[tp] && (slices.Contains(prefixes, layout.Root()) || slices.Contains(prefixes, layout.PartitionPrefix(tp))) {
-			if err := c.turnTo(ctx, tp, true); err != nil {
+			if err := c.switchPartition(ctx, tp, true); err != nil {
 				return ScrubReport{}, err
 			}
-			c.missing(ctx)
+			c.reportMissing(ctx)
 		}
 	}
 	return report, nil
@@ -161,12 +161,12 @@ func (s *Sweeper) listAll(ctx context.Context, prefixes []string) iter.Seq2[objs
 }
 
 // scrubComparison compares the store's listing with the catalog, one partition at a time.
-type comparison struct {
-	s      *Sweeper
-	layout manifest.Layout
-	report *ScrubReport
-	tell   func(cluster.TopicPartition, catalog.Segment, error) // may be nil
-	seen   map[cluster.TopicPartition]bool
+type scrubComparison struct {
+	s           *Sweeper
+	layout      manifest.Layout
+	report      *ScrubReport
+	onBadObject func(cluster.TopicPartition, catalog.Segment, error) // may be nil
+	seen        map[cluster.TopicPartition]bool
 
 	tp    cluster.TopicPartition
 	valid bool
@@ -177,11 +177,11 @@ type comparison struct {
 }
 
 // switchPartition ends the comparison of one partition and begins that of another.
-func (c *comparison) turnTo(ctx context.Context, tp cluster.TopicPartition, valid bool) error {
+func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicPartition, valid bool) error {
 	if valid == c.valid && tp == c.tp && c.keys != nil {
 		return nil
 	}
-	c.missing(ctx)
+	c.reportMissing(ctx)
 	c.tp, c.valid, c.known, c.swaps = tp, valid, false, false
 	c.keys, c.live = make(map[string]bool), make(map[string]int64)
 	if !valid {
@@ -207,7 +207,7 @@ func (c *comparison) turnTo(ctx context.Context, tp cluster.TopicPartition, vali
 
 // reportMissing reports live objects that the listing lacked. The catalog is asked
 // once more: it may have changed while the bucket was listed.
-func (c *comparison) missing(ctx context.Context) {
+func (c *scrubComparison) reportMissing(ctx context.Context) {
 	if len(c.live) == 0 {
 		return
 	}
@@ -218,23 +218,23 @@ func (c *comparison) missing(ctx context.Context) {
 		}
 	}
 	for _, key := range keys {
-		if !c.arrived(ctx, key) {
-			c.report.note(&c.report.Missing, key, "missing")
-			c.suspect(key, "is missing")
+		if !c.uploadedSinceListing(ctx, key) {
+			c.report.addProblem(&c.report.Missing, key, "missing")
+			c.reportBadObject(key, "is missing")
 		}
 	}
 	c.live = nil
 }
 
-func (c *comparison) suspect(key, problem string) {
+func (c *scrubComparison) reportBadObject(key, problem string) {
 	base, _ := manifest.SegmentBase(key)
-	if seg, _, _ := c.s.cfg.Catalog.FindOffset(c.tp, base); seg.Key == key && c.tell != nil {
-		c.tell(c.tp, seg, fmt.Errorf("the object %q %s", key, problem))
+	if seg, _, _ := c.s.cfg.Catalog.FindOffset(c.tp, base); seg.Key == key && c.onBadObject != nil {
+		c.onBadObject(c.tp, seg, fmt.Errorf("the object %q %s", key, problem))
 	}
 }
 
 // deletedSinceListing reports whether a replaced object was deleted and forgotten after it was listed.
-func (c *comparison) swept(ctx context.Context, key string) bool {
+func (c *scrubComparison) deletedSinceListing(ctx context.Context, key string) bool {
 	if !c.swaps || c.report.Orphans >= scrubSamples {
 		return false
 	}
@@ -244,7 +244,7 @@ func (c *comparison) swept(ctx context.Context, key string) bool {
 
 // uploadedSinceListing reports whether an object was uploaded after the listing had passed
 // its key. Once many objects are known to be missing, it spends no more requests.
-func (c *comparison) arrived(ctx context.Context, key string) bool {
+func (c *scrubComparison) uploadedSinceListing(ctx context.Context, key string) bool {
 	if c.report.Missing >= scrubSamples {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-type counts struct {
+type counters struct {
 	deleted, failures           atomic.Int64
 	manifests, manifestFailures atomic.Int64
 	futureStamped               atomic.Int64
@@ -39,7 +39,7 @@ func (s *Sweeper) Status() Status {
 	for tp, err := range s.manifestErrs {
 		st.LastErrors[tp] = "write the manifest: " + err.Error()
 	}
-	for tp, p := range s.progress {
+	for tp, p := range s.retries {
 		if p.lastErr != nil {
 			st.LastErrors[tp] = p.lastErr.Error()
 		}

@@ -29,8 +29,8 @@ type Replica interface {
 	Settings() config.Topic
 	Leading() (cluster.LeaderEpoch, bool)
 	Status() partition.Status
-	// Withheld returns why the partition must not change, or nil.
-	Withheld() error
+	// CheckWritable returns why the partition must not change, or nil.
+	CheckWritable() error
 	// AdvanceLogStart makes the offset the log start, durably in the catalog.
 	AdvanceLogStart(ctx context.Context, to cluster.Offset) (cluster.Offset, error)
 }
@@ -62,7 +62,7 @@ type Config struct {
 	// broker does at a time. It is asked only when there is work.
 	Responsible func() bool
 	// ReportBadObject is called for each live object that a scrub finds missing or of another size. It may be nil.
-	Suspect func(cluster.TopicPartition, catalog.Segment, error)
+	ReportBadObject func(cluster.TopicPartition, catalog.Segment, error)
 	// Clustered reports whether there may be other brokers. Nil: never.
 	Clustered func() bool
 	// Confirm returns nil once image and catalog have all that the controller had
@@ -105,11 +105,11 @@ func (c *Config) setDefaults() {
 }
 
 // gracePeriod is how long an object stays after nothing names it any more.
-func (c *Config) grace() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
+func (c *Config) gracePeriod() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
 
 // retryState is the backoff of a partition whose sweeping fails. Only the sweeping
 // goroutine changes it; lastErr is guarded by Sweeper.mu.
-type progress struct {
+type retryState struct {
 	failures int
 	notUntil time.Time
 	lastErr  error
@@ -117,21 +117,21 @@ type progress struct {
 
 // Sweeper applies retention in the object store, writes manifests, deletes dead objects and scrubs.
 type Sweeper struct {
-	cfg    Config
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	stop   []func() // functions that cancel the subscriptions
-	counts counts
-	parts  partsQueue
-	hasten chan struct{} // begins a round of manifests before its time
+	cfg      Config
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     sync.WaitGroup
+	stop     []func() // functions that cancel the subscriptions
+	counts   counters
+	parts    abortQueue
+	writeNow chan struct{} // begins a round of manifests before its time
 	// The partitions that sweepOnce and writeManifests have to look at.
 	toSweep, toManifest *due.Queue
 
 	mu        sync.Mutex
-	progress  map[cluster.TopicPartition]*progress
+	retries   map[cluster.TopicPartition]*retryState
 	dirty     map[cluster.TopicPartition]bool
-	manifests map[cluster.TopicPartition]*published
+	manifests map[cluster.TopicPartition]*manifestState
 	finals    map[cluster.TopicPartition]time.Time // when each deleted partition's final manifest became durable
 	emptied   map[cluster.TopicID]bool             // deleted topics whose prefixes were emptied while uploads might still arrive
 	lastScrub ScrubReport
@@ -143,12 +143,12 @@ type Sweeper struct {
 func New(cfg Config) *Sweeper {
 	cfg.setDefaults()
 	s := &Sweeper{
-		cfg: cfg, progress: make(map[cluster.TopicPartition]*progress), dirty: make(map[cluster.TopicPartition]bool),
-		manifests: make(map[cluster.TopicPartition]*published), finals: make(map[cluster.TopicPartition]time.Time),
+		cfg: cfg, retries: make(map[cluster.TopicPartition]*retryState), dirty: make(map[cluster.TopicPartition]bool),
+		manifests: make(map[cluster.TopicPartition]*manifestState), finals: make(map[cluster.TopicPartition]time.Time),
 		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
 	}
 	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
-	s.hasten = make(chan struct{}, 1)
+	s.writeNow = make(chan struct{}, 1)
 	s.parts.todo = make(chan deadUploads, deadUploadsMax)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -156,15 +156,15 @@ func New(cfg Config) *Sweeper {
 
 // Start begins the background goroutines. It returns at once.
 func (s *Sweeper) Start() {
-	s.stop = append(s.stop, s.cfg.Catalog.SubscribeCatalog(s.mark))
+	s.stop = append(s.stop, s.cfg.Catalog.SubscribeCatalog(s.markManifestOutdated))
 	if s.cfg.Subscribe != nil {
 		s.stop = append(s.stop, s.cfg.Subscribe(s.configsChanged))
 	}
 	for tp := range s.cfg.Catalog.Partitions() {
-		s.mark(tp)
+		s.markManifestOutdated(tp)
 	}
-	s.done.Go(func() { s.every(s.cfg.Interval, nil, s.pass) })
-	s.done.Go(func() { s.every(s.cfg.ManifestInterval, s.hasten, s.writeManifests) })
+	s.done.Go(func() { s.runEvery(s.cfg.Interval, nil, s.sweepOnce) })
+	s.done.Go(func() { s.runEvery(s.cfg.ManifestInterval, s.writeNow, s.writeManifests) })
 	s.done.Go(s.abortDeadUploads)
 	if s.cfg.ScrubInterval > 0 {
 		s.done.Go(s.scrubOnSchedule)
@@ -182,7 +182,7 @@ func (s *Sweeper) Close() error {
 	return nil
 }
 
-func (s *Sweeper) every(interval time.Duration, early <-chan struct{}, f func(ctx context.Context)) {
+func (s *Sweeper) runEvery(interval time.Duration, early <-chan struct{}, f func(ctx context.Context)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
@@ -196,13 +196,13 @@ func (s *Sweeper) every(interval time.Duration, early <-chan struct{}, f func(ct
 	}
 }
 
-func (s *Sweeper) mark(tp cluster.TopicPartition) {
+func (s *Sweeper) markManifestOutdated(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.markLocked(tp)
+	s.markManifestOutdatedLocked(tp)
 }
 
-func (s *Sweeper) markLocked(tp cluster.TopicPartition) {
+func (s *Sweeper) markManifestOutdatedLocked(tp cluster.TopicPartition) {
 	s.dirty[tp] = true
 	s.toManifest.Add(tp)
 }
@@ -220,14 +220,14 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 		for i := range t.New.Partitions {
 			tp := cluster.TopicPartition{Topic: t.New.ID, Partition: int32(i)}
 			if _, known := s.cfg.Catalog.Summary(tp); known {
-				s.mark(tp)
+				s.markManifestOutdated(tp)
 			}
 		}
 	}
 }
 
 // sweepOnce is one round of retention and deletion.
-func (s *Sweeper) pass(ctx context.Context) {
+func (s *Sweeper) sweepOnce(ctx context.Context) {
 	alone := s.cfg.Ownership.MayDelete() == nil // deleting needs the claim (W7); tiering/location logs why it is missing
 	if s.cfg.Ownership.RenewalFailure() != nil {
 		s.counts.failures.Add(1)
@@ -237,27 +237,27 @@ func (s *Sweeper) pass(ctx context.Context) {
 		r, epoch, leading := s.leader(tp)
 		switch t, ok := s.cfg.Topic(tp.Topic); {
 		case !leading || ctx.Err() != nil:
-			s.forget(tp)
+			s.clearFailures(tp)
 			return due.Never
-		case r.Withheld() != nil:
-			s.forget(tp)
+		case r.CheckWritable() != nil:
+			s.clearFailures(tp)
 			return now
 		case ok && t.Hold != cluster.NoHold:
 			return due.Never
 		}
 		next := now
-		s.attempt(r.Topic(), tp, func() error {
-			expires, err := s.retain(ctx, r)
+		s.runWithBackoff(r.Topic(), tp, func() error {
+			expires, err := s.applyRetention(ctx, r)
 			if !alone {
 				return err
 			}
 			// A failure of one of these steps does not stop the others.
-			edge, errEdge := s.windowEdge(ctx, tp, epoch)
+			oldest, errEdge := s.oldestProtectedManifest(ctx, tp, epoch)
 			errImports := s.deleteAbandonedImports(ctx, tp, epoch)
-			ripens, errDead := s.deleteDead(ctx, r, epoch, edge)
-			err = errors.Join(errEdge, err, errImports, errDead, s.dropSuperseded(ctx, tp, epoch, edge))
+			ripens, errDead := s.deleteDead(ctx, r, epoch, oldest)
+			err = errors.Join(errEdge, err, errImports, errDead, s.dropSuperseded(ctx, tp, epoch, oldest))
 			if alone = !errors.Is(err, errUnconfirmed); err == nil {
-				next = due.First(expires, ripens, s.edgeMoves(tp, epoch, edge))
+				next = due.Earliest(expires, ripens, s.nextManifestExpiry(tp, epoch, oldest))
 			}
 			return err
 		})
@@ -268,13 +268,13 @@ func (s *Sweeper) pass(ctx context.Context) {
 	waiting := make(map[cluster.TopicID]bool, len(deleted))
 	for _, topic := range deleted {
 		if waiting[topic.Topic] = true; sweeps {
-			s.attempt(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
+			s.runWithBackoff(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
 		}
 	}
 	// Another broker may have finished sweeping a deleted topic.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.progress, func(tp cluster.TopicPartition, _ *progress) bool {
+	maps.DeleteFunc(s.retries, func(tp cluster.TopicPartition, _ *retryState) bool {
 		return tp.Partition < 0 && !(sweeps && waiting[tp.Topic])
 	})
 	maps.DeleteFunc(s.finals, func(tp cluster.TopicPartition, _ time.Time) bool { return !waiting[tp.Topic] })
@@ -290,25 +290,25 @@ func (s *Sweeper) leader(tp cluster.TopicPartition) (r Replica, epoch cluster.Le
 }
 
 // clearFailures drops the failures of a partition that is not swept here.
-func (s *Sweeper) forget(tp cluster.TopicPartition) {
+func (s *Sweeper) clearFailures(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.progress, tp)
+	delete(s.retries, tp)
 	delete(s.manifestErrs, tp)
 }
 
 // Pauses after failures.
 const (
-	pauseMin = 500 * time.Millisecond
-	pauseMax = 15 * time.Second
+	backoffMin = 500 * time.Millisecond
+	backoffMax = 15 * time.Second
 )
 
 // runWithBackoff runs f, unless the partition is backing off after a failure.
-func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() error) {
+func (s *Sweeper) runWithBackoff(topic string, tp cluster.TopicPartition, f func() error) {
 	s.mu.Lock()
-	p := s.progress[tp]
+	p := s.retries[tp]
 	if p == nil {
-		p = &progress{}
+		p = &retryState{}
 	}
 	s.mu.Unlock()
 	if time.Now().Before(p.notUntil) {
@@ -320,16 +320,16 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || deposed(err) {
-		delete(s.progress, tp)
+	if err == nil || isLeadershipLost(err) {
+		delete(s.retries, tp)
 		return
 	}
-	s.progress[tp] = p
+	s.retries[tp] = p
 	s.counts.failures.Add(1)
 	if p.lastErr == nil || p.lastErr.Error() != err.Error() {
 		s.cfg.Logger.Warn("sweeping failed and is tried again", "topic", topic, "topic_id", tp.Topic, "partition", tp.Partition, "error", err)
 	}
-	wait := backoff.Pause(p.failures, pauseMin, pauseMax)
+	wait := backoff.Pause(p.failures, backoffMin, backoffMax)
 	p.failures++
 	p.notUntil = time.Now().Add(wait/2 + rand.N(wait/2))
 	p.lastErr = err

@@ -192,7 +192,7 @@ func (w *world) requireInStep() {
 	for _, r := range w.replicas {
 		m := w.manifest(r)
 		var inManifest []string
-		for s, err := range w.writer().Live(context.Background(), m) {
+		for s, err := range w.writer().LiveSegments(context.Background(), m) {
 			require.NoError(w.t, err)
 			inManifest = append(inManifest, s.Key)
 		}
@@ -279,7 +279,7 @@ func TestRetention(t *testing.T) {
 				for _, s := range r.Segments() {
 					largest = max(largest, s.Bytes)
 				}
-				r.Change(func(s *config.Topic) { c.change(s, largest) })
+				r.ChangeSettings(func(s *config.Topic) { c.change(s, largest) })
 				w.pass(time.Second)
 				live := w.live(r)
 				if c.name == "size" || c.name == "both" {
@@ -320,7 +320,7 @@ func TestTierThatIsOffKeepsWhatTheLeaderLacks(t *testing.T) {
 		w.start()
 		w.pass(5 * time.Second)
 		r.DropLocal(r.Segments()[4].Base)
-		r.Change(func(s *config.Topic) { s.Tiered, s.TierDeleteAllowed = false, true })
+		r.ChangeSettings(func(s *config.Topic) { s.Tiered, s.TierDeleteAllowed = false, true })
 		w.pass(30 * time.Second)
 		require.Zero(t, r.LogStartOffset())
 		require.Len(t, w.live(r), 6)
@@ -340,7 +340,7 @@ func TestAWithheldPartitionGetsNoRetentionAndNoManifest(t *testing.T) {
 		w.pass(5 * time.Second)
 		r.Withhold(disktest.ErrInjected)
 		before := w.keys("")
-		r.Change(func(s *config.Topic) { s.RetentionTime = time.Second })
+		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Second })
 		w.pass(5 * time.Minute)
 		require.Len(t, w.live(r), 2)
 		require.Equal(t, before, w.keys(""))
@@ -361,7 +361,7 @@ func TestFutureTimestamps(t *testing.T) {
 		w.start()
 		w.pass(3 * time.Second)
 		require.Len(t, w.live(r), 2)
-		r.Change(func(s *config.Topic) { s.RetentionTime = time.Minute })
+		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Minute })
 		w.pass(30 * time.Second)
 		require.Len(t, w.live(r), 2)
 		w.pass(time.Minute)
@@ -563,7 +563,7 @@ func TestForeignLocationIsNeitherWrittenNorDeleted(t *testing.T) {
 		w.pass(10 * time.Second)
 		id, _ := w.own.Location()
 		other := location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "copy"})
-		require.NoError(t, other.Claim(context.Background(), location.Owner{LocationID: id, Generation: 2}))
+		require.NoError(t, other.PutOwner(context.Background(), location.Owner{LocationID: id, Generation: 2}))
 		w.pass(time.Minute)
 		keys := w.keys("")
 		r.AddSegment(3, 100)

@@ -67,7 +67,7 @@ func (w *windowed) watch(d time.Duration) {
 			for _, run := range m.Runs {
 				w.needed[run.Key] = time.Now()
 			}
-			for seg, err := range w.writer().Live(w.t.Context(), m) {
+			for seg, err := range w.writer().LiveSegments(w.t.Context(), m) {
 				require.NoError(w.t, err)
 				w.needed[seg.Key] = time.Now()
 			}
@@ -154,7 +154,7 @@ func TestWindowOfRuns(t *testing.T) {
 		writer.RunSegments = 1
 		next := *last
 		next.Sequence++
-		m, err := writer.Write(t.Context(), nil, next, func(cluster.Offset) iter.Seq2[manifest.Segment, error] { return writer.Live(t.Context(), last) })
+		m, err := writer.Write(t.Context(), nil, next, func(cluster.Offset) iter.Seq2[manifest.Segment, error] { return writer.LiveSegments(t.Context(), last) })
 		require.NoError(t, err)
 		require.Len(t, m.Runs, 2)
 		for i := range 12 {

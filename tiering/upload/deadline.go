@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-const stretchMax = 4
+const timeoutDoublingsMax = 4
 
 // AdaptiveTimeout lengthens the upload deadline on a slow link. The zero value leaves
 // the deadline as it is. It is not for concurrent use.
-type Stretch struct{ doublings int }
+type AdaptiveTimeout struct{ doublings int }
 
 // Scale returns the time that the next upload gets, given remote.upload.deadline.ms.
-func (s *Stretch) Of(deadline time.Duration) time.Duration {
+func (s *AdaptiveTimeout) Scale(deadline time.Duration) time.Duration {
 	return max(deadline, deadline<<s.doublings)
 }
 
 // Failed doubles the timeout after ErrSlow.
-func (s *Stretch) Failed(err error) {
+func (s *AdaptiveTimeout) Failed(err error) {
 	if errors.Is(err, ErrSlow) {
-		s.doublings = min(s.doublings+1, stretchMax)
+		s.doublings = min(s.doublings+1, timeoutDoublingsMax)
 	}
 }
 
 // Succeeded halves the timeout again once an upload has needed little of it.
-func (s *Stretch) Succeeded(took, allowed time.Duration) {
+func (s *AdaptiveTimeout) Succeeded(took, allowed time.Duration) {
 	if s.doublings > 0 && took < allowed/4 {
 		s.doublings--
 	}
@@ -32,6 +32,6 @@ func (s *Stretch) Succeeded(took, allowed time.Duration) {
 
 // IntentTTL is how long the catalog keeps the intent of an upload with the given
 // timeout. A request that was cancelled may still reach the store for a while.
-func IntentLasts(allowed time.Duration) time.Duration {
+func IntentTTL(allowed time.Duration) time.Duration {
 	return allowed + max(time.Second, allowed/10)
 }

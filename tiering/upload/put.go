@@ -18,7 +18,7 @@ var ErrSlow = errors.New("the link is too slow for the deadline")
 // duration. If the key already holds the same object, from an attempt whose response
 // was lost, Put succeeds. Any other object there gives objstore.ErrExists.
 func Put(ctx context.Context, store objstore.Store, key string, object *segmentobject.Object, options objstore.PutOptions, allowed time.Duration) error {
-	body, began := &timedBody{Object: object}, time.Now()
+	body, began := &progressBody{Object: object}, time.Now()
 	_, err := store.Put(ctx, key, body, options)
 	if errors.Is(err, objstore.ErrExists) {
 		switch same, serr := objstore.SameObject(ctx, store, key, object.Size(), object.Summary().CRC32C); {
@@ -38,7 +38,7 @@ func Put(ctx context.Context, store objstore.Store, key string, object *segmento
 
 // progressBody notes when an upload last got further, which tells a slow link from a
 // dead one. A retry that reads the same bytes again does not count.
-type timedBody struct {
+type progressBody struct {
 	*segmentobject.Object
 
 	mu       sync.Mutex
@@ -46,7 +46,7 @@ type timedBody struct {
 	at       time.Time
 }
 
-func (b *timedBody) ReadAt(p []byte, off int64) (int, error) {
+func (b *progressBody) ReadAt(p []byte, off int64) (int, error) {
 	b.mu.Lock()
 	if off > b.furthest {
 		b.furthest, b.at = off, time.Now()
@@ -55,7 +55,7 @@ func (b *timedBody) ReadAt(p []byte, off int64) (int, error) {
 	return b.Object.ReadAt(p, off)
 }
 
-func (b *timedBody) advancedSince(t time.Time) bool {
+func (b *progressBody) advancedSince(t time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.at.After(t)

@@ -14,7 +14,7 @@ import (
 )
 
 // metadataObjectBytesMax is more than any manifest or backup object needs.
-const descriptionBytesMax = 256 << 20
+const metadataObjectBytesMax = 256 << 20
 
 var (
 	errWrongSize   = errors.New("the size differs")
@@ -36,7 +36,7 @@ func problemOf(err error) Problem {
 	return ""
 }
 
-func (r *run) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
+func (r *verification) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
 	failure := readSegment(ctx, store, s)
 	if failure == nil {
 		return nil, nil
@@ -81,9 +81,9 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 }
 
 // checkMetadataObject reads a manifest, a run or a backup object. A newer object may have replaced it.
-func (r *run) checkDescription(ctx context.Context, store objstore.Store, key string) ([]Finding, error) {
+func (r *verification) checkMetadataObject(ctx context.Context, store objstore.Store, key string) ([]Finding, error) {
 	var m *manifest.Manifest
-	data, err := objstore.ReadAll(ctx, store, key, descriptionBytesMax)
+	data, err := objstore.ReadAll(ctx, store, key, metadataObjectBytesMax)
 	_, kind, _ := r.layout.ParseKey(key)
 	switch name, _ := backup.ParseKey(r.layout, key); {
 	case errors.Is(err, objstore.ErrRange):
@@ -93,14 +93,14 @@ func (r *run) checkDescription(ctx context.Context, store objstore.Store, key st
 		m, err = manifest.Decode(key, data)
 	case kind == manifest.RunObject:
 		_, err = manifest.DecodeRun(key, data)
-	case name.Series == backup.Cluster:
+	case name.Series == backup.SnapshotSeries:
 		_, err = backup.Decode[backup.Snapshot](key, data)
 	default:
 		_, err = backup.Decode[backup.Offsets](key, data)
 	}
 	switch problem := problemOf(err); {
 	case err == nil && m != nil:
-		return r.checkRuns(ctx, key, m)
+		return r.checkManifestRuns(ctx, key, m)
 	case problem == Missing:
 		return nil, nil
 	case problem != "":
@@ -110,10 +110,10 @@ func (r *run) checkDescription(ctx context.Context, store objstore.Store, key st
 }
 
 // checkManifestRuns returns the run objects that a partition's latest manifest names and the store lacks.
-func (r *run) checkRuns(ctx context.Context, key string, m *manifest.Manifest) (bad []Finding, _ error) {
+func (r *verification) checkManifestRuns(ctx context.Context, key string, m *manifest.Manifest) (bad []Finding, _ error) {
 	for _, ref := range m.Runs {
 		runKey := r.layout.Relocate(ref.Key)
-		if _, listed := r.described[runKey]; listed {
+		if _, listed := r.metadataSizes[runKey]; listed {
 			continue
 		}
 		if _, err := r.Store.Head(ctx, runKey); errors.Is(err, objstore.ErrNotFound) {

@@ -9,28 +9,28 @@ import (
 )
 
 // throttledStore reads one object within its run's rate, and counts the progress.
-type pacedStore struct {
+type throttledStore struct {
 	objstore.Store
-	run *run
+	run *verification
 	// uncounted is how much of the object's size the progress lacks. Bytes that are read twice count once.
 	uncounted int64
 }
 
-func (s *pacedStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+func (s *throttledStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
 	body, err := s.Store.Get(ctx, key, off, n)
 	if err != nil {
 		return nil, err
 	}
-	return pacedBody{body, ctx, s}, nil
+	return throttledBody{body, ctx, s}, nil
 }
 
-type pacedBody struct {
+type throttledBody struct {
 	io.ReadCloser
 	ctx   context.Context
-	store *pacedStore
+	store *throttledStore
 }
 
-func (b pacedBody) Read(p []byte) (int, error) {
+func (b throttledBody) Read(p []byte) (int, error) {
 	s := b.store
 	limits := []*ratelimit.Limiter{&s.run.limit}
 	if s.run.shared != nil {

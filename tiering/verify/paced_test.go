@@ -49,7 +49,7 @@ func TestCappedRunsShareOneRate(t *testing.T) {
 				r, err := s.runOf(Request{ID: strconv.FormatBool(capped) + strconv.Itoa(i/2), Capped: capped, Began: func() { began++ }})
 				require.NoError(t, err)
 				reading.Go(func() {
-					body, _ := (&pacedStore{Store: zeros{}, run: r}).Get(t.Context(), "", 0, 0)
+					body, _ := (&throttledStore{Store: zeros{}, run: r}).Get(t.Context(), "", 0, 0)
 					_, err := io.Copy(io.Discard, body)
 					assert.NoError(t, err)
 				})

@@ -24,7 +24,7 @@ import (
 const readersMax = 8
 
 // verification is one run of `tier verify`.
-type run struct {
+type verification struct {
 	Config
 	Request
 	idle  *time.Timer
@@ -37,20 +37,20 @@ type run struct {
 	layout manifest.Layout
 	names  map[cluster.TopicID]string
 	// metadataSizes holds the sizes of the listed manifests, runs and backup objects, by key.
-	described map[string]int64
+	metadataSizes map[string]int64
 
 	mu       sync.Mutex
 	progress Progress
 }
 
-func (r *run) update(change func(*Progress)) {
+func (r *verification) update(change func(*Progress)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.progress.Moves++
 	change(&r.progress)
 }
 
-func (r *run) verify(ctx context.Context) (err error) {
+func (r *verification) verify(ctx context.Context) (err error) {
 	if r.BytesPerSecond > 0 {
 		r.limit.SetRate(float64(r.BytesPerSecond))
 	}
@@ -60,7 +60,7 @@ func (r *run) verify(ctx context.Context) (err error) {
 	if r.layout, err = r.Layout(ctx); err != nil {
 		return err
 	}
-	r.names, r.described = map[cluster.TopicID]string{}, map[string]int64{}
+	r.names, r.metadataSizes = map[cluster.TopicID]string{}, map[string]int64{}
 	for _, t := range r.Topics {
 		r.names[t.ID] = t.Name
 	}
@@ -68,7 +68,7 @@ func (r *run) verify(ctx context.Context) (err error) {
 	if err := r.list(ctx, partitions); err != nil {
 		return err
 	}
-	if err := r.eachLive(partitions, func(_ cluster.TopicPartition, s catalog.Segment) error {
+	if err := r.forEachLiveSegment(partitions, func(_ cluster.TopicPartition, s catalog.Segment) error {
 		r.update(func(p *Progress) { p.TotalBytes += s.Object.ObjectBytes })
 		return ctx.Err()
 	}); err != nil {
@@ -78,7 +78,7 @@ func (r *run) verify(ctx context.Context) (err error) {
 }
 
 // list lists the store, and records the unknown objects and the sizes of manifests and backup objects.
-func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) error {
+func (r *verification) list(ctx context.Context, partitions []cluster.TopicPartition) error {
 	prefixes := []string{r.layout.Root()}
 	if !r.WholeStore {
 		prefixes = nil
@@ -91,9 +91,9 @@ func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) err
 		_, kind, _ := r.layout.ParseKey(info.Key)
 		switch _, isBackup := backup.ParseKey(r.layout, info.Key); {
 		case isBackup || named && kind != manifest.SegmentObject:
-			r.described[info.Key], bytes = info.Bytes, info.Bytes
+			r.metadataSizes[info.Key], bytes = info.Bytes, info.Bytes
 		case !named:
-			r.noteUnknown(ctx, info.Key)
+			r.recordUnknownObject(ctx, info.Key)
 		}
 		r.update(func(p *Progress) { p.TotalBytes += bytes })
 	})
@@ -102,26 +102,26 @@ func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) err
 
 // recordUnknownObject reports an object that the catalog lacks, unless it was announced or
 // deleted during the listing.
-func (r *run) noteUnknown(ctx context.Context, key string) {
+func (r *verification) recordUnknownObject(ctx context.Context, key string) {
 	tp, _, _ := r.layout.ParseKey(key)
 	if id, ok := segmentID(key); ok {
 		if s, found, _ := r.Catalog.Find(tp, id); found && s.Key == key {
 			return
 		}
 	}
-	if len(r.progress.Unknown) < pageMax { // only this goroutine changes the list
+	if len(r.progress.Unknown) < findingsPerResponse { // only this goroutine changes the list
 		if _, err := r.Store.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
 			return
 		}
 	}
 	r.update(func(p *Progress) {
-		if p.UnknownObjects++; len(p.Unknown) < pageMax {
+		if p.UnknownObjects++; len(p.Unknown) < findingsPerResponse {
 			p.Unknown = append(p.Unknown, r.finding(key, Unknown, ""))
 		}
 	})
 }
 
-func (r *run) finding(key string, problem Problem, detail string) Finding {
+func (r *verification) finding(key string, problem Problem, detail string) Finding {
 	f := Finding{Key: key, Problem: problem, Detail: detail}
 	tp, _, ok := r.layout.ParseKey(key)
 	if ok {
@@ -134,7 +134,7 @@ func (r *run) finding(key string, problem Problem, detail string) Finding {
 }
 
 // forEachLiveSegment holds no iterator of the catalog open while it calls visit.
-func (r *run) eachLive(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
+func (r *verification) forEachLiveSegment(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
 	for _, tp := range partitions {
 		_, segments, err := r.Catalog.Snapshot(tp, 0)
 		if err != nil {
@@ -152,15 +152,15 @@ func (r *run) eachLive(partitions []cluster.TopicPartition, visit func(cluster.T
 	return nil
 }
 
-func (r *run) readAll(ctx context.Context, partitions []cluster.TopicPartition) error {
+func (r *verification) readAll(ctx context.Context, partitions []cluster.TopicPartition) error {
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(readersMax)
 	read := func(bytes int64, check func(objstore.Store) ([]Finding, error)) error {
 		readers.Go(func() error {
-			store := &pacedStore{Store: r.Store, run: r, uncounted: bytes}
+			store := &throttledStore{Store: r.Store, run: r, uncounted: bytes}
 			bad, err := check(store)
 			for _, f := range bad {
-				r.Remote.Found(f.kept())
+				r.Remote.RecordFinding(f.toRemoteFinding())
 			}
 			if err == nil {
 				r.update(func(p *Progress) {
@@ -171,12 +171,12 @@ func (r *run) readAll(ctx context.Context, partitions []cluster.TopicPartition) 
 		})
 		return ctx.Err()
 	}
-	for key, bytes := range r.described {
-		if read(bytes, func(store objstore.Store) ([]Finding, error) { return r.checkDescription(ctx, store, key) }) != nil {
+	for key, bytes := range r.metadataSizes {
+		if read(bytes, func(store objstore.Store) ([]Finding, error) { return r.checkMetadataObject(ctx, store, key) }) != nil {
 			break
 		}
 	}
-	err := r.eachLive(partitions, func(tp cluster.TopicPartition, s catalog.Segment) error {
+	err := r.forEachLiveSegment(partitions, func(tp cluster.TopicPartition, s catalog.Segment) error {
 		return read(s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) { return r.checkSegment(ctx, store, tp, s) })
 	})
 	if failed := readers.Wait(); failed != nil {

@@ -20,14 +20,14 @@ import (
 
 const (
 	// pollTimeout is how long StartOrPoll waits for a verification to end.
-	pollMax = 500 * time.Millisecond
+	pollTimeout = 500 * time.Millisecond
 	// idleTimeout is how long a verification outlives the last request for it (Y3).
-	idleMax = 30 * time.Second
+	idleTimeout = 30 * time.Second
 	// runsMax bounds the runs that read at once. Capped runs are counted apart, so that they
 	// cannot keep the others out.
 	runsMax = 4
 	// findingsPerResponse bounds the bad objects in one answer, and the unknown objects that a run names.
-	pageMax = 1000
+	findingsPerResponse = 1000
 	// CappedRate is the bytes per second that all capped runs of a broker share.
 	CappedRate = 50 << 20
 )
@@ -84,17 +84,17 @@ type Service struct {
 	capped ratelimit.Limiter
 
 	mu      sync.Mutex
-	runs    map[string]*run
+	runs    map[string]*verification
 	reading map[bool]int // number of running verifications, by Request.Capped
 }
 
 // NewService returns a Service that waits for requests.
 func NewService(cfg Config) *Service {
-	s := &Service{cfg: cfg, runs: map[string]*run{}, reading: map[bool]int{}}
+	s := &Service{cfg: cfg, runs: map[string]*verification{}, reading: map[bool]int{}}
 	s.capped.SetRate(CappedRate)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.done.Go(s.settleDoubts)
-	peer.Handle(cfg.Mesh, methodVerdict, peer.InterBroker, s.accept)
+	s.done.Go(s.recheckLoop)
+	peer.Handle(cfg.Mesh, methodVerdict, peer.InterBroker, s.handleResult)
 	return s
 }
 
@@ -110,40 +110,40 @@ func (s *Service) Close() {
 }
 
 // StartOrPoll starts the requested verification unless it exists, and waits briefly for its end.
-func (s *Service) Follow(ctx context.Context, req Request) (Progress, error) {
+func (s *Service) StartOrPoll(ctx context.Context, req Request) (Progress, error) {
 	r, err := s.runOf(req)
 	if err != nil {
 		return Progress{}, err
 	}
 	select {
 	case <-r.ended:
-	case <-time.After(pollMax):
+	case <-time.After(pollTimeout):
 	case <-ctx.Done():
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.progress
 	unseen := p.Bad[min(max(req.Seen, 0), len(p.Bad)):]
-	p.Bad, p.Ended = slices.Clone(unseen[:min(len(unseen), pageMax)]), p.Ended && len(unseen) <= pageMax
+	p.Bad, p.Ended = slices.Clone(unseen[:min(len(unseen), findingsPerResponse)]), p.Ended && len(unseen) <= findingsPerResponse
 	if !p.Ended {
 		p.Unknown = nil
 	}
 	return p, nil
 }
 
-func (s *Service) runOf(req Request) (*run, error) {
+func (s *Service) runOf(req Request) (*verification, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch r := s.runs[req.ID]; {
 	case s.ctx.Err() != nil:
 		return nil, errors.New("the broker is stopping; run the command again")
 	case r != nil:
-		r.idle.Reset(idleMax)
+		r.idle.Reset(idleTimeout)
 		return r, nil
 	case s.reading[req.Capped] >= runsMax:
 		return nil, errors.New("too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
 	}
-	r := &run{Config: s.cfg, Request: req, ended: make(chan struct{})}
+	r := &verification{Config: s.cfg, Request: req, ended: make(chan struct{})}
 	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{
 		Store: s.cfg.Store.Location().String(), WholeStore: req.WholeStore, Topics: len(req.Topics), Unknown: []Finding{},
 	}}
@@ -154,7 +154,7 @@ func (s *Service) runOf(req Request) (*run, error) {
 		req.Began()
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	r.idle = time.AfterFunc(idleMax, func() {
+	r.idle = time.AfterFunc(idleTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if cancel(); s.runs[req.ID] == r {
@@ -167,7 +167,7 @@ func (s *Service) runOf(req Request) (*run, error) {
 		defer close(r.ended)
 		began := time.Now()
 		err := r.verify(ctx)
-		s.announce(r.verdict(err == nil), began)
+		s.broadcastResult(r.result(err == nil), began)
 		s.cfg.Save()
 		s.mu.Lock()
 		s.reading[req.Capped]--

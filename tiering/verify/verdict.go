@@ -17,14 +17,14 @@ import (
 const (
 	methodVerdict = "verify.verdict"
 	// broadcastTimeout bounds the wait for the other brokers to receive a verification's result.
-	announceMax = 2 * time.Second
+	broadcastTimeout = 2 * time.Second
 	// recheckInterval is how often the broker looks for findings that are due for another check.
-	doubtsEvery = 500 * time.Millisecond
+	recheckInterval = 500 * time.Millisecond
 	// recheckRate is the most bytes a second that the recheck of a finding reads.
 	recheckRate = 20 << 20
 )
 
-func (f Finding) kept() remotelog.Finding {
+func (f Finding) toRemoteFinding() remotelog.Finding {
 	return remotelog.Finding{
 		Key: f.Key, Partition: f.of, Segment: f.segment, Withheld: f.Problem == Unreadable,
 		Problem: fmt.Sprintf("`tier verify` has found a bad object, %q: %s (%s)", f.Key, f.Problem, f.Detail),
@@ -32,11 +32,11 @@ func (f Finding) kept() remotelog.Finding {
 }
 
 // result returns what the verification has found. If it is incomplete, it declares no object intact.
-func (r *run) verdict(complete bool) (v remotelog.Verdict) {
+func (r *verification) result(complete bool) (v remotelog.VerifyResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.BadLimit)] {
-		v.Bad = append(v.Bad, f.kept())
+	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.MaxBadObjects)] {
+		v.Bad = append(v.Bad, f.toRemoteFinding())
 	}
 	if v.WholeStore = complete && r.WholeStore; complete && !r.WholeStore {
 		for _, t := range r.Topics {
@@ -47,10 +47,10 @@ func (r *run) verdict(complete bool) (v remotelog.Verdict) {
 }
 
 // broadcastResult sends a verification's result to all brokers (Y4).
-func (s *Service) announce(v remotelog.Verdict, began time.Time) {
+func (s *Service) broadcastResult(v remotelog.VerifyResult, began time.Time) {
 	v.Took = time.Since(began)
-	s.cfg.Remote.Accept(v)
-	ctx, cancel := context.WithTimeout(s.ctx, announceMax)
+	s.cfg.Remote.ApplyVerifyResult(v)
+	ctx, cancel := context.WithTimeout(s.ctx, broadcastTimeout)
 	defer cancel()
 	peer.AskAll(slices.All(s.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		if b.ID != s.cfg.Self {
@@ -61,43 +61,43 @@ func (s *Service) announce(v remotelog.Verdict, began time.Time) {
 }
 
 // handleResult applies the result of another broker's verification.
-func (s *Service) accept(_ context.Context, _ peer.Identity, v remotelog.Verdict) (struct{}, error) {
-	s.cfg.Remote.Accept(v)
+func (s *Service) handleResult(_ context.Context, _ peer.Identity, v remotelog.VerifyResult) (struct{}, error) {
+	s.cfg.Remote.ApplyVerifyResult(v)
 	return struct{}{}, nil
 }
 
 // recheckLoop clears the findings whose objects have been repaired, until the service closes.
-func (s *Service) settleDoubts() {
-	r := &run{Config: s.cfg}
+func (s *Service) recheckLoop() {
+	r := &verification{Config: s.cfg}
 	r.limit.SetRate(recheckRate)
-	for chans.Sleep(s.ctx, doubtsEvery) {
-		for _, f := range s.cfg.Remote.Doubts() {
-			_, _ = s.settle(s.ctx, r, f) // after an error the finding stays
+	for chans.Sleep(s.ctx, recheckInterval) {
+		for _, f := range s.cfg.Remote.FindingsToRecheck() {
+			_, _ = s.recheckFinding(s.ctx, r, f) // after an error the finding stays
 		}
 	}
 }
 
 // ConfirmFinding reads the object of a finding, and reports whether it is still live
 // and bad. If it is not, the finding ends on all brokers.
-func (s *Service) Confirm(ctx context.Context, f remotelog.Finding) (bad bool, _ error) {
-	return s.settle(ctx, &run{Config: s.cfg}, f)
+func (s *Service) ConfirmFinding(ctx context.Context, f remotelog.Finding) (bad bool, _ error) {
+	return s.recheckFinding(ctx, &verification{Config: s.cfg}, f)
 }
 
-func (s *Service) settle(ctx context.Context, r *run, f remotelog.Finding) (bad bool, _ error) {
+func (s *Service) recheckFinding(ctx context.Context, r *verification, f remotelog.Finding) (bad bool, _ error) {
 	began := time.Now()
 	found, err := r.recheck(ctx, f)
 	if bad = slices.ContainsFunc(found, func(b Finding) bool { return b.Key == f.Key }); err == nil && !bad {
-		s.announce(remotelog.Verdict{Keys: []string{f.Key}}, began)
+		s.broadcastResult(remotelog.VerifyResult{Keys: []string{f.Key}}, began)
 	}
 	return bad, err
 }
 
 // recheck reads the object of a finding again, with the checks of a verification.
-func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
+func (r *verification) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
 	if r.layout, err = r.Layout(ctx); err != nil {
 		return nil, err
 	}
-	store := &pacedStore{Store: r.Store, run: r}
+	store := &throttledStore{Store: r.Store, run: r}
 	if f.Segment != (cluster.SegmentID{}) {
 		segment, found, err := r.Catalog.Find(f.Partition, f.Segment)
 		if !found {
@@ -105,7 +105,7 @@ func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, 
 		}
 		return r.checkSegment(ctx, store, f.Partition, segment)
 	}
-	bad, err = r.checkDescription(ctx, store, f.Key)
+	bad, err = r.checkMetadataObject(ctx, store, f.Key)
 	if _, kind, _ := r.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
 		return bad, err
 	}
@@ -114,5 +114,5 @@ func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, 
 	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
-	return r.checkDescription(ctx, store, stored[len(stored)-1].Key)
+	return r.checkMetadataObject(ctx, store, stored[len(stored)-1].Key)
 }

@@ -29,7 +29,7 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		img, network := imageWith(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2}, command.BrokerRegistered{ID: 3}), memnet.New()
-		told := make(chan remotelog.Verdict, 2)
+		told := make(chan remotelog.VerifyResult, 2)
 		mesh := func(id cluster.BrokerID) *peer.Mesh {
 			host := network.Host(fmt.Sprint("b", id))
 			l, err := host.Listen(":1")
@@ -40,7 +40,7 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 			return m
 		}
 		// Broker 2 is down.
-		peer.Handle(mesh(3), "verify.verdict", peer.InterBroker, func(_ context.Context, _ peer.Identity, v remotelog.Verdict) (struct{}, error) {
+		peer.Handle(mesh(3), "verify.verdict", peer.InterBroker, func(_ context.Context, _ peer.Identity, v remotelog.VerifyResult) (struct{}, error) {
 			told <- v
 			return struct{}{}, nil
 		})
@@ -51,7 +51,7 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 			return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
 		})
 		defer s.Close()
-		s.announce(remotelog.Verdict{Keys: []string{"mended"}}, time.Now())
+		s.broadcastResult(remotelog.VerifyResult{Keys: []string{"mended"}}, time.Now())
 		require.Len(t, told, 1)
 		require.Equal(t, []string{"mended"}, (<-told).Keys)
 	})

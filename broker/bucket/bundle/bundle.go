@@ -37,8 +37,8 @@ type Part struct {
 	Replicas []cluster.BrokerID // the brokers that will read them
 }
 
-// Written is a bundle that the store holds.
-type Written struct {
+// StoredBundle is a bundle that the store holds.
+type StoredBundle struct {
 	ID ID
 	// Bytes is the whole object. It must not be changed.
 	Bytes []byte
@@ -54,7 +54,7 @@ type Store interface {
 	Writable() bool
 	// Put stores the parts as one bundle, and does not keep them. It returns within
 	// bucket.write.timeout.ms. This broker can then read its Span without a download.
-	Put(ctx context.Context, parts []Part) (*Written, error)
+	Put(ctx context.Context, parts []Part) (*StoredBundle, error)
 	// Readable is false from a failed download until a probe succeeds.
 	Readable() bool
 	// Prefetch starts to download a span, unless it is in memory or on its way. It does not block.

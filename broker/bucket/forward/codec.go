@@ -20,16 +20,16 @@ const (
 
 // forwardedProduce is the part of a write that goes to one leader. Its batches are in at most one
 // bundle. Bundled batches are sent without their records.
-type parcel struct {
+type forwardedProduce struct {
 	number uint64 // identifies the request on the forwarding broker
-	lane   uint64
+	stream uint64
 	Write
 }
 
 // appendTo encodes the call. sized is told the bytes that each batch takes.
-func (p *parcel) appendTo(b []byte, sized func(*Batch, int)) []byte {
+func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 	at := len(b)
-	b = varint.Uint(varint.Uint(append(b, kindAppend), p.number), p.lane)
+	b = varint.Uint(varint.Uint(append(b, kindAppend), p.number), p.stream)
 	b = varint.Int(varint.Int(varint.Int(b, int64(p.Version)), int64(p.Acks)), p.Timeout.Milliseconds())
 	b = appendText(b, p.TransactionalID)
 	var spans map[cluster.BrokerID]bundle.Span
@@ -63,8 +63,8 @@ const (
 	resultBytesMin = 5
 )
 
-func readParcel(in *varint.Reader) *parcel {
-	p := &parcel{number: in.Uint(), lane: in.Uint(), Write: Write{
+func readForwardedProduce(in *varint.Reader) *forwardedProduce {
+	p := &forwardedProduce{number: in.Uint(), stream: in.Uint(), Write: Write{
 		Version: in.Int16(), Acks: in.Int16(), Timeout: time.Duration(in.Int32()) * time.Millisecond, TransactionalID: readText(in),
 	}}
 	spans := map[cluster.BrokerID]bundle.Span{}

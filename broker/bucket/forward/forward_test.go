@@ -25,7 +25,7 @@ var errStore = errors.New("the store fails")
 func TestOnlyReferencesLeaveTheReceiver(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		w.store.OnPut = delays(150 * time.Millisecond)
-		began, l := time.Now(), w.lane(1)
+		began, l := time.Now(), w.stream(1)
 		w.write(l, "a", 0, 1, 2)
 		last := w.write(l, "b", 2, 1, 0)
 		require.Equal(w, Result{BaseOffset: 1}, outcome(last))
@@ -44,7 +44,7 @@ func TestOnlyReferencesLeaveTheReceiver(t *testing.T) {
 
 func TestAFullBundleDoesNotLinger(t *testing.T) {
 	bubble(t, options{settings: func(s *config.Bucket) { s.MaxBytes = 2 * batchBytes }}, func(w *world) {
-		w.write(w.lane(1), "a", 1, 2)
+		w.write(w.stream(1), "a", 1, 2)
 		w.expect(1, "a@2")
 	})
 }
@@ -52,14 +52,14 @@ func TestAFullBundleDoesNotLinger(t *testing.T) {
 func TestSlowPutsAndDownloadsKeepTheOrder(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		w.store.OnPut, w.store.OnRead = delays(time.Second), delays(time.Second)
-		l := w.lane(1)
+		l := w.stream(1)
 		w.write(l, "a", 1)
 		pass(linger)
 		w.write(l, "b", 1)
 		pass(linger)
 		w.store.Unwritable.Store(true)
 		last := w.write(l, "direct", 1)
-		other := w.write(w.lane(1), "other", 1)
+		other := w.write(w.stream(1), "other", 1)
 		pass(time.Second)
 		require.NotContains(w, w.log(1), "other@2", "a download is still running")
 		// Once the download has ended, only the writes of one connection keep their order.
@@ -79,12 +79,12 @@ func TestRecordsGoDirectWithoutABundle(t *testing.T) {
 		causeSmall:     {func(s *config.Bucket) { s.MinBytes = batchBytes + 1 }, func(*world) {}, 1},
 		causePutFailed: {nil, func(w *world) { w.store.OnPut = func(context.Context) error { return errStore } }, 1},
 		causeGetFailed: {nil, func(w *world) { w.store.OnRead = func(context.Context) error { return errStore } }, 2},
-		causeStopping:  {nil, func(w *world) { w.brokers[1].Hurry(w.Context()) }, 1},
+		causeStopping:  {nil, func(w *world) { w.brokers[1].Drain(w.Context()) }, 1},
 	} {
 		t.Run(cause, func(t *testing.T) {
 			bubble(t, options{settings: c.settings}, func(w *world) {
 				c.fault(w)
-				require.Equal(w, Result{}, outcome(w.write(w.lane(1), "a", 1)))
+				require.Equal(w, Result{}, outcome(w.write(w.stream(1), "a", 1)))
 				w.expect(1, "a@2")
 				require.Equal(w, batchBytes, w.direct(c.counter, cause))
 				w.empty()
@@ -97,9 +97,9 @@ func TestOneZoneWritesNoBundle(t *testing.T) {
 	bubble(t, options{racks: "aaa"}, func(w *world) {
 		img := w.img.Load()
 		t, _ := img.Topic("t")
-		require.False(w, Receives(img, t, 0, 1), "the leader appends at once")
-		require.True(w, Receives(img, t, 1, 1))
-		w.write(w.lane(1), "a", 1)
+		require.False(w, ShouldForward(img, t, 0, 1), "the leader appends at once")
+		require.True(w, ShouldForward(img, t, 1, 1))
+		w.write(w.stream(1), "a", 1)
 		w.expect(1, "a@2")
 		require.Zero(w, w.store.Puts.Load())
 	})
@@ -107,22 +107,22 @@ func TestOneZoneWritesNoBundle(t *testing.T) {
 
 func TestOnlyTheISRForwards(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
-		p := w.write(w.lane(1), "a", 1)
+		p := w.write(w.stream(1), "a", 1)
 		w.elect(1, 2, 2, 3)
 		require.ErrorIs(w, outcome(p).Err, ErrNoLeader)
 		w.expect(1)
 		img := w.img.Load()
 		t, _ := img.Topic("t")
-		require.False(w, Receives(img, t, 1, 1))
-		require.True(w, Receives(img, t, 1, 2))
-		require.False(w, Receives(img, t, 3, 2))
+		require.False(w, ShouldForward(img, t, 1, 1))
+		require.True(w, ShouldForward(img, t, 1, 2))
+		require.False(w, ShouldForward(img, t, 3, 2))
 	})
 }
 
 func TestAWriteFollowsANewLeaderUnlessItCouldOvertake(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		w.onAwait = func(context.Context) { <-time.After(time.Second) }
-		l := w.lane(1)
+		l := w.stream(1)
 		a := w.write(l, "a", 1)
 		w.elect(1, 3, 1, 2, 3)
 		pass(linger)
@@ -138,10 +138,10 @@ func TestAFailureTakesTheUnsentBatchesBehindIt(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		w.store.OnPut = delays(linger / 2)
 		w.onAppend = func(name string) int16 { return map[string]int16{"a": 19}[name] }
-		l := w.lane(1)
+		l := w.stream(1)
 		a := w.write(l, "a", 1)
 		pass(linger)
-		b, other := w.write(l, "b", 1, 2), w.write(w.lane(1), "other", 1)
+		b, other := w.write(l, "b", 1, 2), w.write(w.stream(1), "other", 1)
 		require.EqualValues(w, 19, outcome(a).Code)
 		retry := w.write(l, "retry", 1)
 		require.ErrorIs(w, outcome(b).Err, ErrNoLeader)
@@ -153,7 +153,7 @@ func TestAFailureTakesTheUnsentBatchesBehindIt(t *testing.T) {
 
 func TestACutLeaderFailsItsWritesAndGetsNoLateOne(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
-		l := w.lane(1)
+		l := w.stream(1)
 		require.NoError(w, outcome(w.write(l, "a", 1)).Err)
 		w.store.OnRead = delays(time.Minute)
 		late := w.write(l, "late", 1, 0)
@@ -161,7 +161,7 @@ func TestACutLeaderFailsItsWritesAndGetsNoLateOne(t *testing.T) {
 		w.net.Cut("b1", "b2")
 		require.ErrorIs(w, outcome(late).Err, ErrNoLeader)
 		require.NoError(w, late.Result(1).Err)
-		w.net.MendAll()
+		w.net.RepairAll()
 		require.NoError(w, outcome(w.write(l, "b", 1)).Err)
 		pass(time.Minute)
 		w.expect(1, "a@2", "b@2")
@@ -169,7 +169,7 @@ func TestACutLeaderFailsItsWritesAndGetsNoLateOne(t *testing.T) {
 	})
 }
 
-func TestASilentLeaderTimesOutAndDelaysNoOtherLane(t *testing.T) {
+func TestASilentLeaderTimesOutAndDelaysNoOtherStream(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		hung := make(chan struct{})
 		w.onAppend = func(name string) int16 {
@@ -178,8 +178,8 @@ func TestASilentLeaderTimesOutAndDelaysNoOtherLane(t *testing.T) {
 			}
 			return 0
 		}
-		p := w.write(w.lane(1), "hangs", 1)
-		require.NoError(w, outcome(w.write(w.lane(1), "a", 1)).Err)
+		p := w.write(w.stream(1), "hangs", 1)
+		require.NoError(w, outcome(w.write(w.stream(1), "a", 1)).Err)
 		require.ErrorIs(w, outcome(p).Err, ErrTimedOut)
 		w.empty()
 		close(hung)
@@ -199,19 +199,19 @@ func TestAClosedConnectionDropsItsUnsentBatchesUnlessNoAckIsDue(t *testing.T) {
 		l.Await(tp(2))
 		w.expect(1)
 		w.expect(2, "acks=0@3")
-		require.False(w, l.Lost())
+		require.False(w, l.AcksZeroFailed())
 
 		w.elect(2, 3, 3)
 		_, err = l.Submit(unacknowledged, oneBatch)
 		require.NoError(w, err)
 		l.Await(tp(2))
-		require.True(w, l.Lost())
+		require.True(w, l.AcksZeroFailed())
 	})
 }
 
 func TestAFullBufferPausesTheProducer(t *testing.T) {
 	bubble(t, options{settings: func(s *config.Bucket) { s.BufferBytes = 4 * (batchBytes + batchOverhead) }}, func(w *world) {
-		began, l := time.Now(), w.lane(1)
+		began, l := time.Now(), w.stream(1)
 		w.write(l, "a", 1, 2)
 		conn, end := context.WithTimeout(w.Context(), linger/2)
 		defer end()
@@ -228,11 +228,11 @@ func TestAFullBufferPausesTheProducer(t *testing.T) {
 func TestAStopWaitsForNoPut(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		w.store.OnPut = delays(time.Hour)
-		l := w.lane(1)
+		l := w.stream(1)
 		w.write(l, "a", 1)
 		pass(linger)
 		began, b := time.Now(), w.write(l, "b", 1)
-		w.brokers[1].Hurry(w.Context())
+		w.brokers[1].Drain(w.Context())
 		require.NoError(w, b.Result(0).Err)
 		require.Zero(w, time.Since(began))
 		w.expect(1, "a@2", "b@2")
@@ -256,8 +256,8 @@ func TestNoFaultOfTheStoreFailsOrReordersAWrite(t *testing.T) {
 				return []error{nil, nil, errStore}[draw(3)]
 			}
 			w.store.OnPut, w.store.OnRead = fault, fault
-			l, logs := w.lane(1), map[int32][]string{}
-			var writes []*Pending
+			l, logs := w.stream(1), map[int32][]string{}
+			var writes []*PendingWrite
 			for i := range 100 {
 				n := int32(draw(3))
 				w.store.Unwritable.Store(draw(10) == 0)
@@ -275,10 +275,10 @@ func TestNoFaultOfTheStoreFailsOrReordersAWrite(t *testing.T) {
 	}
 }
 
-func example() *parcel {
+func example() *forwardedProduce {
 	spans := map[cluster.BrokerID]bundle.Span{2: {Bundle: bundle.ID{Minute: 1, Broker: 2, Incarnation: 3, Number: 4}, Position: 5, Length: 60}}
-	return &parcel{number: 1, lane: 2, Write: Write{Version: 3, Acks: -1, Timeout: 4 * time.Millisecond, TransactionalID: new("x"), Batches: []Batch{
-		{TP: tp(1), Records: []byte("r"), Forwarded: partition.Forwarded{Arrival: partition.Arrival{End: 6, LastEpoch: 7}}},
+	return &forwardedProduce{number: 1, stream: 2, Write: Write{Version: 3, Acks: -1, Timeout: 4 * time.Millisecond, TransactionalID: new("x"), Batches: []Batch{
+		{TP: tp(1), Records: []byte("r"), Forwarded: partition.Forwarded{Arrival: partition.ArrivalPosition{End: 6, LastEpoch: 7}}},
 		{TP: tp(2), Forwarded: partition.Forwarded{Bundled: bundle.Location{Spans: spans, Position: 8, Length: 9, CRC: 10}}},
 	}}}
 }
@@ -290,7 +290,7 @@ func TestBytes(t *testing.T) {
 	const id = "09000000000000000000000000000000"
 	call := example().appendTo(nil, unsized)
 	require.Equal(t, "010102060108010178"+"010402040304053c"+"02"+id+"020c0e000172"+id+"0400000110120a", hex.EncodeToString(call))
-	require.Equal(t, example(), readParcel(varint.NewReader(call[1:])))
+	require.Equal(t, example(), readForwardedProduce(varint.NewReader(call[1:])))
 
 	results := []Result{{Code: 1, Message: new("m"), BaseOffset: 2, LogAppendTime: -1, LogStartOffset: 3}}
 	reply := appendResults(nil, results)
@@ -299,13 +299,13 @@ func TestBytes(t *testing.T) {
 	require.Nil(t, readResults(varint.NewReader(reply[:len(reply)-1])))
 }
 
-func FuzzParcel(f *testing.F) {
+func FuzzForwardedProduce(f *testing.F) {
 	f.Add(example().appendTo(nil, unsized)[1:])
 	f.Fuzz(func(t *testing.T, call []byte) {
 		in := varint.NewReader(call)
-		if p := readParcel(in); !in.Failed() {
+		if p := readForwardedProduce(in); !in.Failed() {
 			again := p.appendTo(nil, unsized)
-			require.Equal(t, again, readParcel(varint.NewReader(again[1:])).appendTo(nil, unsized))
+			require.Equal(t, again, readForwardedProduce(varint.NewReader(again[1:])).appendTo(nil, unsized))
 		}
 	})
 }

@@ -49,35 +49,35 @@ type Config struct {
 // Forwarder is one broker's end of forwarded writes, as a receiver and as a leader. Its
 // methods may be called from several goroutines at once.
 type Forwarder struct {
-	cfg      Config
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	hurried  context.Context // ends with Drain or Close
-	hurry    context.CancelFunc
-	workers  sync.WaitGroup
-	streams  *ordered.Streams
-	memory   *semaphore.Weighted
-	metrics  metrics
-	sessions func() Session
-	own      *inbox // takes the writes to partitions that this broker leads
-	numbers  atomic.Uint64
+	cfg         Config
+	ctx         context.Context // ends with Close
+	cancel      context.CancelFunc
+	draining    context.Context // ends with Drain or Close
+	startDrain  context.CancelFunc
+	workers     sync.WaitGroup
+	peerStreams *ordered.Streams
+	memory      *semaphore.Weighted
+	metrics     metrics
+	sessions    func() Session
+	own         *leaderInbox // takes the writes to partitions that this broker leads
+	numbers     atomic.Uint64
 
 	mu sync.Mutex
-	// filling collects the batches of the next bundle, or is nil. It is the last entry of queue.
-	filling *load
-	queue   []*load // groups not yet sent to their leaders, oldest first
-	sent    map[uint64][]*item
+	// openGroup collects the batches of the next bundle, or is nil. It is the last entry of queue.
+	openGroup *batchGroup
+	queue     []*batchGroup // groups not yet sent to their leaders, oldest first
+	sent      map[uint64][]*pendingBatch
 }
 
 // New returns a forwarder. It must not be used before Serve.
 func New(cfg Config) *Forwarder {
-	f := &Forwarder{cfg: cfg, metrics: newMetrics(cfg.Registry), sent: map[uint64][]*item{}}
+	f := &Forwarder{cfg: cfg, metrics: newMetrics(cfg.Registry), sent: map[uint64][]*pendingBatch{}}
 	f.memory = semaphore.NewWeighted(f.memoryMax())
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	f.hurried, f.hurry = context.WithCancel(f.ctx)
+	f.draining, f.startDrain = context.WithCancel(f.ctx)
 	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // only unlike the numbers of the last run
 	f.own = f.newInbox(f.ctx, cfg.Self)
-	f.streams = ordered.New(ordered.Config{
+	f.peerStreams = ordered.New(ordered.Config{
 		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
 		Accept: func(ctx context.Context, from cluster.BrokerID) ordered.Serve { return f.newInbox(ctx, from).serve }, Logger: cfg.Logger,
 	})
@@ -90,25 +90,25 @@ func (f *Forwarder) memoryMax() int64 { return int64(f.cfg.Settings.BufferBytes 
 // Serve begins to take writes from receivers. sessions returns a new Session.
 func (f *Forwarder) Serve(sessions func() Session) {
 	f.sessions = sessions
-	f.streams.Listen()
+	f.peerStreams.Listen()
 }
 
 // BrokersChanged drops the peer streams to processes that are gone, so their writes fail at once.
 func (f *Forwarder) BrokersChanged(d *image.Delta) {
 	for _, b := range d.Brokers {
 		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
-			f.streams.Drop(b.Old.ID)
+			f.peerStreams.Drop(b.Old.ID)
 		}
 	}
 }
 
-// Hurry prepares a stop: from now on no write waits for the store. It returns once the
+// Drain prepares a stop: from now on no write waits for the store. It returns once the
 // writes that had arrived are answered, or ctx ends.
-func (f *Forwarder) Hurry(ctx context.Context) {
-	f.hurry()
+func (f *Forwarder) Drain(ctx context.Context) {
+	f.startDrain()
 	f.mu.Lock()
-	f.sealLocked()
-	var earlier []*item
+	f.sealGroupLocked()
+	var earlier []*pendingBatch
 	for _, l := range f.queue {
 		earlier = append(earlier, l.items...)
 	}
@@ -129,9 +129,9 @@ func (f *Forwarder) Hurry(ctx context.Context) {
 func (f *Forwarder) Close() error {
 	f.mu.Lock()
 	f.cancel()
-	f.sealLocked()
+	f.sealGroupLocked()
 	f.mu.Unlock()
-	f.streams.Close()
+	f.peerStreams.Close()
 	f.workers.Wait()
 	return nil
 }

@@ -10,33 +10,33 @@ import (
 	"strandline/internal/varint"
 )
 
-// inbox serves the produces that one broker forwards to this leader. Downloads run concurrently, and a
+// leaderInbox serves the produces that one broker forwards to this leader. Downloads run concurrently, and a
 // partition's produces then go on in order. After that, each waits only for those of its own client Stream.
-type inbox struct {
+type leaderInbox struct {
 	f        *Forwarder
 	ctx      context.Context // ends with the connection from the forwarding broker
 	receiver cluster.BrokerID
 
-	mu    sync.Mutex
-	last  map[cluster.TopicPartition]*turn // the latest unanswered produce of each partition
-	lanes map[uint64]*turn                 // the latest unanswered produce of each client Stream
+	mu      sync.Mutex
+	last    map[cluster.TopicPartition]*produceProgress // the latest unanswered produce of each partition
+	streams map[uint64]*produceProgress                 // the latest unanswered produce of each client Stream
 }
 
-// turn lets later forwarded produces wait for this one. Each channel is closed after its step.
-type turn struct {
+// produceProgress lets later forwarded produces wait for this one. Each channel is closed after its step.
+type produceProgress struct {
 	session                    Session
 	partitions                 []cluster.TopicPartition
 	loaded, appended, answered chan struct{}
 }
 
-func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *inbox {
-	return &inbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*turn{}, lanes: map[uint64]*turn{}}
+func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *leaderInbox {
+	return &leaderInbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*produceProgress{}, streams: map[uint64]*produceProgress{}}
 }
 
-func (x *inbox) serve(in *varint.Reader, reply func(ordered.Body)) {
+func (x *leaderInbox) serve(in *varint.Reader, reply func(ordered.Body)) {
 	switch in.Byte() {
 	case kindAppend:
-		if p := readParcel(in); !in.Failed() {
+		if p := readForwardedProduce(in); !in.Failed() {
 			x.start(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
 		}
 	case kindPrefetch:
@@ -52,33 +52,33 @@ func (x *inbox) serve(in *varint.Reader, reply func(ordered.Body)) {
 }
 
 // start serves a forwarded produce without blocking. answer gets nil if nothing was appended.
-func (x *inbox) start(p *parcel, answer func([]Result)) {
-	t := &turn{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
+func (x *leaderInbox) start(p *forwardedProduce, answer func([]Result)) {
+	t := &produceProgress{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var before []*turn
+	var before []*produceProgress
 	for _, b := range p.Batches {
 		if last := x.last[b.TP]; last != nil && last != t {
 			before = append(before, last)
 		}
 		x.last[b.TP], t.partitions = t, append(t.partitions, b.TP)
 	}
-	inLane := x.lanes[p.lane]
-	x.lanes[p.lane] = t
-	if inLane != nil {
-		t.session = inLane.session
+	inStream := x.streams[p.stream]
+	x.streams[p.stream] = t
+	if inStream != nil {
+		t.session = inStream.session
 	} else {
 		t.session = x.f.sessions()
 	}
 	x.f.workers.Go(func() {
-		defer x.end(p.lane, t)
+		defer x.end(p.stream, t)
 		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.askReceiver(p)
 		for _, earlier := range before {
 			<-earlier.loaded
 		}
 		close(t.loaded)
-		if inLane != nil {
-			<-inLane.appended
+		if inStream != nil {
+			<-inStream.appended
 		}
 		await := func() []Result { return nil }
 		if whole && x.ctx.Err() == nil {
@@ -86,19 +86,19 @@ func (x *inbox) start(p *parcel, answer func([]Result)) {
 		}
 		p.Batches = nil
 		close(t.appended)
-		if inLane != nil {
-			<-inLane.answered
+		if inStream != nil {
+			<-inStream.answered
 		}
 		answer(await())
 	})
 }
 
-func (x *inbox) end(lane uint64, t *turn) {
+func (x *leaderInbox) end(stream uint64, t *produceProgress) {
 	close(t.answered)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.lanes[lane] == t {
-		delete(x.lanes, lane)
+	if x.streams[stream] == t {
+		delete(x.streams, stream)
 	}
 	for _, tp := range t.partitions {
 		if x.last[tp] == t {
@@ -108,7 +108,7 @@ func (x *inbox) end(lane uint64, t *turn) {
 }
 
 // download reads the records that the forwarded produce came without.
-func (x *inbox) download(p *parcel) bool {
+func (x *leaderInbox) download(p *forwardedProduce) bool {
 	for i := range p.Batches {
 		b := &p.Batches[i]
 		if b.Bundled.Spans == nil {
@@ -127,9 +127,9 @@ func (x *inbox) download(p *parcel) bool {
 }
 
 // askReceiver gets the forwarded produce's records from the receiver, in place of the store.
-func (x *inbox) askReceiver(p *parcel) bool {
+func (x *leaderInbox) askReceiver(p *forwardedProduce) bool {
 	got := make(chan [][]byte, 1)
-	if x.f.streams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Caller{
+	if x.f.peerStreams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
 		Fail: func() { got <- nil },
 		Reply: func(in *varint.Reader) bool {
 			records := make([][]byte, in.Count(1))

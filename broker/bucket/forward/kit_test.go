@@ -33,7 +33,7 @@ const (
 
 var (
 	topic    = cluster.TopicID{9}
-	oneBatch = Size{Records: 16, Bytes: batchBytes, LargestBatch: batchBytes}
+	oneBatch = RequestSize{Records: 16, Bytes: batchBytes, LargestBatch: batchBytes}
 )
 
 // world is three forwarders in three zones. Partition i is led by broker i%3+1.
@@ -160,7 +160,7 @@ func (l leader) Append(ctx context.Context, _ cluster.BrokerID, write Write) fun
 	}
 }
 
-func (w *world) lane(broker cluster.BrokerID) *Lane { return w.brokers[broker].Open(w.Context()) }
+func (w *world) stream(broker cluster.BrokerID) *Stream { return w.brokers[broker].Open(w.Context()) }
 
 func request(name string, partitions ...int32) Write {
 	write := Write{Version: 9, Acks: -1, Timeout: 30 * time.Second}
@@ -170,7 +170,7 @@ func request(name string, partitions ...int32) Write {
 	return write
 }
 
-func (w *world) write(l *Lane, name string, partitions ...int32) *Pending {
+func (w *world) write(l *Stream, name string, partitions ...int32) *PendingWrite {
 	p, err := l.Submit(request(name, partitions...), oneBatch)
 	require.NoError(w, err)
 	return p
@@ -202,12 +202,12 @@ func (w *world) empty() {
 		require.True(w, f.memory.TryAcquire(f.memoryMax()))
 		f.memory.Release(f.memoryMax())
 		require.Empty(w, f.sent)
-		require.Empty(w, f.own.lanes)
+		require.Empty(w, f.own.streams)
 		require.Empty(w, f.own.last)
 	}
 }
 
-func outcome(p *Pending) Result {
+func outcome(p *PendingWrite) Result {
 	<-p.Done()
 	return p.Result(0)
 }

@@ -19,8 +19,8 @@ const (
 	gainToGoDirect, gainToStayDirect, growthToTryAgain = 3, 1.25, 1.5
 )
 
-// Size describes a whole Produce request, with its batches for ordinary topics.
-type Size struct {
+// RequestSize describes a whole Produce request, with its batches for ordinary topics.
+type RequestSize struct {
 	Records, Bytes, LargestBatch int
 	// Large says that a batch is larger than default settings allow.
 	Large bool
@@ -31,21 +31,21 @@ type Size struct {
 type route uint8
 
 const (
-	throughStore route = iota
-	onTrial            // bypass the store, to see whether the client then sends faster
-	heldBack           // bypass the store, because the client sent faster in the trial
+	routeStore       route = iota
+	routeDirectTrial       // bypass the store, to see whether the client then sends faster
+	routeDirect            // bypass the store, because the client sent faster in the trial
 )
 
-// pace decides whether the store's latency holds a connection back. A client that mostly
+// routeChooser decides whether the store's latency holds a connection back. A client that mostly
 // waits with all its requests in flight may have a backlog, or may just collect larger
 // batches meanwhile. The protocol does not tell which, so a short trial decides.
-type pace struct {
+type routeChooser struct {
 	route    route
 	inFlight int
 	changed  time.Time // when inFlight last changed
-	period   period
+	period   rateSample
 	// stored is the last sample taken while writing through the store.
-	stored period
+	stored rateSample
 	// quietRate is the records a second at which the last trial found no backlog.
 	quietRate float64
 	nextTrial time.Time
@@ -55,8 +55,8 @@ type pace struct {
 	leastAge, backlog, triedBacklog time.Duration
 }
 
-// period measures a connection's throughput from one request to a later one.
-type period struct {
+// rateSample measures a connection's throughput from one request to a later one.
+type rateSample struct {
 	began             time.Time
 	lasted            time.Duration
 	requests, records int
@@ -70,29 +70,29 @@ type period struct {
 	fullBatches int
 }
 
-func (m *period) rate() float64 { return float64(m.records) / m.lasted.Seconds() }
+func (m *rateSample) rate() float64 { return float64(m.records) / m.lasted.Seconds() }
 
-func (m *period) mostlyBlocked() bool { return m.blocked > m.lasted*2/3 }
+func (m *rateSample) mostlyBlocked() bool { return m.blocked > m.lasted*2/3 }
 
-// answered notes the answers to n requests.
-func (p *pace) answered(now time.Time, n int) {
+// recordResponses notes the answers to n requests.
+func (p *routeChooser) recordResponses(now time.Time, n int) {
 	if p.inFlight == p.period.window {
 		p.period.blocked += now.Sub(p.changed)
 	}
 	p.inFlight, p.changed = p.inFlight-n, now
 }
 
-// sent notes a request, and returns its route.
-func (p *pace) sent(now time.Time, s Size) route {
+// recordRequest notes a request, and returns its route.
+func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	m := &p.period
 	if m.began.IsZero() {
 		m.began, p.changed, p.nextTrial = now, now, now.Add(trialEvery)
 		p.leastAge = now.Sub(s.Timestamp)
 	}
-	p.answered(now, 0)
+	p.recordResponses(now, 0)
 	if m.lasted = now.Sub(m.began); p.periodEnds() {
-		p.route, *m = p.decide(now, now.Sub(s.Timestamp)), period{began: now}
-		if p.route != throughStore {
+		p.route, *m = p.nextRoute(now, now.Sub(s.Timestamp)), rateSample{began: now}
+		if p.route != routeStore {
 			m.window = p.stored.window
 		}
 	}
@@ -110,23 +110,25 @@ func (p *pace) sent(now time.Time, s Size) route {
 	return p.route
 }
 
-func (p *pace) periodEnds() bool {
+func (p *routeChooser) periodEnds() bool {
 	switch m := &p.period; p.route {
-	case onTrial:
-		return m.lasted >= p.stored.lasted || p.gained()
-	case heldBack:
+	case routeDirectTrial:
+		return m.lasted >= p.stored.lasted || p.directIsFaster()
+	case routeDirect:
 		return m.lasted >= directPeriod
 	default:
 		return m.lasted >= periodMin && m.requests >= 2*m.window
 	}
 }
 
-func (p *pace) gained() bool { return p.period.records > gainToGoDirect*p.stored.records }
+func (p *routeChooser) directIsFaster() bool {
+	return p.period.records > gainToGoDirect*p.stored.records
+}
 
-// decide returns the route of the next period.
-func (p *pace) decide(now time.Time, age time.Duration) route {
+// nextRoute returns the route of the next period.
+func (p *routeChooser) nextRoute(now time.Time, age time.Duration) route {
 	m := &p.period
-	if p.route == throughStore {
+	if p.route == routeStore {
 		if age < p.leastAge || !m.mostlyBlocked() {
 			p.leastAge, p.triedBacklog = age, 0
 		}
@@ -135,18 +137,18 @@ func (p *pace) decide(now time.Time, age time.Duration) route {
 	switch {
 	case p.backlog <= backlogMax && float64(m.largeBytes/m.requests*p.stored.requests) >= tunedBytesPerSecond*p.stored.lasted.Seconds():
 		// Requests this large are fast enough through the store.
-	case p.route == throughStore:
+	case p.route == routeStore:
 		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*p.quietRate || p.backlog > max(backlogMin, 2*p.triedBacklog)
 		if m.mostlyBlocked() && (suspect || !now.Before(p.nextTrial)) {
-			return onTrial
+			return routeDirectTrial
 		}
-	case p.route == onTrial && p.gained(), p.route == heldBack && m.rate() > gainToStayDirect*p.stored.rate():
+	case p.route == routeDirectTrial && p.directIsFaster(), p.route == routeDirect && m.rate() > gainToStayDirect*p.stored.rate():
 		p.quietRate = 0
-		return heldBack
+		return routeDirect
 	case m.mostlyBlocked(): // a slow leader says nothing about the client
 		return p.route
-	case p.route == onTrial:
+	case p.route == routeDirectTrial:
 		p.quietRate, p.nextTrial, p.triedBacklog = p.stored.rate(), now.Add(trialEvery), p.backlog
 	}
-	return throughStore
+	return routeStore
 }

@@ -27,7 +27,7 @@ func steady(n int) func(int) int { return func(int) int { return n } }
 // run plays five minutes. A bundle closes each 250 ms and takes storeMs more; a direct write takes 2 ms.
 func (c producer) run(seed uint64, storeMs, bufferRecords int) (directShare float64, longestWait time.Duration, last route) {
 	var (
-		p               pace
+		p               routeChooser
 		buffer, answers []int // the times of unsent records, and of the coming answers
 		direct, all     int
 	)
@@ -38,11 +38,11 @@ func (c producer) run(seed uint64, storeMs, bufferRecords int) (directShare floa
 			buffer = append(buffer, ms)
 		}
 		for ; len(answers) > 0 && answers[0] <= ms; answers = answers[1:] {
-			p.answered(now, 1)
+			p.recordResponses(now, 1)
 		}
 		for len(answers) < c.window && len(buffer) > 0 && (len(buffer) >= c.batchRecords || ms-buffer[0] >= c.lingerMs) {
 			n, answer := min(len(buffer), c.batchRecords), (ms/250+1)*250+storeMs
-			if last = p.sent(now, Size{n, 1000 * n, 1000 * n, traffic.LargeBatch(1000*n, n), time.UnixMilli(int64(buffer[n-1])).Add(time.Hour)}); last != throughStore {
+			if last = p.recordRequest(now, RequestSize{n, 1000 * n, 1000 * n, traffic.LargeBatch(1000*n, n), time.UnixMilli(int64(buffer[n-1])).Add(time.Hour)}); last != routeStore {
 				direct, answer = direct+n, ms+2
 			}
 			longestWait = max(longestWait, time.Duration(answer-buffer[0])*time.Millisecond)
@@ -63,7 +63,7 @@ func TestProducersWithABacklogGoDirect(t *testing.T) {
 			share, wait, last := c.run(seed, 200, javaBuffer)
 			require.Greater(t, share, 0.98, name)
 			require.Less(t, wait, 3*time.Second, name)
-			require.Equal(t, heldBack, last, name)
+			require.Equal(t, routeDirect, last, name)
 		}
 	}
 }
@@ -88,31 +88,31 @@ func TestTunedAndQuietProducersStayInTheStore(t *testing.T) {
 func TestATrialThatCameTooEarlyIsRepeatedSoon(t *testing.T) {
 	_, wait, last := producer{5, 16, 5, func(second int) int { return 230 + 5000*min(second/4, 1) }}.run(0, 200, javaBuffer)
 	require.Less(t, wait, 5*time.Second)
-	require.Equal(t, heldBack, last)
+	require.Equal(t, routeDirect, last)
 }
 
 func TestAFewLargeRecordsDoNotMakeAProducerTuned(t *testing.T) {
-	var p pace
+	var p routeChooser
 	now := time.UnixMilli(0)
 	for round := range 2000 {
-		size, took := Size{Records: 16, Bytes: 16_000, LargestBatch: 16_000}, 2*time.Millisecond
+		size, took := RequestSize{Records: 16, Bytes: 16_000, LargestBatch: 16_000}, 2*time.Millisecond
 		if round%7 == 0 {
-			size = Size{Records: 1, Bytes: 600_000, LargestBatch: 600_000, Large: true}
+			size = RequestSize{Records: 1, Bytes: 600_000, LargestBatch: 600_000, Large: true}
 		}
 		size.Timestamp = time.UnixMilli(0)
-		if p.sent(now, size) == throughStore {
+		if p.recordRequest(now, size) == routeStore {
 			require.Less(t, round, 10)
 			took = 400 * time.Millisecond
 		}
 		now = now.Add(took)
-		p.answered(now, 1)
+		p.recordResponses(now, 1)
 	}
 }
 
 func TestAProducerReturnsToTheStoreAfterItsBurst(t *testing.T) {
 	share, _, last := producer{5, 16, 5, func(second int) int { return 50 + 1000*(1-min(second/15, 1)) }}.run(0, 200, javaBuffer)
 	require.InDelta(t, 0.53, share, 0.04)
-	require.Equal(t, throughStore, last)
+	require.Equal(t, routeStore, last)
 }
 
 func TestNoRecordWaitsUntilItExpires(t *testing.T) {
@@ -130,9 +130,9 @@ func TestAHeldBackConnectionKeepsItsOrderAndWaitsForNoOther(t *testing.T) {
 		w.elect(2, 2, 1, 2, 3)
 		slow := func(context.Context) error { <-time.After(100 * time.Millisecond); return nil }
 		w.store.OnPut, w.store.OnRead = slow, slow
-		l := w.lane(1)
+		l := w.stream(1)
 		var log []string
-		var writes []*Pending
+		var writes []*PendingWrite
 		for i := range 100 {
 			if i >= 5 {
 				require.NoError(w, outcome(writes[i-5]).Err)
@@ -143,7 +143,7 @@ func TestAHeldBackConnectionKeepsItsOrderAndWaitsForNoOther(t *testing.T) {
 			writes, log = append(writes, w.write(l, fmt.Sprint(i), 1)), append(log, fmt.Sprint(i, "@2"))
 		}
 		w.expect(1, log...)
-		other := w.write(w.lane(1), "other", 2)
+		other := w.write(w.stream(1), "other", 2)
 		for range 8 { // while the other's bundle is filled, written and read
 			pass(50 * time.Millisecond)
 			require.Equal(w, batchBytes, w.write(l, "direct", 1).HeldBackBytes())
@@ -158,11 +158,11 @@ func TestAHeldBackConnectionKeepsItsOrderAndWaitsForNoOther(t *testing.T) {
 
 func TestOrdinaryRequestsBehindABundleAreHeldBackToo(t *testing.T) {
 	bubble(t, options{settings: func(s *config.Bucket) { s.Adaptive = true }}, func(w *world) {
-		began, l := time.Now(), w.lane(1)
+		began, l := time.Now(), w.stream(1)
 		for range 50 {
 			p := w.write(l, "a", 1)
 			for range 4 {
-				l.NoteOrdinary(oneBatch)
+				l.CountUnforwarded(oneBatch)
 			}
 			require.NoError(w, outcome(p).Err)
 		}

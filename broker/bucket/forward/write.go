@@ -50,9 +50,9 @@ type Session interface {
 	Append(ctx context.Context, receiver cluster.BrokerID, w Write) (await func() []Result)
 }
 
-// Receives reports whether a broker forwards a partition's writes (B11). A leader with
+// ShouldForward reports whether a broker forwards a partition's writes (B11). A leader with
 // its whole ISR in one zone has nothing to save, and appends at once.
-func Receives(img *image.Image, t *image.Topic, index int32, self cluster.BrokerID) bool {
+func ShouldForward(img *image.Image, t *image.Topic, index int32, self cluster.BrokerID) bool {
 	if !t.Bucket() || index < 0 || int(index) >= len(t.Partitions) {
 		return false
 	}

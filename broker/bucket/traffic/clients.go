@@ -38,7 +38,7 @@ type caller struct {
 // goroutine may use it. The zero value counts nothing.
 type Client struct {
 	meter  *Meter
-	reach  Reach
+	reach  Locality
 	caller *caller // set only for a client whose zone is unknown
 }
 
@@ -49,15 +49,15 @@ func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote 
 	case m == nil:
 		return Client{}
 	case zone == m.zone:
-		return Client{meter: m, reach: Inside}
+		return Client{meter: m, reach: SameZone}
 	case zone != "":
 		for _, b := range m.image().Brokers() {
 			if b.Rack == zone {
-				return Client{meter: m, reach: Across}
+				return Client{meter: m, reach: CrossZone}
 			}
 		}
 	}
-	return Client{meter: m, reach: Unknown, caller: c.caller(clientID, principal, remote)}
+	return Client{meter: m, reach: UnknownZone, caller: c.caller(clientID, principal, remote)}
 }
 
 func (c *Conn) caller(clientID []byte, principal, remote string) *caller {
@@ -89,7 +89,7 @@ func (c Client) Count(cause Cause, topic cluster.TopicID, bytes int) {
 		return
 	}
 	c.meter.add(Flow{topic, cause, c.reach}, bytes)
-	if c.reach == Unknown {
+	if c.reach == UnknownZone {
 		c.meter.clients.add(c.caller.Identity, &c.caller.pending, bytes)
 	}
 }
@@ -161,9 +161,9 @@ func (t *clientTable) bytes() map[Identity]float64 {
 	return clients
 }
 
-// Age halves the weight of past bytes, so that clients that have left give way to new ones
+// DecayClientWeights halves the weight of past bytes, so that clients that have left give way to new ones
 // in a full table.
-func (m *Meter) Age() {
+func (m *Meter) DecayClientWeights() {
 	if m == nil {
 		return
 	}

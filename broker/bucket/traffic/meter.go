@@ -19,33 +19,33 @@ const (
 	Replication              // from a leader to a follower
 	Forward                  // from the broker that received a bucket topic's records to the leader
 	Untuned                  // produced bytes that would bypass the store under write.path=bucket; always SameZone, so never billed
-	causes
+	causeCount
 )
 
 // String is "" for a cause of a later release.
 func (c Cause) String() string {
-	return [...]string{"produce", "consume", "replication", "forward", "untuned", ""}[min(c, causes)]
+	return [...]string{"produce", "consume", "replication", "forward", "untuned", ""}[min(c, causeCount)]
 }
 
-// Reach says whether the other end of a transfer is in this broker's zone.
-type Reach uint8
+// Locality says whether the other end of a transfer is in this broker's zone.
+type Locality uint8
 
 // The localities. Only the bytes of clients are counted as SameZone or UnknownZone.
 const (
-	Across  Reach = iota // in another zone
-	Unknown              // a client without a zone
-	Inside               // in this broker's zone
-	reaches
+	CrossZone   Locality = iota // in another zone
+	UnknownZone                 // a client without a zone
+	SameZone                    // in this broker's zone
+	localityCount
 )
 
 // Flow is one counter of a Meter.
 type Flow struct {
 	Topic cluster.TopicID `json:"topic"`
 	Cause Cause           `json:"cause"`
-	Reach Reach           `json:"reach"`
+	Reach Locality        `json:"reach"`
 }
 
-type counters [causes][reaches]atomic.Int64
+type counters [causeCount][localityCount]atomic.Int64
 
 // Meter counts one broker's bytes. It is safe for concurrent use. A nil Meter counts nothing.
 type Meter struct {
@@ -73,13 +73,13 @@ func (m *Meter) Sent(cause Cause, topic cluster.TopicID, to cluster.BrokerID, by
 		return
 	}
 	if b, ok := m.image().Broker(to); ok && b.Rack != "" && b.Rack != m.zone {
-		m.add(Flow{topic, cause, Across}, bytes)
+		m.add(Flow{topic, cause, CrossZone}, bytes)
 	}
 }
 
 // CountUntuned counts produced bytes that would bypass the store if their topic had write.path=bucket.
 func (m *Meter) CountUntuned(topic cluster.TopicID, bytes int) {
-	m.add(Flow{topic, Untuned, Inside}, bytes)
+	m.add(Flow{topic, Untuned, SameZone}, bytes)
 }
 
 func (m *Meter) add(f Flow, bytes int) {
@@ -105,8 +105,8 @@ func (m *Meter) Flows() map[Flow]float64 {
 			m.topics.Delete(key)
 			topic, sums = cluster.TopicID{}, m.deleted
 		}
-		for cause := range causes {
-			for reach := range reaches {
+		for cause := range causeCount {
+			for reach := range localityCount {
 				if bytes := c[cause][reach].Load(); bytes > 0 {
 					sums[Flow{topic, cause, reach}] += float64(bytes)
 				}

@@ -49,14 +49,14 @@ func TestBytesAreCountedByWhereTheOtherEndIs(t *testing.T) {
 	produce(m, &c, "", "none", 300)
 	produce(m, &c, "elsewhere", "other", 4000)
 	require.Equal(t, map[Flow]float64{
-		{topic, Replication, Across}: 1 << 3, {topic, Produce, Inside}: 1, {topic, Produce, Across}: 20, {topic, Produce, Unknown}: 4300,
+		{topic, Replication, CrossZone}: 1 << 3, {topic, Produce, SameZone}: 1, {topic, Produce, CrossZone}: 20, {topic, Produce, UnknownZone}: 4300,
 	}, m.Flows())
 	require.Equal(t, map[Identity]float64{alice("none"): 300, alice("other"): 4000}, m.Clients())
 
 	apply(command.TopicDeleted{Topic: topic})
 	for range 2 {
 		require.Len(t, m.Flows(), 4)
-		require.Equal(t, 4300.0, m.Flows()[Flow{Cause: Produce, Reach: Unknown}])
+		require.Equal(t, 4300.0, m.Flows()[Flow{Cause: Produce, Reach: UnknownZone}])
 	}
 	_, kept := m.topics.Load(topic)
 	require.False(t, kept)
@@ -66,7 +66,7 @@ func TestABrokerWithoutARackCountsNothing(t *testing.T) {
 	m := New("", nil)
 	m.Sent(Forward, topic, 3, 1)
 	produce(m, new(Conn), "", "none", 1)
-	m.Age()
+	m.DecayClientWeights()
 	require.Empty(t, m.Flows())
 	require.Empty(t, m.Clients())
 }
@@ -100,7 +100,7 @@ func TestClientsThatHaveLeftGiveWay(t *testing.T) {
 		produce(m, new(Conn), "", fmt.Sprint(i), 1000+i)
 	}
 	for range 8 {
-		m.Age()
+		m.DecayClientWeights()
 	}
 	produce(m, new(Conn), "", "new", 100)
 	produce(m, new(Conn), "", "one too many", 1)

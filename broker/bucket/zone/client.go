@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// marker precedes the zone in a client id.
-const marker = "zone="
+// zonePrefix precedes the zone in a client id.
+const zonePrefix = "zone="
 
 // Client is where a client runs. The zero value is a client without a zone.
 type Client struct {
@@ -24,12 +24,12 @@ type Client struct {
 // the rack of a broker decides. With zone=none in the id, the client is not steered, but
 // the address or the listener still tells its zone.
 func Of(zones config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
-	named := inID(clientID, brokers)
+	named := zoneFromClientID(clientID, brokers)
 	if named != "" && named != config.NoZone {
 		return Client{Zone: named, Steered: true}
 	}
 	var c Client
-	for _, zone := range [...]string{inNetworks(zones.Networks, address), zones.Listeners[listener]} {
+	for _, zone := range [...]string{zoneFromAddress(zones.Networks, address), zones.Listeners[listener]} {
 		if zone != "" && slices.ContainsFunc(brokers, func(b *image.Broker) bool { return b.Rack == zone }) {
 			return Client{Zone: zone, Steered: named == ""}
 		}
@@ -43,14 +43,14 @@ func Of(zones config.Zones, brokers []*image.Broker, clientID string, address ne
 // zoneFromClientID returns the rack, or config.NoZone, after the first "zone=" that is followed by one.
 // Kafka Streams and MirrorMaker append to the id, so any character but a letter or a digit
 // may follow the name, and the longest name wins.
-func inID(id string, brokers []*image.Broker) string {
+func zoneFromClientID(id string, brokers []*image.Broker) string {
 	for from := 0; ; {
-		at := strings.Index(id[from:], marker)
+		at := strings.Index(id[from:], zonePrefix)
 		if at < 0 {
 			return ""
 		}
 		at += from
-		from = at + len(marker)
+		from = at + len(zonePrefix)
 		if at > 0 && alphanumeric(id[at-1]) {
 			continue
 		}
@@ -79,7 +79,7 @@ func alphanumeric(c byte) bool {
 }
 
 // zoneFromAddress returns the zone of the smallest network that holds an address, or "".
-func inNetworks(networks []config.ZoneNetwork, address netip.Addr) string {
+func zoneFromAddress(networks []config.ZoneNetwork, address netip.Addr) string {
 	address = address.Unmap().WithZone("")
 	zone, bits := "", -1
 	for _, n := range networks {

@@ -25,7 +25,7 @@ func Leader(img *image.Image, t *image.Topic, partition int32, zone, listener st
 	named, highest := p.Leader, uint64(0)
 	for _, id := range p.ISR {
 		if b, ok := img.Broker(id); ok && b.Active() && serves(b, zone, listener) && !p.FailedOn(b) {
-			if w := weight(t.ID, partition, id); w >= highest {
+			if w := rendezvousWeight(t.ID, partition, id); w >= highest {
 				named, highest = id, w
 			}
 		}
@@ -41,9 +41,9 @@ func serves(b *image.Broker, zone, listener string) bool {
 	return ok
 }
 
-// weight ranks the replicas of a partition (rendezvous hashing). No two have the same
+// rendezvousWeight ranks the replicas of a partition (rendezvous hashing). No two have the same
 // weight. Brokers of different releases must agree on it (Z1), so it may never change.
-func weight(topic cluster.TopicID, partition int32, id cluster.BrokerID) uint64 {
+func rendezvousWeight(topic cluster.TopicID, partition int32, id cluster.BrokerID) uint64 {
 	x := binary.BigEndian.Uint64(topic[:]) ^ uint64(uint32(partition))<<32 ^ uint64(uint32(id))
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9 // the finalizer of SplitMix64
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -63,9 +63,9 @@ func (g *Group) Upgrade(now time.Time) group.Effects {
 		g.answerSync(ev, m, group.Reply{Err: group.ErrRebalanceInProgress})
 		g.sessions.cancel(m.session)
 	}
-	g.endSyncs()
+	g.clearPendingSyncs()
 	g.join = joinTimer{}
-	ev.Effects.Append(g.die(now))
+	ev.Effects.Append(g.markDead(now))
 	return ev.Effects
 }
 
@@ -82,9 +82,9 @@ func Downgrade(cfg Config, id string, now time.Time, generation int32, members [
 			protocols: o.Protocols,
 		}
 		g.add(m, group.ConsumerProtocol)
-		g.heard(now, m, m.sessionTimeout)
+		g.renewSession(now, m, m.sessionTimeout)
 	}
-	if g.protocol = g.vote(); g.protocol == "" {
+	if g.protocol = g.selectProtocol(); g.protocol == "" {
 		return nil, fmt.Errorf("group %q: %w", id, group.ErrInconsistentProtocol)
 	}
 	for i, o := range members {
@@ -96,7 +96,7 @@ func Downgrade(cfg Config, id string, now time.Time, generation int32, members [
 	}
 	g.generation, g.recorded = generation, true
 	g.transition(now, group.Stable)
-	g.learnTopics()
+	g.updateSubscribedTopics()
 	return g, nil
 }
 

@@ -62,9 +62,9 @@ type Group struct {
 	newMember bool // a member joined during the initial rebalance delay
 	recorded  bool // the group has a record in the log
 
-	sessions sessions
-	join     joinTimer
-	syncBy   time.Time
+	sessions     sessionHeap
+	join         joinTimer
+	syncDeadline time.Time
 }
 
 // New returns an empty group that has no record in the log yet. It serves a first
@@ -97,11 +97,11 @@ func (g *Group) Idle() bool {
 	return g.state == group.Dead || g.state == group.Empty && len(g.pending) == 0
 }
 
-// Parked returns the tokens of the joins and syncs that have no response yet.
-func (g *Group) Parked() []group.Token {
-	var tokens []group.Token
+// WaitingRequests returns the tokens of the joins and syncs that have no response yet.
+func (g *Group) WaitingRequests() []group.RequestToken {
+	var tokens []group.RequestToken
 	for _, m := range g.members {
-		for _, w := range []waiting{m.join, m.sync} {
+		for _, w := range []waitingRequest{m.join, m.sync} {
 			if w.waits {
 				tokens = append(tokens, w.token)
 			}
@@ -110,9 +110,9 @@ func (g *Group) Parked() []group.Token {
 	return tokens
 }
 
-// Listed is the group as ListGroups shows it.
-func (g *Group) Listed() group.Listed {
-	return group.Listed{GroupID: g.id, ProtocolType: g.protocolType, State: g.state, Type: group.Classic}
+// Listing is the group as ListGroups shows it.
+func (g *Group) Listing() group.Listing {
+	return group.Listing{GroupID: g.id, ProtocolType: g.protocolType, State: g.state, Type: group.Classic}
 }
 
 // Describe is the group as DescribeGroups shows it.
@@ -145,7 +145,7 @@ type event struct {
 func (e *event) record(r group.Record) { e.Records = append(e.Records, r) }
 func (e *event) reply(r group.Reply)   { e.Replies = append(e.Replies, r) }
 
-// refuse answers a join with an error.
-func (e *event) refuse(token group.Token, memberID string, err error) {
+// refuseJoin answers a join with an error.
+func (e *event) refuseJoin(token group.RequestToken, memberID string, err error) {
 	e.reply(group.Reply{Token: token, Err: err, Join: &group.JoinResponse{MemberID: memberID}})
 }

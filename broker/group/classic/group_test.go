@@ -13,7 +13,7 @@ import (
 
 var generous = Config{MaxSessionTimeout: time.Hour, MaxSize: 10}
 
-func request(token group.Token, id string) group.JoinRequest {
+func request(token group.RequestToken, id string) group.JoinRequest {
 	return group.JoinRequest{
 		Token: token, NewMemberID: id, ProtocolType: group.ConsumerProtocol, SessionTimeout: time.Minute,
 		Protocols: []group.Protocol{{Name: "range", Metadata: metadata("t")}},
@@ -23,13 +23,13 @@ func request(token group.Token, id string) group.JoinRequest {
 func TestWhatAGroupShowsOfItself(t *testing.T) {
 	g := New(generous, "g", start)
 	require.Equal(t, "g", g.ID())
-	require.Equal(t, group.Classic, g.Listed().Type)
+	require.Equal(t, group.Classic, g.Listing().Type)
 	require.Empty(t, g.Protocol())
 
 	g.Join(start, request(1, "m1"))
 	g.Tick(start)
 	require.Equal(t, "range", g.Protocol())
-	require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.CompletingRebalance, Type: group.Classic}, g.Listed())
+	require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.CompletingRebalance, Type: group.Classic}, g.Listing())
 
 	g.Upgrade(start)
 	require.ErrorIs(t, g.CheckUpgrade(10), group.ErrGroupIDNotFound)
@@ -50,7 +50,7 @@ func TestANewMembersIDIsNew(t *testing.T) {
 		require.ErrorIs(t, fx.Replies[0].Err, group.ErrInvalidRequest, id)
 	}
 	require.Len(t, g.Members(), 1)
-	require.Equal(t, []group.Token{1}, g.Parked())
+	require.Equal(t, []group.RequestToken{1}, g.WaitingRequests())
 }
 
 func TestRecordsThatCannotBeLoaded(t *testing.T) {
@@ -131,7 +131,7 @@ func TestManyProtocols(t *testing.T) {
 	}
 	before := used()
 	for token, id := range []string{"m1", "m2", "m3"} {
-		req := request(group.Token(token+1), id)
+		req := request(group.RequestToken(token+1), id)
 		req.Protocols = names
 		g.Join(start, req)
 	}

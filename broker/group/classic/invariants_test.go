@@ -31,10 +31,10 @@ func subscription(metadata []byte) string {
 }
 
 // check holds g to its invariants; open are the tokens that have no answer yet.
-func check(t *testing.T, g *Group, open map[group.Token]bool) {
+func check(t *testing.T, g *Group, open map[group.RequestToken]bool) {
 	t.Helper()
-	parked := map[group.Token]bool{}
-	for _, token := range g.Parked() {
+	parked := map[group.RequestToken]bool{}
+	for _, token := range g.WaitingRequests() {
 		require.True(t, open[token], "C1: %d waits and is answered", token)
 		require.False(t, parked[token], "C1")
 		parked[token] = true
@@ -76,7 +76,7 @@ func check(t *testing.T, g *Group, open map[group.Token]bool) {
 		}
 		require.NotNil(t, m.session)
 		require.Equal(t, m.id, m.session.id)
-		require.True(t, m.session.place >= 0 || m.excused() || g.state == group.Dead, "C5: %s could stay for ever", m.id)
+		require.True(t, m.session.heapIndex >= 0 || m.exemptFromHeartbeats() || g.state == group.Dead, "C5: %s could stay for ever", m.id)
 	}
 	require.Equal(t, joining, g.joining)
 	require.Equal(t, unsynced, g.unsynced)
@@ -104,14 +104,14 @@ func checkPhase(t *testing.T, g *Group) {
 		require.Empty(t, g.protocol, "C4")
 	}
 	require.Equal(t, g.state == group.PreparingRebalance, !g.join.at.IsZero(), "C5")
-	if !g.syncBy.IsZero() {
+	if !g.syncDeadline.IsZero() {
 		require.Positive(t, g.unsynced, "C5")
 		require.True(t, g.state == group.CompletingRebalance || g.state == group.Stable, "C5")
 	}
-	require.True(t, g.unsynced == 0 || !g.syncBy.IsZero(), "C5")
+	require.True(t, g.unsynced == 0 || !g.syncDeadline.IsZero(), "C5")
 	require.LessOrEqual(t, len(g.sessions), len(g.members)+len(g.pending), "C5")
 	for i, s := range g.sessions {
-		require.Equal(t, i, s.place)
+		require.Equal(t, i, s.heapIndex)
 		require.False(t, g.sessions.Less(i, 0), "C5: the first to end is on top")
 		m := g.byID[s.id]
 		require.True(t, g.pending[s.id] == s || m != nil && m.session == s, "C5: a session of nobody")

@@ -24,20 +24,20 @@ func (g *Group) Join(now time.Time, req group.JoinRequest) group.Effects {
 func (g *Group) handleJoin(ev *event, req group.JoinRequest) {
 	switch {
 	case req.SessionTimeout < g.cfg.MinSessionTimeout || req.SessionTimeout > g.cfg.MaxSessionTimeout:
-		ev.refuse(req.Token, req.MemberID, group.ErrInvalidSessionTimeout)
+		ev.refuseJoin(req.Token, req.MemberID, group.ErrInvalidSessionTimeout)
 	case g.state == group.Dead:
-		ev.refuse(req.Token, req.MemberID, group.ErrCoordinatorNotAvailable)
+		ev.refuseJoin(req.Token, req.MemberID, group.ErrCoordinatorNotAvailable)
 	case !g.hasRoom(req.MemberID):
-		g.turnAway(ev, req.MemberID)
-		ev.refuse(req.Token, "", group.ErrGroupMaxSize)
+		g.dropOverCapacity(ev, req.MemberID)
+		ev.refuseJoin(req.Token, "", group.ErrGroupMaxSize)
 	case !g.supports(req.ProtocolType, req.Protocols):
-		ev.refuse(req.Token, req.MemberID, group.ErrInconsistentProtocol)
+		ev.refuseJoin(req.Token, req.MemberID, group.ErrInconsistentProtocol)
 	case req.MemberID == "":
 		g.joinNew(ev, req)
 	case g.pending[req.MemberID] != nil && req.InstanceID == "":
-		g.admit(ev, req.MemberID, req)
+		g.addNewMember(ev, req.MemberID, req)
 	default:
-		g.joinAgain(ev, req)
+		g.rejoin(ev, req)
 	}
 }
 
@@ -55,14 +55,14 @@ func (g *Group) hasRoom(memberID string) bool {
 	}
 }
 
-// turnAway removes a member or pending member that exceeds group.max.size.
-func (g *Group) turnAway(ev *event, memberID string) {
+// dropOverCapacity removes a member or pending member that exceeds group.max.size.
+func (g *Group) dropOverCapacity(ev *event, memberID string) {
 	if m := g.byID[memberID]; m != nil {
 		g.remove(ev, m)
 	} else if !g.forgetPending(memberID) {
 		return
 	}
-	g.maybeJoined(ev)
+	g.maybeCompleteJoin(ev)
 }
 
 func (g *Group) forgetPending(memberID string) bool {
@@ -79,23 +79,23 @@ func (g *Group) forgetPending(memberID string) bool {
 func (g *Group) joinNew(ev *event, req group.JoinRequest) {
 	id := req.NewMemberID
 	if id == "" || g.byID[id] != nil || g.pending[id] != nil {
-		ev.refuse(req.Token, "", group.ErrInvalidRequest)
+		ev.refuseJoin(req.Token, "", group.ErrInvalidRequest)
 		return
 	}
 	switch old := g.static[req.InstanceID]; {
 	case old != nil:
-		g.replace(ev, old, req)
+		g.replaceStaticMember(ev, old, req)
 	case req.InstanceID == "" && req.RequireMemberID:
-		s := &session{id: id, place: -1}
+		s := &session{id: id, heapIndex: -1}
 		g.pending[id] = s
 		g.sessions.extend(s, ev.now.Add(req.SessionTimeout))
-		ev.refuse(req.Token, id, group.ErrMemberIDRequired)
+		ev.refuseJoin(req.Token, id, group.ErrMemberIDRequired)
 	default:
-		g.admit(ev, id, req)
+		g.addNewMember(ev, id, req)
 	}
 }
 
-func (g *Group) admit(ev *event, id string, req group.JoinRequest) {
+func (g *Group) addNewMember(ev *event, id string, req group.JoinRequest) {
 	m := &member{
 		id: id, instance: req.InstanceID, client: req.Client,
 		rebalanceTimeout: req.RebalanceTimeout, sessionTimeout: req.SessionTimeout,
@@ -106,28 +106,28 @@ func (g *Group) admit(ev *event, id string, req group.JoinRequest) {
 	}
 	g.add(m, req.ProtocolType)
 	g.parkJoin(ev, m, req.Token)
-	g.heard(ev.now, m, newMemberJoinTimeout)
+	g.renewSession(ev.now, m, newMemberJoinTimeout)
 	g.rebalance(ev)
 }
 
-// joinAgain handles the join of a client that has a member id.
-func (g *Group) joinAgain(ev *event, req group.JoinRequest) {
-	m, err := g.check(req.MemberID, req.InstanceID)
+// rejoin handles the join of a client that has a member id.
+func (g *Group) rejoin(ev *event, req group.JoinRequest) {
+	m, err := g.validateMember(req.MemberID, req.InstanceID)
 	if err != nil {
-		ev.refuse(req.Token, req.MemberID, err)
+		ev.refuseJoin(req.Token, req.MemberID, err)
 		return
 	}
 	switch {
 	case g.state == group.PreparingRebalance:
-		g.update(ev, m, req)
-		g.maybeJoined(ev)
-	case !m.same(req.Protocols):
-		g.update(ev, m, req)
-		g.prepare(ev)
+		g.updateMember(ev, m, req)
+		g.maybeCompleteJoin(ev)
+	case !m.hasSameProtocols(req.Protocols):
+		g.updateMember(ev, m, req)
+		g.prepareRebalance(ev)
 	case g.state == group.Stable && g.leader == m.id:
 		// The leader's join always rebalances: it may know of changes that no member's metadata shows.
-		g.update(ev, m, req)
-		g.prepare(ev)
+		g.updateMember(ev, m, req)
+		g.prepareRebalance(ev)
 	default:
 		// Nothing has changed, so repeat the response, which may have been lost.
 		ev.reply(group.Reply{Token: req.Token, Join: g.joinResponse(m)})

@@ -59,7 +59,7 @@ func (g *Group) restore(now time.Time, metadata group.Metadata) {
 			assignment: o.Assignment,
 		}
 		g.add(m, metadata.ProtocolType)
-		g.heard(now, m, m.sessionTimeout)
+		g.renewSession(now, m, m.sessionTimeout)
 	}
 	if g.byID[metadata.Leader] != nil {
 		g.leader = metadata.Leader
@@ -67,8 +67,8 @@ func (g *Group) restore(now time.Time, metadata group.Metadata) {
 	if len(g.members) > 0 {
 		g.state = group.Stable
 	}
-	g.learnTopics()
+	g.updateSubscribedTopics()
 	if len(g.members) > g.cfg.MaxSize {
-		g.prepare(&event{now: now})
+		g.prepareRebalance(&event{now: now})
 	}
 }

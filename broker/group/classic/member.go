@@ -8,9 +8,9 @@ import (
 	"strandline/broker/group"
 )
 
-// waiting is a request that is not answered yet.
-type waiting struct {
-	token group.Token
+// waitingRequest is a request that is not answered yet.
+type waitingRequest struct {
+	token group.RequestToken
 	waits bool
 }
 
@@ -24,7 +24,7 @@ type member struct {
 	protocols        []group.Protocol // in order of preference, without duplicates
 	assignment       []byte
 
-	join, sync waiting
+	join, sync waitingRequest
 	// isNew is true until the member's first join is answered. It cannot send heartbeats before that.
 	isNew    bool
 	unsynced bool
@@ -39,15 +39,15 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// same reports whether protocols equal those of the member's last join.
-func (m *member) same(protocols []group.Protocol) bool {
+// hasSameProtocols reports whether protocols equal those of the member's last join.
+func (m *member) hasSameProtocols(protocols []group.Protocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b group.Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// excused reports whether an established member waits for a join or sync response, so its session must not expire.
-func (m *member) excused() bool { return !m.isNew && (m.join.waits || m.sync.waits) }
+// exemptFromHeartbeats reports whether an established member waits for a join or sync response, so its session must not expire.
+func (m *member) exemptFromHeartbeats() bool { return !m.isNew && (m.join.waits || m.sync.waits) }
 
 // add adds m to the group, as its leader if it has none.
 func (g *Group) add(m *member, protocolType string) {
@@ -62,7 +62,7 @@ func (g *Group) add(m *member, protocolType string) {
 	if m.instance != "" {
 		g.static[m.instance] = m
 	}
-	g.count(m, 1)
+	g.countProtocols(m, 1)
 	if s := g.pending[m.id]; s != nil {
 		m.session = s
 		delete(g.pending, m.id)
@@ -74,8 +74,8 @@ func (g *Group) add(m *member, protocolType string) {
 func (g *Group) remove(ev *event, m *member) {
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrUnknownMember, Join: &group.JoinResponse{}})
 	g.answerSync(ev, m, group.Reply{Err: group.ErrUnknownMember})
-	g.synced(m)
-	g.count(m, -1)
+	g.markSynced(m)
+	g.countProtocols(m, -1)
 	g.sessions.cancel(m.session)
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })
 	delete(g.byID, m.id)
@@ -90,18 +90,18 @@ func (g *Group) remove(ev *event, m *member) {
 	}
 }
 
-// update stores a member's join parameters and parks the join.
-func (g *Group) update(ev *event, m *member, req group.JoinRequest) {
-	g.count(m, -1)
+// updateMember stores a member's join parameters and parks the join.
+func (g *Group) updateMember(ev *event, m *member, req group.JoinRequest) {
+	g.countProtocols(m, -1)
 	m.protocols = req.Protocols
-	g.count(m, 1)
+	g.countProtocols(m, 1)
 	m.rebalanceTimeout, m.sessionTimeout = req.RebalanceTimeout, req.SessionTimeout
 	g.parkJoin(ev, m, req.Token)
 }
 
-func (g *Group) parkJoin(ev *event, m *member, token group.Token) {
+func (g *Group) parkJoin(ev *event, m *member, token group.RequestToken) {
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrRebalanceInProgress, Join: &group.JoinResponse{MemberID: m.id}})
-	m.join = waiting{token: token, waits: true}
+	m.join = waitingRequest{token: token, waits: true}
 	g.joining++
 }
 
@@ -110,7 +110,7 @@ func (g *Group) answerJoin(ev *event, m *member, r group.Reply) {
 		return
 	}
 	r.Token = m.join.token
-	m.join = waiting{}
+	m.join = waitingRequest{}
 	g.joining--
 	ev.reply(r)
 }
@@ -121,21 +121,21 @@ func (g *Group) answerSync(ev *event, m *member, r group.Reply) bool {
 		return false
 	}
 	r.Token = m.sync.token
-	m.sync = waiting{}
+	m.sync = waitingRequest{}
 	ev.reply(r)
 	return true
 }
 
-// synced: stops expecting a SyncGroup from m in this generation.
-func (g *Group) synced(m *member) {
+// markSynced: stops expecting a SyncGroup from m in this generation.
+func (g *Group) markSynced(m *member) {
 	if m.unsynced {
 		m.unsynced = false
 		g.unsynced--
 	}
 }
 
-// count adds n to the supporters of each protocol that m has.
-func (g *Group) count(m *member, n int) {
+// countProtocols adds n to the supporters of each protocol that m has.
+func (g *Group) countProtocols(m *member, n int) {
 	for _, p := range m.protocols {
 		if g.supporters[p.Name] += n; g.supporters[p.Name] == 0 {
 			delete(g.supporters, p.Name)
@@ -154,9 +154,9 @@ func (g *Group) supports(protocolType string, protocols []group.Protocol) bool {
 	})
 }
 
-// vote returns the protocol that most members prefer, among those that all support. The
+// selectProtocol returns the protocol that most members prefer, among those that all support. The
 // first vote breaks a tie. It returns "" for an empty group.
-func (g *Group) vote() string {
+func (g *Group) selectProtocol() string {
 	votes, best := map[string]int{}, 0
 	chosen := ""
 	for _, m := range g.members {
@@ -177,9 +177,9 @@ func (g *Group) vote() string {
 	return chosen
 }
 
-// check looks up a member and verifies that it holds the instance id, if one is
+// validateMember looks up a member and verifies that it holds the instance id, if one is
 // given.
-func (g *Group) check(memberID, instanceID string) (*member, error) {
+func (g *Group) validateMember(memberID, instanceID string) (*member, error) {
 	if instanceID != "" {
 		switch m := g.static[instanceID]; {
 		case m == nil:

@@ -17,15 +17,15 @@ func (g *Group) Sync(now time.Time, req group.SyncRequest) group.Effects {
 		ev.reply(group.Reply{Token: req.Token, Err: err})
 		return ev.Effects
 	}
-	if g.synced(m); g.unsynced == 0 {
-		g.syncBy = time.Time{}
+	if g.markSynced(m); g.unsynced == 0 {
+		g.syncDeadline = time.Time{}
 	}
 	if g.state == group.Stable {
 		ev.reply(group.Reply{Token: req.Token, Sync: g.syncResponse(m)})
 		return ev.Effects
 	}
 	g.answerSync(ev, m, group.Reply{Err: group.ErrRebalanceInProgress})
-	m.sync = waiting{token: req.Token, waits: true}
+	m.sync = waitingRequest{token: req.Token, waits: true}
 	if m.id == g.leader {
 		g.assign(ev, req.Assignments)
 	}
@@ -36,13 +36,13 @@ func (g *Group) checkSync(req group.SyncRequest) (*member, error) {
 	if g.state == group.Dead {
 		return nil, group.ErrCoordinatorNotAvailable
 	}
-	m, err := g.check(req.MemberID, req.InstanceID)
+	m, err := g.validateMember(req.MemberID, req.InstanceID)
 	switch {
 	case err != nil:
 		return nil, err
 	case req.Generation != g.generation:
 		return nil, group.ErrIllegalGeneration
-	case differs(req.ProtocolType, g.protocolType), differs(req.Protocol, g.protocol):
+	case bothSetAndDiffer(req.ProtocolType, g.protocolType), bothSetAndDiffer(req.Protocol, g.protocol):
 		return nil, group.ErrInconsistentProtocol
 	case g.state == group.PreparingRebalance:
 		return nil, group.ErrRebalanceInProgress
@@ -50,7 +50,7 @@ func (g *Group) checkSync(req group.SyncRequest) (*member, error) {
 	return m, nil
 }
 
-func differs(a, b string) bool { return a != "" && b != "" && a != b }
+func bothSetAndDiffer(a, b string) bool { return a != "" && b != "" && a != b }
 
 // assign stores the leader's assignments and completes the rebalance.
 func (g *Group) assign(ev *event, assignments []group.Assignment) {
@@ -65,7 +65,7 @@ func (g *Group) assign(ev *event, assignments []group.Assignment) {
 	g.transition(ev.now, group.Stable)
 	g.persist(ev)
 	for _, m := range g.members {
-		g.answerSyncAndHear(ev, m, group.Reply{Sync: g.syncResponse(m)})
+		g.answerSyncAndRenewSession(ev, m, group.Reply{Sync: g.syncResponse(m)})
 	}
 }
 
@@ -83,14 +83,14 @@ func (g *Group) heartbeat(now time.Time, req group.HeartbeatRequest) error {
 	if g.state == group.Dead {
 		return group.ErrCoordinatorNotAvailable
 	}
-	m, err := g.check(req.MemberID, req.InstanceID)
+	m, err := g.validateMember(req.MemberID, req.InstanceID)
 	switch {
 	case err != nil:
 		return err
 	case req.Generation != g.generation:
 		return group.ErrIllegalGeneration
 	}
-	g.heard(now, m, m.sessionTimeout)
+	g.renewSession(now, m, m.sessionTimeout)
 	if g.state == group.PreparingRebalance {
 		return group.ErrRebalanceInProgress
 	}
@@ -115,7 +115,7 @@ func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 	if left {
 		g.rebalance(ev)
 	} else {
-		g.maybeJoined(ev)
+		g.maybeCompleteJoin(ev)
 	}
 	ev.reply(group.Reply{Token: req.Token, Leave: response})
 	return ev.Effects
@@ -133,7 +133,7 @@ func (g *Group) leave(ev *event, l group.LeavingMember) (*member, error) {
 		return nil, nil
 	default:
 		var err error
-		if m, err = g.check(l.MemberID, l.InstanceID); err != nil {
+		if m, err = g.validateMember(l.MemberID, l.InstanceID); err != nil {
 			return nil, err
 		}
 	}

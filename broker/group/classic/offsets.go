@@ -6,13 +6,13 @@ import (
 	"strandline/broker/group"
 )
 
-var _ group.Rules = (*Group)(nil)
+var _ group.OffsetRules = (*Group)(nil)
 
 // Commit commits offsets, and renews the committing member's session.
 func (g *Group) Commit(now time.Time, req group.CommitRequest) group.Effects {
 	fx := group.CommitOffsets(now, g.cfg.Offsets, g.id, g, req)
 	if m := g.byID[req.MemberID]; m != nil && !req.Transactional && len(fx.Replies) > 0 && fx.Replies[0].Err == nil {
-		g.heard(now, m, m.sessionTimeout)
+		g.renewSession(now, m, m.sessionTimeout)
 	}
 	return fx
 }
@@ -25,7 +25,7 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 	case req.Generation < 0 && g.state == group.Empty:
 		return nil
 	case req.Generation >= 0 || req.MemberID != "" || req.InstanceID != "":
-		if _, err := g.check(req.MemberID, req.InstanceID); err != nil {
+		if _, err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
 			return err
 		}
 		if req.Generation != g.generation {
@@ -94,10 +94,10 @@ func (g *Group) Delete(now time.Time) (group.Effects, error) {
 	if err := g.CheckDelete(); err != nil {
 		return group.Effects{}, err
 	}
-	return g.die(now), nil
+	return g.markDead(now), nil
 }
 
-func (g *Group) die(now time.Time) group.Effects {
+func (g *Group) markDead(now time.Time) group.Effects {
 	for id := range g.pending {
 		g.forgetPending(id)
 	}

@@ -20,9 +20,9 @@ type storm struct {
 	cfg     Config
 	now     time.Time
 	g       *Group
-	token   group.Token
-	asked   map[group.Token]group.SyncRequest // zero where it is another request
-	open    map[group.Token]bool
+	token   group.RequestToken
+	asked   map[group.RequestToken]group.SyncRequest // zero where it is another request
+	open    map[group.RequestToken]bool
 	ids     []string
 	records []group.Record
 	leaders map[int32]string // the leader of each generation
@@ -31,7 +31,7 @@ type storm struct {
 }
 
 func newStorm(t *testing.T, pick func(int) int) *storm {
-	s := &storm{t: t, pick: pick, now: start, open: map[group.Token]bool{}, leaders: map[int32]string{}, asked: map[group.Token]group.SyncRequest{}}
+	s := &storm{t: t, pick: pick, now: start, open: map[group.RequestToken]bool{}, leaders: map[int32]string{}, asked: map[group.RequestToken]group.SyncRequest{}}
 	s.cfg = Config{
 		InitialRebalanceDelay: time.Duration(pick(3)) * time.Second, MaxSessionTimeout: time.Minute,
 		MaxSize: 2 + pick(5), Offsets: group.OffsetConfig{MetadataMax: 8, Retention: time.Hour},
@@ -40,7 +40,7 @@ func newStorm(t *testing.T, pick func(int) int) *storm {
 	return s
 }
 
-func (s *storm) ask() group.Token {
+func (s *storm) ask() group.RequestToken {
 	s.token++
 	s.open[s.token] = true
 	return s.token

@@ -15,21 +15,21 @@ func (g *Group) canRebalance() bool {
 // rebalance starts a rebalance, or continues the running one.
 func (g *Group) rebalance(ev *event) {
 	if g.canRebalance() {
-		g.prepare(ev)
+		g.prepareRebalance(ev)
 	} else {
-		g.maybeJoined(ev)
+		g.maybeCompleteJoin(ev)
 	}
 }
 
-// prepare enters PreparingRebalance, in which all members must rejoin.
-func (g *Group) prepare(ev *event) {
+// prepareRebalance enters PreparingRebalance, in which all members must rejoin.
+func (g *Group) prepareRebalance(ev *event) {
 	if g.state == group.CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
-			g.answerSyncAndHear(ev, m, group.Reply{Err: group.ErrRebalanceInProgress})
+			g.answerSyncAndRenewSession(ev, m, group.Reply{Err: group.ErrRebalanceInProgress})
 		}
 	}
-	g.endSyncs()
+	g.clearPendingSyncs()
 	first := g.state == group.Empty
 	g.transition(ev.now, group.PreparingRebalance)
 	switch {
@@ -37,7 +37,7 @@ func (g *Group) prepare(ev *event) {
 		delay := g.cfg.InitialRebalanceDelay
 		g.join = joinTimer{at: ev.now.Add(delay), initial: true, delay: delay, remaining: max(g.rebalanceTimeout()-delay, 0)}
 	case g.allJoined():
-		g.joined(ev)
+		g.completeJoin(ev)
 	default:
 		g.join = joinTimer{at: ev.now.Add(g.rebalanceTimeout())}
 	}
@@ -54,77 +54,77 @@ func (g *Group) rebalanceTimeout() time.Duration {
 
 func (g *Group) allJoined() bool { return g.joining == len(g.members) && len(g.pending) == 0 }
 
-// maybeJoined ends the join phase once all members have joined. The first
+// maybeCompleteJoin ends the join phase once all members have joined. The first
 // rebalance of an empty group always waits for its timer.
-func (g *Group) maybeJoined(ev *event) {
+func (g *Group) maybeCompleteJoin(ev *event) {
 	if g.state == group.PreparingRebalance && g.previous != group.Empty && g.allJoined() {
-		g.joined(ev)
+		g.completeJoin(ev)
 	}
 }
 
-// afterLoss starts a rebalance, or continues the running one without the removed member.
-func (g *Group) afterLoss(ev *event) {
+// afterMemberRemoved starts a rebalance, or continues the running one without the removed member.
+func (g *Group) afterMemberRemoved(ev *event) {
 	if g.state == group.Stable || g.state == group.CompletingRebalance {
-		g.prepare(ev)
+		g.prepareRebalance(ev)
 	} else {
-		g.joinedAfterLoss(ev)
+		g.maybeCompleteJoinAfterRemoval(ev)
 	}
 }
 
-// joinedAfterLoss ends the join phase if all remaining members have joined, even during
+// maybeCompleteJoinAfterRemoval ends the join phase if all remaining members have joined, even during
 // the initial delay.
-func (g *Group) joinedAfterLoss(ev *event) {
+func (g *Group) maybeCompleteJoinAfterRemoval(ev *event) {
 	if g.state == group.PreparingRebalance && g.allJoined() {
-		g.joined(ev)
+		g.completeJoin(ev)
 	}
 }
 
-// joinTimeout ends the join phase, or extends the initial rebalance delay while new
+// onJoinTimeout ends the join phase, or extends the initial rebalance delay while new
 // members still arrive.
-func (g *Group) joinTimeout(ev *event) {
+func (g *Group) onJoinTimeout(ev *event) {
 	if g.join.initial && g.newMember && g.join.remaining > 0 {
 		g.newMember = false
 		delay := min(g.cfg.InitialRebalanceDelay, g.join.remaining)
 		g.join = joinTimer{at: ev.now.Add(delay), initial: true, delay: delay, remaining: max(g.join.remaining-g.join.delay, 0)}
 		return
 	}
-	g.joined(ev)
+	g.completeJoin(ev)
 }
 
-// joined begins the next generation. Dynamic members that have not rejoined are removed.
+// completeJoin begins the next generation. Dynamic members that have not rejoined are removed.
 // Static ones stay until their sync deadline.
-func (g *Group) joined(ev *event) {
+func (g *Group) completeJoin(ev *event) {
 	g.join, g.newMember = joinTimer{}, false
 	for _, m := range slices.Clone(g.members) {
 		if !m.join.waits && m.instance == "" {
 			g.remove(ev, m)
 		}
 	}
-	if !g.electJoined() && len(g.members) > 0 {
+	if !g.electLeader() && len(g.members) > 0 {
 		g.join = joinTimer{at: ev.now.Add(max(g.rebalanceTimeout(), minJoinRetry))}
 		return
 	}
 	g.generation++
-	g.endSyncs()
-	if g.protocol = g.vote(); len(g.members) == 0 {
+	g.clearPendingSyncs()
+	if g.protocol = g.selectProtocol(); len(g.members) == 0 {
 		g.transition(ev.now, group.Empty)
-		g.learnTopics()
+		g.updateSubscribedTopics()
 		g.persist(ev)
 		return
 	}
 	g.transition(ev.now, group.CompletingRebalance)
-	g.learnTopics()
+	g.updateSubscribedTopics()
 	for _, m := range g.members {
 		g.answerJoin(ev, m, group.Reply{Join: g.joinResponse(m)})
-		g.heard(ev.now, m, m.sessionTimeout)
+		g.renewSession(ev.now, m, m.sessionTimeout)
 		m.isNew, m.unsynced = false, true
 		g.unsynced++
 	}
-	g.syncBy = ev.now.Add(g.rebalanceTimeout())
+	g.syncDeadline = ev.now.Add(g.rebalanceTimeout())
 }
 
-// electJoined picks a leader among the members that have rejoined, preferring the current leader.
-func (g *Group) electJoined() bool {
+// electLeader picks a leader among the members that have rejoined, preferring the current leader.
+func (g *Group) electLeader() bool {
 	if leader := g.byID[g.leader]; leader == nil || leader.join.waits {
 		return leader != nil
 	}
@@ -135,17 +135,17 @@ func (g *Group) electJoined() bool {
 	return i >= 0
 }
 
-// endSyncs: stops waiting for any member's SyncGroup.
-func (g *Group) endSyncs() {
-	g.syncBy = time.Time{}
+// clearPendingSyncs: stops waiting for any member's SyncGroup.
+func (g *Group) clearPendingSyncs() {
+	g.syncDeadline = time.Time{}
 	for _, m := range g.members {
-		g.synced(m)
+		g.markSynced(m)
 	}
 }
 
-// syncTimeout drops the members that have not synced.
-func (g *Group) syncTimeout(ev *event) {
-	g.syncBy = time.Time{}
+// onSyncTimeout drops the members that have not synced.
+func (g *Group) onSyncTimeout(ev *event) {
+	g.syncDeadline = time.Time{}
 	if g.unsynced == 0 || g.state != group.CompletingRebalance && g.state != group.Stable {
 		return
 	}
@@ -154,19 +154,19 @@ func (g *Group) syncTimeout(ev *event) {
 			g.remove(ev, m)
 		}
 	}
-	g.prepare(ev)
+	g.prepareRebalance(ev)
 }
 
-// answerSyncAndHear answers a waiting sync and restarts the member's session, whose
+// answerSyncAndRenewSession answers a waiting sync and restarts the member's session, whose
 // timeout may have passed during the wait.
-func (g *Group) answerSyncAndHear(ev *event, m *member, r group.Reply) {
+func (g *Group) answerSyncAndRenewSession(ev *event, m *member, r group.Reply) {
 	if g.answerSync(ev, m, r) {
-		g.heard(ev.now, m, m.sessionTimeout)
+		g.renewSession(ev.now, m, m.sessionTimeout)
 	}
 }
 
-// learnTopics records the members' subscriptions, if they can be decoded.
-func (g *Group) learnTopics() {
+// updateSubscribedTopics records the members' subscriptions, if they can be decoded.
+func (g *Group) updateSubscribedTopics() {
 	g.topics, g.topicsKnown = nil, false
 	if g.protocolType != group.ConsumerProtocol || g.protocol == "" && len(g.members) > 0 {
 		return

@@ -4,10 +4,10 @@ import (
 	"strandline/broker/group"
 )
 
-// replace gives a static member's place to a new process with the same instance
+// replaceStaticMember gives a static member's place to a new process with the same instance
 // id, and fences the old process. In a Stable group whose protocol stays the
 // same, the new process inherits the assignment without a rebalance (KIP-345).
-func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
+func (g *Group) replaceStaticMember(ev *event, m *member, req group.JoinRequest) {
 	oldID, leader := m.id, g.leader
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrFencedInstance, Join: &group.JoinResponse{MemberID: oldID}})
 	g.answerSync(ev, m, group.Reply{Err: group.ErrFencedInstance})
@@ -18,19 +18,19 @@ func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
 	if leader == oldID {
 		g.leader = m.id
 	}
-	g.update(ev, m, req)
-	g.heard(ev.now, m, m.sessionTimeout)
+	g.updateMember(ev, m, req)
+	g.renewSession(ev.now, m, m.sessionTimeout)
 
 	switch {
 	case g.state == group.PreparingRebalance:
-		g.maybeJoined(ev)
-	case g.state == group.Stable && g.vote() == g.protocol:
-		g.learnTopics()
+		g.maybeCompleteJoin(ev)
+	case g.state == group.Stable && g.selectProtocol() == g.protocol:
+		g.updateSubscribedTopics()
 		g.persist(ev)
 		g.answerJoin(ev, m, group.Reply{Join: g.replacedResponse(m, leader, req.CanSkipAssignment)})
 	default:
 		// The leader's assignment would use the old member id.
-		g.prepare(ev)
+		g.prepareRebalance(ev)
 	}
 }
 

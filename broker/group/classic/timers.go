@@ -9,49 +9,49 @@ import (
 
 // session is the heartbeat deadline of a member or a pending member.
 type session struct {
-	id    string
-	until time.Time
-	place int // -1 if not in the heap
+	id        string
+	until     time.Time
+	heapIndex int // -1 if not in the heap
 }
 
-// sessions is a min-heap of sessions by deadline.
-type sessions []*session
+// sessionHeap is a min-heap of sessions by deadline.
+type sessionHeap []*session
 
-func (s sessions) Len() int           { return len(s) }
-func (s sessions) Less(i, j int) bool { return s[i].until.Before(s[j].until) }
-func (s sessions) Swap(i, j int) {
+func (s sessionHeap) Len() int           { return len(s) }
+func (s sessionHeap) Less(i, j int) bool { return s[i].until.Before(s[j].until) }
+func (s sessionHeap) Swap(i, j int) {
 	s[i], s[j] = s[j], s[i]
-	s[i].place, s[j].place = i, j
+	s[i].heapIndex, s[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
-func (s *sessions) Push(x any) {
+func (s *sessionHeap) Push(x any) {
 	e := x.(*session)
-	e.place = len(*s)
+	e.heapIndex = len(*s)
 	*s = append(*s, e)
 }
 
 // Pop implements heap.Interface.
-func (s *sessions) Pop() any {
+func (s *sessionHeap) Pop() any {
 	last := len(*s) - 1
 	e := (*s)[last]
 	(*s)[last] = nil
-	*s, e.place = (*s)[:last], -1
+	*s, e.heapIndex = (*s)[:last], -1
 	return e
 }
 
 // extend sets a session's deadline.
-func (s *sessions) extend(e *session, until time.Time) {
-	if e.until = until; e.place < 0 {
+func (s *sessionHeap) extend(e *session, until time.Time) {
+	if e.until = until; e.heapIndex < 0 {
 		heap.Push(s, e)
 	} else {
-		heap.Fix(s, e.place)
+		heap.Fix(s, e.heapIndex)
 	}
 }
 
-func (s *sessions) cancel(e *session) {
-	if e != nil && e.place >= 0 {
-		heap.Remove(s, e.place)
+func (s *sessionHeap) cancel(e *session) {
+	if e != nil && e.heapIndex >= 0 {
+		heap.Remove(s, e.heapIndex)
 	}
 }
 
@@ -64,10 +64,10 @@ type joinTimer struct {
 	delay, remaining time.Duration
 }
 
-// heard restarts the member's session timeout.
-func (g *Group) heard(now time.Time, m *member, timeout time.Duration) {
+// renewSession restarts the member's session timeout.
+func (g *Group) renewSession(now time.Time, m *member, timeout time.Duration) {
 	if m.session == nil {
-		m.session = &session{id: m.id, place: -1}
+		m.session = &session{id: m.id, heapIndex: -1}
 	}
 	g.sessions.extend(m.session, now.Add(timeout))
 }
@@ -84,7 +84,7 @@ func (g *Group) Deadline() time.Time {
 		earlier(g.sessions[0].until)
 	}
 	earlier(g.join.at)
-	earlier(g.syncBy)
+	earlier(g.syncDeadline)
 	return first
 }
 
@@ -93,30 +93,30 @@ func (g *Group) Deadline() time.Time {
 func (g *Group) Tick(now time.Time) group.Effects {
 	ev := &event{now: now}
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
-	join, sync := g.join.at, g.syncBy
+	join, sync := g.join.at, g.syncDeadline
 	for len(g.sessions) > 0 && due(g.sessions[0].until) {
-		g.expire(ev, heap.Pop(&g.sessions).(*session))
+		g.expireSession(ev, heap.Pop(&g.sessions).(*session))
 	}
 	if due(join) && g.join.at.Equal(join) {
-		g.joinTimeout(ev)
+		g.onJoinTimeout(ev)
 	}
-	if due(sync) && g.syncBy.Equal(sync) {
-		g.syncTimeout(ev)
+	if due(sync) && g.syncDeadline.Equal(sync) {
+		g.onSyncTimeout(ev)
 	}
 	return ev.Effects
 }
 
-// expire handles a session that has timed out.
-func (g *Group) expire(ev *event, s *session) {
+// expireSession handles a session that has timed out.
+func (g *Group) expireSession(ev *event, s *session) {
 	if g.pending[s.id] == s {
 		delete(g.pending, s.id)
-		g.joinedAfterLoss(ev)
+		g.maybeCompleteJoinAfterRemoval(ev)
 		return
 	}
 	m := g.byID[s.id]
-	if m == nil || m.session != s || m.excused() {
+	if m == nil || m.session != s || m.exemptFromHeartbeats() {
 		return
 	}
 	g.remove(ev, m)
-	g.afterLoss(ev)
+	g.afterMemberRemoved(ev)
 }

@@ -46,7 +46,7 @@ type script struct {
 	g       *Group
 	ids     int
 	tokens  []string // by token
-	open    map[group.Token]bool
+	open    map[group.RequestToken]bool
 	records []group.Record
 	view    map[string]group.Record
 }
@@ -88,12 +88,12 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		}
 		g, err := Load(s.cfg, "g", s.now, s.records)
 		require.NoError(t, err)
-		s.g, s.open = g, map[group.Token]bool{}
+		s.g, s.open = g, map[group.RequestToken]bool{}
 		out += s.describe()
 	case "describe":
 		out = s.describe()
 	case "parked":
-		for _, token := range s.g.Parked() {
+		for _, token := range s.g.WaitingRequests() {
 			out += s.tokens[token] + "\n"
 		}
 	case "offsets":
@@ -119,7 +119,7 @@ func (s *script) start(d *datadriven.TestData) {
 	}
 	s.config(d)
 	s.ids, s.tokens, s.records = 0, nil, nil
-	s.open, s.view = map[group.Token]bool{}, map[string]group.Record{}
+	s.open, s.view = map[group.RequestToken]bool{}, map[string]group.Record{}
 	s.g = New(s.cfg, "g", s.now)
 }
 
@@ -284,14 +284,14 @@ func (s *script) join(d *datadriven.TestData) group.Effects {
 	return s.g.Join(s.now, req)
 }
 
-func (s *script) token(d *datadriven.TestData) group.Token {
+func (s *script) token(d *datadriven.TestData) group.RequestToken {
 	name := d.Cmd
 	if len(d.CmdArgs) > 0 && len(d.CmdArgs[0].Vals) == 0 {
 		name = d.CmdArgs[0].Key
 	}
 	s.tokens = append(s.tokens, name)
-	s.open[group.Token(len(s.tokens)-1)] = true
-	return group.Token(len(s.tokens) - 1)
+	s.open[group.RequestToken(len(s.tokens)-1)] = true
+	return group.RequestToken(len(s.tokens) - 1)
 }
 
 // pass lets time go by, with a tick when each deadline comes.

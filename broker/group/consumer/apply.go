@@ -15,10 +15,10 @@ func (g *Group) apply(k kind, name string, v value) {
 		g.partitionsRecord = true
 	case memberValue:
 		m := g.Member(name)
-		g.count(m, -1)
+		g.countMember(m, -1)
 		m.memberValue = v
-		g.count(m, 1)
-		g.Identify(m, m.instanceID(), v.rebalanceTimeout)
+		g.countMember(m, 1)
+		g.SetMemberInfo(m, m.instanceID(), v.rebalanceTimeout)
 	case regexValue:
 		g.setRegex(name, v)
 	case nil:
@@ -33,7 +33,7 @@ func (g *Group) remove(k kind, name string) {
 		g.partitionsRecord = false
 	case kindMember:
 		if m := g.Members[name]; m != nil {
-			g.count(m, -1)
+			g.countMember(m, -1)
 		}
 	case kindRegex:
 		g.setRegex(name, regexValue{})
@@ -45,8 +45,8 @@ func newMember(id string) *member {
 	return &member{Member: roster.NewMember(id), memberValue: memberValue{rebalanceTimeout: roster.NoTimeout}}
 }
 
-// count adds n to the group's counts of m's topics, regex, assignor and protocols.
-func (g *Group) count(m *member, n int) {
+// countMember adds n to the group's counts of m's topics, regex, assignor and protocols.
+func (g *Group) countMember(m *member, n int) {
 	for _, topic := range m.topics {
 		g.byName.add(topic, n)
 	}
@@ -82,8 +82,8 @@ type event struct {
 	fx  group.Effects
 }
 
-// put appends a record and applies it. A nil v is a tombstone.
-func (e *event) put(k kind, name string, v value) {
+// putRecord appends a record and applies it. A nil v is a tombstone.
+func (e *event) putRecord(k kind, name string, v value) {
 	e.fx.Records = append(e.fx.Records, e.Record(k, name, v))
 	e.apply(k, name, v)
 }
@@ -107,7 +107,7 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 		if m.classic != nil {
 			timeout = m.classic.sessionTimeout
 		}
-		m.Session = g.Arm(now.Add(timeout))
+		m.Session = g.ArmDeadline(now.Add(timeout))
 		g.armRebalance(now, m)
 	}
 	return g, nil

@@ -26,8 +26,8 @@ type subscriber struct {
 	current assignment
 }
 
-// reads reports whether s subscribes to a topic.
-func (s subscriber) reads(topic cluster.TopicID) bool {
+// subscribesTo reports whether s subscribes to a topic.
+func (s subscriber) subscribesTo(topic cluster.TopicID) bool {
 	_, ok := slices.BinarySearchFunc(s.topics, topic, roster.CompareTopics)
 	return ok
 }
@@ -84,7 +84,7 @@ func assignRanges(subscribers []subscriber, partitions map[cluster.TopicID]int32
 				end++
 			}
 			if end > next {
-				targets[i][topic] = sequence(next, end)
+				targets[i][topic] = partitionRange(next, end)
 			}
 			next = end
 		}
@@ -92,7 +92,7 @@ func assignRanges(subscribers []subscriber, partitions map[cluster.TopicID]int32
 	return targets
 }
 
-func sequence(from, end int32) []int32 {
+func partitionRange(from, end int32) []int32 {
 	list := make([]int32, 0, end-from)
 	for p := from; p < end; p++ {
 		list = append(list, p)

@@ -66,17 +66,17 @@ func (p *party) draw(t *rapid.T, alike bool) {
 func (p *party) check(t require.TestingT, targets []assignment) {
 	require.Len(t, targets, len(p.subscribers))
 	read := map[cluster.TopicID]bool{}
-	owners := map[place]string{}
+	owners := map[topicPartition]string{}
 	for i, s := range p.subscribers {
 		for _, topic := range s.topics {
 			read[topic] = true
 		}
 		for topic, list := range targets[i] {
-			require.True(t, s.reads(topic), "%s does not read %s", s.id, nameOf(topic))
+			require.True(t, s.subscribesTo(topic), "%s does not read %s", s.id, nameOf(topic))
 			require.NotEmpty(t, list)
 			require.True(t, slices.IsSorted(list))
 			for _, n := range list {
-				at := place{topic, n}
+				at := topicPartition{topic, n}
 				require.Empty(t, owners[at], "%v has two owners", at)
 				owners[at] = s.id
 			}
@@ -109,7 +109,7 @@ func (p *party) uneven(targets []assignment) string {
 		reach[i] = make([]bool, n)
 		for j := range reach[i] {
 			for topic := range targets[i] {
-				reach[i][j] = reach[i][j] || p.subscribers[j].reads(topic)
+				reach[i][j] = reach[i][j] || p.subscribers[j].subscribesTo(topic)
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (p *party) mostKept() int {
 	for _, s := range p.subscribers {
 		has := 0
 		for topic, list := range s.current {
-			if s.reads(topic) {
+			if s.subscribesTo(topic) {
 				has += len(list)
 			}
 		}
@@ -200,11 +200,11 @@ func TestUniformMovesNothingBetweenThoseWhoStay(t *testing.T) {
 		p := party{partitions: drawTopics(t)}
 		p.draw(t, true)
 		p.take(p.uniformly())
-		before := map[place]string{}
+		before := map[topicPartition]string{}
 		for _, s := range p.subscribers {
 			for topic, list := range s.current {
 				for _, n := range list {
-					before[place{topic, n}] = s.id
+					before[topicPartition{topic, n}] = s.id
 				}
 			}
 		}
@@ -221,7 +221,7 @@ func TestUniformMovesNothingBetweenThoseWhoStay(t *testing.T) {
 			to := p.subscribers[i].id
 			for topic, list := range target {
 				for _, n := range list {
-					from := before[place{topic, n}]
+					from := before[topicPartition{topic, n}]
 					require.False(t, stay[from] && stay[to] && from != to, "%s-%d moved from %s to %s", nameOf(topic), n, from, to)
 				}
 			}
@@ -260,7 +260,7 @@ func TestRangeCutsTopicsAlike(t *testing.T) {
 		for topic, n := range p.partitions {
 			var readers []int
 			for i, s := range p.subscribers {
-				if s.reads(topic) {
+				if s.subscribesTo(topic) {
 					readers = append(readers, i)
 				}
 			}
@@ -278,7 +278,7 @@ func TestRangeCutsTopicsAlike(t *testing.T) {
 				}
 			}
 			for other, m := range p.partitions {
-				if m != n || !slices.EqualFunc(p.subscribers, p.subscribers, func(a, b subscriber) bool { return a.reads(topic) == b.reads(other) }) {
+				if m != n || !slices.EqualFunc(p.subscribers, p.subscribers, func(a, b subscriber) bool { return a.subscribesTo(topic) == b.subscribesTo(other) }) {
 					continue
 				}
 				for i := range targets {

@@ -51,7 +51,7 @@ func BenchmarkRetarget(b *testing.B) {
 	for b.Loop() {
 		now = now.Add(2 * time.Hour)
 		e := &event{Group: g, Env: env, now: now}
-		e.bump(true)
-		e.retarget()
+		e.bumpEpoch(true)
+		e.updateTargetAssignment()
 	}
 }

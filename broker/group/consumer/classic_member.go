@@ -38,14 +38,14 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
-	m, err := e.joiner(id, req)
+	m, err := e.joiningMember(id, req)
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
 	// A removed member may still claim partitions that others own by now. It must revoke them
 	// all and start over.
 	known := e.Members[m.ID] == m
-	if !known && len(said.owned) > 0 || m.Lost(said.owned) {
+	if !known && len(said.owned) > 0 || m.MustRejoin(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
 	}
 	about := m.memberValue
@@ -62,75 +62,75 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	}
 	was := m.speaksClassic()
 	if m.instanceID() != "" && m.ID != id {
-		m = e.replace(m, strings.Clone(id))
+		m = e.replaceStaticMember(m, strings.Clone(id))
 	}
-	m, subscribed := e.describe(m, about)
+	m, subscribed := e.updateMember(m, about)
 	if known && !was && e.mayDowngrade(nil) {
 		// This was the last KIP-848 member. If the downgrade fails, the group keeps
 		// its protocol.
-		if resp, err := e.joinLast(m, said, subscribed); err == nil {
+		if resp, err := e.joinAndDowngrade(m, said, subscribed); err == nil {
 			return resp, nil
 		}
 	}
-	e.retarget()
+	e.updateTargetAssignment()
 	e.reconcile(m, said.owned, subscribed)
 	m.Join, m.Rebalance = time.Time{}, time.Time{}
-	m.Session = e.Arm(e.now.Add(m.classic.sessionTimeout))
-	m.Sync = e.Arm(e.now.Add(max(m.rebalanceTimeout, 0)))
-	return m.joined(), nil
+	m.Session = e.ArmDeadline(e.now.Add(m.classic.sessionTimeout))
+	m.Sync = e.ArmDeadline(e.now.Add(max(m.rebalanceTimeout, 0)))
+	return m.joinResponse(), nil
 }
 
-// joined builds a classic member's JoinGroup response. It names no leader, because the broker assigns.
-func (m *member) joined() group.JoinResponse {
+// joinResponse builds a classic member's JoinGroup response. It names no leader, because the broker assigns.
+func (m *member) joinResponse() group.JoinResponse {
 	return group.JoinResponse{
 		MemberID: m.ID, Generation: m.Epoch, ProtocolType: group.ConsumerProtocol, Protocol: m.classic.protocols[0].Name,
 	}
 }
 
-// joinLast handles a join that leaves no KIP-848 member. It downgrades the group
+// joinAndDowngrade handles a join that leaves no KIP-848 member. It downgrades the group
 // to a classic one.
-func (e *event) joinLast(m *member, said embedded, subscribed bool) (group.JoinResponse, error) {
+func (e *event) joinAndDowngrade(m *member, said classicSubscription, subscribed bool) (group.JoinResponse, error) {
 	if e.Target.Epoch == e.Epoch {
 		e.reconcile(m, said.owned, subscribed)
 	}
 	// No rebalance is needed if every member has its target assignment.
-	resp, again := m.joined(), e.State() != group.Stable
+	resp, again := m.joinResponse(), e.State() != group.Stable
 	return resp, e.downgrade(nil, again)
 }
 
 // checkJoin runs the checks common to all joins and decodes the embedded
 // subscription.
-func (e *event) checkJoin(id string, req group.JoinRequest) (embedded, error) {
+func (e *event) checkJoin(id string, req group.JoinRequest) (classicSubscription, error) {
 	c := e.Config
 	if c.Migration == MigrationDisabled {
-		return embedded{}, fmt.Errorf("%w: the group's members speak the consumer protocol, and may not change it", group.ErrInconsistentProtocol)
+		return classicSubscription{}, fmt.Errorf("%w: the group's members speak the consumer protocol, and may not change it", group.ErrInconsistentProtocol)
 	}
 	if req.SessionTimeout < c.Classic.MinSessionTimeout || req.SessionTimeout > c.Classic.MaxSessionTimeout {
-		return embedded{}, group.ErrInvalidSessionTimeout
+		return classicSubscription{}, group.ErrInvalidSessionTimeout
 	}
 	if id == "" {
-		return embedded{}, fmt.Errorf("%w: a member id is missing", group.ErrInvalidRequest)
+		return classicSubscription{}, fmt.Errorf("%w: a member id is missing", group.ErrInvalidRequest)
 	}
 	if err := e.CheckSize(e.Config.MaxSize, id, req.InstanceID); err != nil {
-		return embedded{}, err
+		return classicSubscription{}, err
 	}
 	common := func(p group.Protocol) bool { return e.classicProtocols[p.Name] == e.classicMembers }
 	if req.ProtocolType != group.ConsumerProtocol || !slices.ContainsFunc(req.Protocols, common) {
-		return embedded{}, fmt.Errorf("%w: none that the members have", group.ErrInconsistentProtocol)
+		return classicSubscription{}, fmt.Errorf("%w: none that the members have", group.ErrInconsistentProtocol)
 	}
-	said, err := readEmbedded(e.Topics, req.Protocols)
+	said, err := readClassicSubscription(e.Topics, req.Protocols)
 	if err != nil {
-		return embedded{}, err
+		return classicSubscription{}, err
 	}
 	if req.MemberID == "" && req.InstanceID == "" && req.RequireMemberID {
-		return embedded{}, group.ErrMemberIDRequired
+		return classicSubscription{}, group.ErrMemberIDRequired
 	}
 	return said, nil
 }
 
-// joiner returns the member that rejoins, the static member that is replaced, or a new
+// joiningMember returns the member that rejoins, the static member that is replaced, or a new
 // member that is not in the group yet.
-func (e *event) joiner(id string, req group.JoinRequest) (*member, error) {
+func (e *event) joiningMember(id string, req group.JoinRequest) (*member, error) {
 	if req.InstanceID == "" {
 		if m := e.Members[id]; m != nil {
 			return m, nil
@@ -144,7 +144,7 @@ func (e *event) joiner(id string, req group.JoinRequest) (*member, error) {
 	case static == nil:
 		return nil, fmt.Errorf("%w: nobody has the instance id %q", group.ErrUnknownMember, req.InstanceID)
 	case req.MemberID != "" && req.MemberID != static.ID:
-		return nil, roster.FencedInstance(req.MemberID, req.InstanceID, static.ID)
+		return nil, roster.FencedInstanceError(req.MemberID, req.InstanceID, static.ID)
 	}
 	return static, nil
 }
@@ -161,28 +161,28 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 		req.Protocol != "" && req.Protocol != m.classic.protocols[0].Name:
 		err = group.ErrInconsistentProtocol
 	case g.Target.Epoch > m.Epoch && m.State != roster.Unrevoked:
-		e.expectJoin(m)
+		e.startRejoinTimer(m)
 		err = group.ErrRebalanceInProgress
 	}
 	if err != nil {
 		return e.reply(group.Reply{Token: req.Token, Err: err})
 	}
-	said, err := readEmbedded(env.Topics, m.classic.protocols)
+	said, err := readClassicSubscription(env.Topics, m.classic.protocols)
 	if err != nil {
 		return e.reply(group.Reply{Token: req.Token, Err: err})
 	}
 	m.Sync = time.Time{}
-	m.Session = e.Arm(now.Add(m.classic.sessionTimeout))
+	m.Session = e.ArmDeadline(now.Add(m.classic.sessionTimeout))
 	return e.reply(group.Reply{Token: req.Token, Sync: &group.SyncResponse{
 		ProtocolType: req.ProtocolType, Protocol: req.Protocol,
-		Assignment: appendAssigned(env.Topics, said.version, m.Assigned.Assignment()),
+		Assignment: encodeClassicAssignment(env.Topics, said.version, m.Assigned.Assignment()),
 	}})
 }
 
 // classicSender returns the member that a request of the classic protocol is
 // from.
 func (e *event) classicSender(memberID, instanceID string, generation int32) (*member, error) {
-	m, err := e.Named(memberID, instanceID, false)
+	m, err := e.FindMember(memberID, instanceID, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -194,10 +194,10 @@ func (e *event) classicSender(memberID, instanceID string, generation int32) (*m
 	return m, nil
 }
 
-// expectJoin starts the rejoin timer of a member, unless it is running.
-func (e *event) expectJoin(m *member) {
+// startRejoinTimer starts the rejoin timer of a member, unless it is running.
+func (e *event) startRejoinTimer(m *member) {
 	if m.Join.IsZero() {
-		m.Join = e.Arm(e.now.Add(max(m.rebalanceTimeout, 0)))
+		m.Join = e.ArmDeadline(e.now.Add(max(m.rebalanceTimeout, 0)))
 	}
 }
 
@@ -208,21 +208,21 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	e := &event{Group: g, Env: env, now: now}
 	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
 	if err == nil {
-		m.Session = e.Arm(now.Add(m.classic.sessionTimeout))
+		m.Session = e.ArmDeadline(now.Add(m.classic.sessionTimeout))
 		// A group may have only classic members, so their heartbeats also look
 		// for changed topics and members.
-		e.bump(false)
-		e.retarget()
-		if m.Epoch < g.Target.Epoch || m.State == roster.Unrevoked || m.State == roster.Unreleased && !e.waits(m) {
-			e.expectJoin(m)
+		e.bumpEpoch(false)
+		e.updateTargetAssignment()
+		if m.Epoch < g.Target.Epoch || m.State == roster.Unrevoked || m.State == roster.Unreleased && !e.awaitsPartitions(m) {
+			e.startRejoinTimer(m)
 			err = group.ErrRebalanceInProgress
 		}
 	}
 	return e.reply(group.Reply{Token: req.Token, Err: err})
 }
 
-// waits reports whether others still hold partitions of the member's target.
-func (e *event) waits(m *member) bool {
+// awaitsPartitions reports whether others still hold partitions of the member's target.
+func (e *event) awaitsPartitions(m *member) bool {
 	for topic, partitions := range e.Targets[m.ID] {
 		for _, p := range partitions {
 			if !m.Assigned.Has(topic, p) && e.Holders[topic][p] != "" {
@@ -241,12 +241,12 @@ func (g *Group) Leave(now time.Time, env Env, req group.LeaveRequest) group.Effe
 	resp := &group.LeaveResponse{}
 	var gone []*member
 	for _, l := range req.Members {
-		m, err := e.Named(l.MemberID, l.InstanceID, true)
+		m, err := e.FindMember(l.MemberID, l.InstanceID, true)
 		resp.Members = append(resp.Members, group.LeaveResult{MemberID: l.MemberID, InstanceID: l.InstanceID, Err: err})
 		if err == nil && !slices.Contains(gone, m) {
 			gone = append(gone, m)
 		}
 	}
-	e.takeOut(gone...)
+	e.removeMembers(gone...)
 	return e.reply(group.Reply{Token: req.Token, Leave: resp})
 }

@@ -39,17 +39,17 @@ type NamedPartitions = roster.NamedPartitions
 
 // Describe returns the group's description for ConsumerGroupDescribe.
 func (g *Group) Describe(env Env) Description {
-	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Assignor: g.preferred(env.Config)}
+	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Assignor: g.preferredAssignor(env.Config)}
 	for _, id := range sortedKeys(g.Members) {
 		m := g.Members[id]
-		has := holding{}
+		has := partitionEpochs{}
 		has.AddAll(m.Assigned)
 		has.AddAll(m.Revoking)
 		d.Members = append(d.Members, MemberDescription{
-			MemberID: id, InstanceID: m.instanceID(), RackID: text(m.rack), Epoch: m.Epoch,
+			MemberID: id, InstanceID: m.instanceID(), RackID: stringOrEmpty(m.rack), Epoch: m.Epoch,
 			Client:           group.Client{ID: m.clientID, Host: m.clientHost},
 			SubscribedTopics: slices.Clone(m.topics), SubscribedRegex: m.expression(),
-			Assigned: roster.Named(env.Topics, has.Assignment()), Target: roster.Named(env.Topics, g.Targets[id]), Classic: m.speaksClassic(),
+			Assigned: roster.WithTopicNames(env.Topics, has.Assignment()), Target: roster.WithTopicNames(env.Topics, g.Targets[id]), Classic: m.speaksClassic(),
 		})
 	}
 	return d

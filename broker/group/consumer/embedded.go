@@ -8,11 +8,11 @@ import (
 	"strandline/broker/group"
 )
 
-// newestEmbedded is the newest version of ConsumerProtocol.
-const newestEmbedded = 3
+// consumerProtocolVersionMax is the newest version of ConsumerProtocol.
+const consumerProtocolVersionMax = 3
 
-// embedded is the subscription in a classic consumer's metadata.
-type embedded struct {
+// classicSubscription is the subscription in a classic consumer's metadata.
+type classicSubscription struct {
 	version int16
 	topics  []string
 	rack    *string
@@ -20,17 +20,17 @@ type embedded struct {
 	owned []group.TopicPartitions
 }
 
-// readEmbedded reads the metadata of a consumer. Errors: ErrInconsistentProtocol.
-func readEmbedded(topics Topics, protocols []group.Protocol) (embedded, error) {
+// readClassicSubscription reads the metadata of a consumer. Errors: ErrInconsistentProtocol.
+func readClassicSubscription(topics Topics, protocols []group.Protocol) (classicSubscription, error) {
 	var m kmsg.ConsumerMemberMetadata
 	if len(protocols) == 0 {
-		return embedded{}, fmt.Errorf("%w: no protocol", group.ErrInconsistentProtocol)
+		return classicSubscription{}, fmt.Errorf("%w: no protocol", group.ErrInconsistentProtocol)
 	}
 	if err := m.ReadFrom(protocols[0].Metadata); err != nil || m.Version < 0 {
-		return embedded{}, fmt.Errorf("%w: malformed subscription of version %d", group.ErrInconsistentProtocol, m.Version)
+		return classicSubscription{}, fmt.Errorf("%w: malformed subscription of version %d", group.ErrInconsistentProtocol, m.Version)
 	}
-	s := embedded{version: min(m.Version, newestEmbedded), topics: nameSet(m.Topics), owned: []group.TopicPartitions{}}
-	if text(m.Rack) != "" {
+	s := classicSubscription{version: min(m.Version, consumerProtocolVersionMax), topics: nameSet(m.Topics), owned: []group.TopicPartitions{}}
+	if stringOrEmpty(m.Rack) != "" {
 		s.rack = m.Rack
 	}
 	for _, o := range m.OwnedPartitions {
@@ -41,9 +41,9 @@ func readEmbedded(topics Topics, protocols []group.Protocol) (embedded, error) {
 	return s, nil
 }
 
-// readAssigned decodes a classic member's assignment, keeping only existing
+// readClassicAssignment decodes a classic member's assignment, keeping only existing
 // topics. Errors: ErrGroupIDNotFound, which prevents the upgrade.
-func readAssigned(topics Topics, b []byte) (assignment, error) {
+func readClassicAssignment(topics Topics, b []byte) (assignment, error) {
 	a := assignment{}
 	if len(b) == 0 {
 		return a, nil
@@ -64,9 +64,9 @@ func readAssigned(topics Topics, b []byte) (assignment, error) {
 	return a, nil
 }
 
-// appendAssigned writes an assignment as the leader of a classic group would, in
+// encodeClassicAssignment writes an assignment as the leader of a classic group would, in
 // the version of a member's metadata; without topics that are deleted.
-func appendAssigned(topics Topics, version int16, a assignment) []byte {
+func encodeClassicAssignment(topics Topics, version int16, a assignment) []byte {
 	m := kmsg.ConsumerMemberAssignment{Version: version}
 	for _, id := range a.Topics() {
 		if t, ok := topics.TopicByID(id); ok {
@@ -76,9 +76,9 @@ func appendAssigned(topics Topics, version int16, a assignment) []byte {
 	return m.AppendTo(nil)
 }
 
-// holdingOf returns the assignment's partitions, each marked as assigned at epoch.
-func holdingOf(a assignment, epoch int32) holding {
-	h := make(holding, len(a))
+// assignedAtEpoch returns the assignment's partitions, each marked as assigned at epoch.
+func assignedAtEpoch(a assignment, epoch int32) partitionEpochs {
+	h := make(partitionEpochs, len(a))
 	for topic, partitions := range a {
 		for _, p := range partitions {
 			h.Add(topic, p, epoch)
@@ -87,16 +87,16 @@ func holdingOf(a assignment, epoch int32) holding {
 	return h
 }
 
-// overlap returns a partition of the assignment that is already in seen. It adds the others to seen.
-func overlap(seen map[place]bool, a assignment) (place, bool) {
+// findOverlap returns a partition of the assignment that is already in seen. It adds the others to seen.
+func findOverlap(seen map[topicPartition]bool, a assignment) (topicPartition, bool) {
 	for _, topic := range a.Topics() {
 		for _, p := range a[topic] {
-			at := place{topic: topic, partition: p}
+			at := topicPartition{topic: topic, partition: p}
 			if seen[at] {
 				return at, true
 			}
 			seen[at] = true
 		}
 	}
-	return place{}, false
+	return topicPartition{}, false
 }

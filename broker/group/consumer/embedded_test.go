@@ -20,9 +20,9 @@ func TestReadEmbedded(t *testing.T) {
 	}
 	for version := range int16(5) {
 		said.Version = version
-		got, err := readEmbedded(w, []group.Protocol{{Name: "p", Metadata: said.AppendTo(nil)}, {Name: "q"}})
+		got, err := readClassicSubscription(w, []group.Protocol{{Name: "p", Metadata: said.AppendTo(nil)}, {Name: "q"}})
 		require.NoError(t, err)
-		want := embedded{version: min(version, 3), topics: []string{"a", "b"}, owned: []group.TopicPartitions{}}
+		want := classicSubscription{version: min(version, 3), topics: []string{"a", "b"}, owned: []group.TopicPartitions{}}
 		if version >= 1 {
 			want.owned = []group.TopicPartitions{{Topic: a.ID, Partitions: []int32{1}}}
 		}
@@ -32,12 +32,12 @@ func TestReadEmbedded(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	said.Version, said.Rack = 3, ptr("")
-	got, err := readEmbedded(w, []group.Protocol{{Metadata: said.AppendTo(nil)}})
+	got, err := readClassicSubscription(w, []group.Protocol{{Metadata: said.AppendTo(nil)}})
 	require.NoError(t, err)
 	require.Nil(t, got.rack)
 	said.Version = -1
 	for _, protocols := range [][]group.Protocol{nil, {{Metadata: nil}}, {{Metadata: []byte{0, 0, 0}}}, {{Metadata: said.AppendTo(nil)}}} {
-		_, err := readEmbedded(w, protocols)
+		_, err := readClassicSubscription(w, protocols)
 		require.ErrorIs(t, err, group.ErrInconsistentProtocol)
 	}
 }
@@ -49,25 +49,25 @@ func TestReadAssigned(t *testing.T) {
 	m := kmsg.ConsumerMemberAssignment{Version: 1, Topics: []kmsg.ConsumerMemberAssignmentTopic{
 		{Topic: "gone", Partitions: []int32{0}}, {Topic: "a", Partitions: []int32{2}}, {Topic: "a", Partitions: []int32{1, 2}},
 	}}
-	got, err := readAssigned(w, m.AppendTo(nil))
+	got, err := readClassicAssignment(w, m.AppendTo(nil))
 	require.NoError(t, err)
 	require.Equal(t, assignment{a.ID: {1, 2}}, got)
-	got, err = readAssigned(w, nil)
+	got, err = readClassicAssignment(w, nil)
 	require.NoError(t, err)
 	require.Empty(t, got)
 	m.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: "a"}}
-	got, err = readAssigned(w, m.AppendTo(nil))
+	got, err = readClassicAssignment(w, m.AppendTo(nil))
 	require.NoError(t, err)
 	require.Empty(t, got)
 	for _, bad := range []kmsg.ConsumerMemberAssignment{{Version: -1}, {Version: 1, UserData: []byte{1}}} {
-		_, err := readAssigned(w, bad.AppendTo(nil))
+		_, err := readClassicAssignment(w, bad.AppendTo(nil))
 		require.ErrorIs(t, err, group.ErrGroupIDNotFound)
 	}
-	_, err = readAssigned(w, []byte{0, 1, 0})
+	_, err = readClassicAssignment(w, []byte{0, 1, 0})
 	require.ErrorIs(t, err, group.ErrGroupIDNotFound)
 
 	// And back, without what is not there.
-	b := appendAssigned(w, 2, assignment{a.ID: {0, 2}, idOf("gone", 9): {1}})
+	b := encodeClassicAssignment(w, 2, assignment{a.ID: {0, 2}, idOf("gone", 9): {1}})
 	var back kmsg.ConsumerMemberAssignment
 	require.NoError(t, back.ReadFrom(b))
 	require.Equal(t, kmsg.ConsumerMemberAssignment{Version: 2, Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "a", Partitions: []int32{0, 2}}}}, back)

@@ -68,10 +68,10 @@ func samples() map[string]struct {
 		"target-of-nothing": {kindTargetMember, "m", targetMemberValue{Partitions: assignment{}}},
 		"target-of-gone":    {kindTargetMember, "m", nil},
 		"current": {kindCurrent, "m", currentValue{
-			Epoch: 9, Previous: 8, State: roster.Unrevoked, Assigned: holding{a: {0: 5, 1: 6}}, Revoking: holding{a: {4: 7}, b: {0: 3}},
+			Epoch: 9, Previous: 8, State: roster.Unrevoked, Assigned: partitionEpochs{a: {0: 5, 1: 6}}, Revoking: partitionEpochs{a: {4: 7}, b: {0: 3}},
 		}},
 		"current-gone": {kindCurrent, "m", nil},
-		"current-old":  {kindCurrent, "m", currentValue{Epoch: 4, Previous: 3, Assigned: holding{a: {1: 4, 2: 4}}, Revoking: holding{}}},
+		"current-old":  {kindCurrent, "m", currentValue{Epoch: 4, Previous: 3, Assigned: partitionEpochs{a: {1: 4, 2: 4}}, Revoking: partitionEpochs{}}},
 		"regex":        {kindRegex, "a.*", regexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
 		"regex-gone":   {kindRegex, "a.*", nil},
 	}

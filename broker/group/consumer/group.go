@@ -23,15 +23,15 @@ type Group struct {
 	// State derived from the records.
 
 	// Reference counts: members by topic name, regexes by matched topic, members by regex, and members by assignor.
-	byName, byRegex, regexMembers, assignors counts
+	byName, byRegex, regexMembers, assignors memberCounts
 	// The number of classic members, in total and by supported protocol.
 	classicMembers   int
-	classicProtocols counts
+	classicProtocols memberCounts
 
 	// State that is lost on unload.
 
-	// successor is the classic group that this one has become.
-	successor *classic.Group
+	// downgraded is the classic group that this one has become.
+	downgraded *classic.Group
 }
 
 // member is a member of a Group.
@@ -40,14 +40,14 @@ type member struct {
 	memberValue
 }
 
-func (m *member) instanceID() string  { return text(m.instance) }
-func (m *member) expression() string  { return text(m.regex) }
+func (m *member) instanceID() string  { return stringOrEmpty(m.instance) }
+func (m *member) expression() string  { return stringOrEmpty(m.regex) }
 func (m *member) speaksClassic() bool { return m.classic != nil }
 
-// counts counts members by a key, such as a topic or an assignor.
-type counts map[string]int
+// memberCounts counts members by a key, such as a topic or an assignor.
+type memberCounts map[string]int
 
-func (c counts) add(key string, n int) {
+func (c memberCounts) add(key string, n int) {
 	if c[key] += n; c[key] == 0 {
 		delete(c, key)
 	}
@@ -56,14 +56,14 @@ func (c counts) add(key string, n int) {
 // New makes a group that has no record yet.
 func New(id string) *Group {
 	return &Group{
-		Roster: roster.New(id, types, newMember), regexes: map[string]regexValue{},
-		byName: counts{}, byRegex: counts{}, regexMembers: counts{}, assignors: counts{}, classicProtocols: counts{},
+		Roster: roster.New(id, recordTypes, newMember), regexes: map[string]regexValue{},
+		byName: memberCounts{}, byRegex: memberCounts{}, regexMembers: memberCounts{}, assignors: memberCounts{}, classicProtocols: memberCounts{},
 	}
 }
 
-// Listed is the group as ListGroups shows it.
-func (g *Group) Listed() group.Listed {
-	return group.Listed{GroupID: g.ID(), ProtocolType: group.ConsumerProtocol, State: g.State(), Type: group.Consumer}
+// Listing is the group as ListGroups shows it.
+func (g *Group) Listing() group.Listing {
+	return group.Listing{GroupID: g.ID(), ProtocolType: group.ConsumerProtocol, State: g.State(), Type: group.Consumer}
 }
 
 // topicNames are the names of the topics that members read, in no order.
@@ -82,14 +82,14 @@ func (g *Group) topicNames() iter.Seq[string] {
 	}
 }
 
-// Successor returns the classic group into which the last event converted this one, or
+// DowngradedGroup returns the classic group into which the last event converted this one, or
 // nil. That event's effects include its records. After a downgrade, g takes no more
 // events.
-func (g *Group) Successor() *classic.Group { return g.successor }
+func (g *Group) DowngradedGroup() *classic.Group { return g.downgraded }
 
-// preferred returns the assignor that most members ask for, or the default if none asks.
+// preferredAssignor returns the assignor that most members ask for, or the default if none asks.
 // Ties are broken alphabetically.
-func (g *Group) preferred(c Config) string {
+func (g *Group) preferredAssignor(c Config) string {
 	name, most := c.Assignors[0], 0
 	for _, n := range sortedKeys(g.assignors) {
 		if g.assignors[n] > most && slices.Contains(c.Assignors, n) {
@@ -113,12 +113,12 @@ func (g *Group) subscription(topics Topics, m *member) []cluster.TopicID {
 	return slices.Compact(ids)
 }
 
-func (m *member) sharesWith(other *member) bool {
+func (m *member) sameSubscription(other *member) bool {
 	return m.expression() == other.expression() && slices.Equal(m.topics, other.topics)
 }
 
-// reads reports whether a member subscribes to a topic that exists.
-func (g *Group) reads(topics Topics, m *member, id cluster.TopicID) bool {
+// subscribesTo reports whether a member subscribes to a topic that exists.
+func (g *Group) subscribesTo(topics Topics, m *member, id cluster.TopicID) bool {
 	t, ok := topics.TopicByID(id)
 	if !ok {
 		return false

@@ -67,25 +67,25 @@ func checkHeartbeat(c Config, req group.ConsumerHeartbeatRequest) error {
 }
 
 func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
-	old, err := e.Sender(roster.Claim{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
+	old, err := e.ResolveSender(roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
 		e.Config.MaxSize, (*member).speaksClassic)
 	if err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
-	about := changed(old, req)
-	if err := e.checkRegex(text(about.regex)); err != nil {
+	about := updatedMetadata(old, req)
+	if err := e.checkRegex(stringOrEmpty(about.regex)); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	m := old
 	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.Members[e.Instances[req.InstanceID]] == old {
-		m = e.replace(old, strings.Clone(req.MemberID))
+		m = e.replaceStaticMember(old, strings.Clone(req.MemberID))
 	}
 	// Checked first, so that a regex that the member drops now still counts as recently matched.
-	had, mayMatch := m.Assigned, e.mayMatch()
-	m, subscribed := e.describe(m, about)
-	e.retarget()
+	had, mayMatch := m.Assigned, e.mayRefreshRegexes()
+	m, subscribed := e.updateMember(m, about)
+	e.updateTargetAssignment()
 	e.reconcile(m, req.Owned, subscribed)
-	m.Session = e.Arm(e.now.Add(e.Config.SessionTimeout))
+	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
 	m.Join, m.Sync = time.Time{}, time.Time{}
 	resp := group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
 	full := req.RebalanceTimeout >= 0 && (req.SubscribedTopics != nil || req.SubscribedRegex != nil) && req.Owned != nil
@@ -98,8 +98,8 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 	return resp, nil
 }
 
-// changed returns m's metadata updated by req.
-func changed(m *member, req group.ConsumerHeartbeatRequest) memberValue {
+// updatedMetadata returns m's metadata updated by req.
+func updatedMetadata(m *member, req group.ConsumerHeartbeatRequest) memberValue {
 	v := m.memberValue
 	v.clientID, v.clientHost, v.classic = req.Client.ID, req.Client.Host, nil
 	if req.InstanceID != "" {
@@ -172,55 +172,55 @@ func (c *classicMember) equal(d *classicMember) bool {
 	})
 }
 
-// replace gives a static member's target and partitions to a new member id.
-func (e *event) replace(old *member, id string) *member {
-	return e.Replace(e.put, old, id, old.memberValue)
+// replaceStaticMember gives a static member's target and partitions to a new member id.
+func (e *event) replaceStaticMember(old *member, id string) *member {
+	return e.ReplaceStaticMember(e.putRecord, old, id, old.memberValue)
 }
 
-// describe records a member's settings and subscription. It begins a new epoch
+// updateMember records a member's settings and subscription. It begins a new epoch
 // if the target assignment depends on what changed. A new expression begins one
 // only when it is matched. subscribed reports a changed subscription.
-func (e *event) describe(m *member, about memberValue) (_ *member, subscribed bool) {
+func (e *event) updateMember(m *member, about memberValue) (_ *member, subscribed bool) {
 	old, changed, first := m.memberValue, false, e.Empty()
 	if e.Members[m.ID] == nil || !about.equal(old) {
-		assignor := e.preferred(e.Config)
-		e.put(kindMember, m.ID, about.clone())
+		assignor := e.preferredAssignor(e.Config)
+		e.putRecord(kindMember, m.ID, about.clone())
 		m = e.Members[m.ID]
-		changed = assignor != e.preferred(e.Config)
+		changed = assignor != e.preferredAssignor(e.Config)
 	}
-	newNames, newRegex := !slices.Equal(old.topics, about.topics), text(old.regex) != text(about.regex)
-	_, matched := e.regexes[text(about.regex)]
-	e.dropRegex(text(old.regex))
-	e.bump(changed || newNames || newRegex && (matched || text(about.regex) == ""))
+	newNames, newRegex := !slices.Equal(old.topics, about.topics), stringOrEmpty(old.regex) != stringOrEmpty(about.regex)
+	_, matched := e.regexes[stringOrEmpty(about.regex)]
+	e.dropRegex(stringOrEmpty(old.regex))
+	e.bumpEpoch(changed || newNames || newRegex && (matched || stringOrEmpty(about.regex) == ""))
 	if first && e.Epoch == roster.FirstEpoch {
 		// The coordinator finds a stored group by this record.
-		e.put(kindGroup, "", groupValue{Epoch: e.Epoch, Hash: e.Hash})
+		e.putRecord(kindGroup, "", groupValue{Epoch: e.Epoch, Hash: e.Hash})
 	}
 	return m, newNames || newRegex
 }
 
-// bump raises the group epoch if always is set, or if the subscribed topics have changed
+// bumpEpoch raises the group epoch if always is set, or if the subscribed topics have changed
 // during this epoch.
-func (e *event) bump(always bool) {
-	if e.Bump(e.put, always, e.Topics, e.topicNames()) && e.partitionsRecord {
-		e.put(kindPartitions, "", nil)
+func (e *event) bumpEpoch(always bool) {
+	if e.BumpEpoch(e.putRecord, always, e.Topics, e.topicNames()) && e.partitionsRecord {
+		e.putRecord(kindPartitions, "", nil)
 	}
 }
 
-// retarget computes a new target assignment if the group epoch is ahead of it and the
+// updateTargetAssignment computes a new target assignment if the group epoch is ahead of it and the
 // assignment interval has passed.
-func (e *event) retarget() {
+func (e *event) updateTargetAssignment() {
 	if !e.TargetDue(e.now, e.Config.AssignmentInterval) {
 		return
 	}
 	ids := sortedKeys(e.Members)
-	topics := roster.Remember(e.Topics)
+	topics := roster.CacheTopics(e.Topics)
 	subscribers := make([]subscriber, len(ids))
 	partitions := map[cluster.TopicID]int32{}
 	for i, id := range ids {
 		m := e.Members[id]
 		s := subscriber{id: id, instance: m.instanceID(), current: e.Targets[id]}
-		if i > 0 && m.sharesWith(e.Members[ids[i-1]]) {
+		if i > 0 && m.sameSubscription(e.Members[ids[i-1]]) {
 			s.topics = subscribers[i-1].topics
 		} else {
 			s.topics = e.subscription(topics, m)
@@ -231,7 +231,7 @@ func (e *event) retarget() {
 		}
 		subscribers[i] = s
 	}
-	e.SetTargets(e.put, e.now, ids, assign(e.preferred(e.Config), subscribers, partitions))
+	e.SetTargets(e.putRecord, e.now, ids, assign(e.preferredAssignor(e.Config), subscribers, partitions))
 }
 
 // reconcile moves a member towards its target. owned lists the partitions that it
@@ -240,11 +240,11 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions, subscribed b
 	var topics roster.Topics // made on first use: most heartbeats need none
 	reads := func(topic cluster.TopicID) bool {
 		if topics == nil {
-			topics = roster.Remember(e.Topics)
+			topics = roster.CacheTopics(e.Topics)
 		}
-		return e.reads(topics, m, topic)
+		return e.subscribesTo(topics, m, topic)
 	}
-	if e.Reconcile(e.put, m, owned, subscribed, reads) {
+	if e.Reconcile(e.putRecord, m, owned, subscribed, reads) {
 		e.armRebalance(e.now, m)
 	}
 }

@@ -10,20 +10,20 @@ import (
 // partitions until its session expires.
 func (e *event) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
 	resp := group.ConsumerHeartbeatResponse{MemberID: req.MemberID, MemberEpoch: req.MemberEpoch}
-	m, err := e.Named(req.MemberID, req.InstanceID, false)
+	m, err := e.FindMember(req.MemberID, req.InstanceID, false)
 	if err != nil {
 		return resp, err
 	}
 	if req.MemberEpoch == group.LeaveEpoch {
-		e.takeOut(m)
+		e.removeMembers(m)
 		return resp, nil
 	}
-	e.put(kindCurrent, m.ID, m.Away())
+	e.putRecord(kindCurrent, m.ID, m.AssignmentAfterStaticLeave())
 	return resp, nil
 }
 
-// takeOut removes members, and then raises the group epoch or downgrades the group to a classic one.
-func (e *event) takeOut(gone ...*member) {
+// removeMembers removes members, and then raises the group epoch or downgrades the group to a classic one.
+func (e *event) removeMembers(gone ...*member) {
 	if len(gone) == 0 {
 		return
 	}
@@ -33,14 +33,14 @@ func (e *event) takeOut(gone ...*member) {
 	var expressions []string
 	for _, m := range gone {
 		expressions = append(expressions, m.expression())
-		e.Forget(e.put, m)
+		e.DeleteMember(e.putRecord, m)
 	}
 	for _, expression := range nameSet(expressions) {
 		e.dropRegex(expression)
 	}
-	e.bump(true)
+	e.bumpEpoch(true)
 	if e.Empty() {
-		e.put(kindTarget, "", targetValue{Epoch: e.Epoch})
+		e.putRecord(kindTarget, "", targetValue{Epoch: e.Epoch})
 	}
 }
 
@@ -48,7 +48,7 @@ func (e *event) takeOut(gone ...*member) {
 // join or sync. If they are too many for one batch, another Tick is due at once.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
-	g.Expel(now, e.takeOut)
+	g.ExpireMembers(now, e.removeMembers)
 	return e.fx
 }
 
@@ -59,17 +59,17 @@ func (g *Group) Delete() (group.Effects, error) {
 		return group.Effects{}, err
 	}
 	e := &event{Group: g}
-	e.bury()
+	e.writeTombstones()
 	return e.fx, nil
 }
 
-// bury writes tombstones for all of the group's records. Member records come
+// writeTombstones writes tombstones for all of the group's records. Member records come
 // first, as replay requires.
-func (e *event) bury() {
-	e.Bury(e.put)
+func (e *event) writeTombstones() {
+	e.WriteTombstones(e.putRecord)
 	for _, expression := range sortedKeys(e.regexes) {
-		e.put(kindRegex, expression, nil)
+		e.putRecord(kindRegex, expression, nil)
 	}
-	e.put(kindPartitions, "", nil)
-	e.put(kindGroup, "", nil)
+	e.putRecord(kindPartitions, "", nil)
+	e.putRecord(kindGroup, "", nil)
 }

@@ -43,26 +43,26 @@ func (e *event) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) 
 		if !e.Config.Migration.upgrades() {
 			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, e.ID())
 		}
-		if err := e.takeOver(old); err != nil {
+		if err := e.importClassicMembers(old); err != nil {
 			return none, err
 		}
 	}
 	return e.heartbeat(req)
 }
 
-// takeOver imports the members of a classic group with their assignments. The
+// importClassicMembers imports the members of a classic group with their assignments. The
 // generation becomes their epoch. Errors: ErrGroupIDNotFound.
-func (e *event) takeOver(old *classic.Group) error {
+func (e *event) importClassicMembers(old *classic.Group) error {
 	generation := max(old.Generation(), 0)
 	members := old.Members()
 	assigned := make([]assignment, len(members))
-	seen := map[place]bool{}
+	seen := map[topicPartition]bool{}
 	for i, m := range members {
-		a, err := readAssigned(e.Topics, m.Assignment)
+		a, err := readClassicAssignment(e.Topics, m.Assignment)
 		if err != nil {
 			return fmt.Errorf("member %q: %w", m.MemberID, err)
 		}
-		if at, ok := overlap(seen, a); ok {
+		if at, ok := findOverlap(seen, a); ok {
 			t, _ := e.Topics.TopicByID(at.topic)
 			return fmt.Errorf("%w: %s-%d is assigned to two members", group.ErrGroupIDNotFound, t.Name, at.partition)
 		}
@@ -74,7 +74,7 @@ func (e *event) takeOver(old *classic.Group) error {
 		if chosen := m.Metadata(old.Protocol()); chosen != nil {
 			protocols = []group.Protocol{{Name: old.Protocol(), Metadata: chosen}}
 		}
-		said, err := readEmbedded(e.Topics, protocols)
+		said, err := readClassicSubscription(e.Topics, protocols)
 		if err != nil {
 			return fmt.Errorf("%w: member %q: %v", group.ErrGroupIDNotFound, m.MemberID, err)
 		}
@@ -83,18 +83,18 @@ func (e *event) takeOver(old *classic.Group) error {
 			topics: said.topics, regex: new(string), rebalanceTimeout: m.RebalanceTimeout,
 			classic: &classicMember{sessionTimeout: m.SessionTimeout, protocols: m.Protocols},
 		}
-		e.put(kindMember, m.MemberID, about.clone())
+		e.putRecord(kindMember, m.MemberID, about.clone())
 	}
-	e.put(kindGroup, "", groupValue{Epoch: generation, Hash: roster.HashTopics(e.Topics, e.topicNames())})
+	e.putRecord(kindGroup, "", groupValue{Epoch: generation, Hash: roster.HashTopics(e.Topics, e.topicNames())})
 	for i, m := range members {
-		e.put(kindTargetMember, m.MemberID, targetMemberValue{Partitions: assigned[i]})
+		e.putRecord(kindTargetMember, m.MemberID, targetMemberValue{Partitions: assigned[i]})
 	}
-	e.put(kindTarget, "", targetValue{Epoch: generation})
+	e.putRecord(kindTarget, "", targetValue{Epoch: generation})
 	for i, m := range members {
-		e.put(kindCurrent, m.MemberID, currentValue{
-			Epoch: generation, Previous: generation, Assigned: holdingOf(assigned[i], generation), Revoking: holding{},
+		e.putRecord(kindCurrent, m.MemberID, currentValue{
+			Epoch: generation, Previous: generation, Assigned: assignedAtEpoch(assigned[i], generation), Revoking: partitionEpochs{},
 		})
-		e.Members[m.MemberID].Session = e.Arm(e.now.Add(m.SessionTimeout))
+		e.Members[m.MemberID].Session = e.ArmDeadline(e.now.Add(m.SessionTimeout))
 	}
 	return nil
 }
@@ -126,17 +126,17 @@ func (e *event) downgrade(gone []*member, rebalance bool) error {
 		})
 	}
 	to, err := classic.Downgrade(e.Config.Classic, e.ID(), e.now, e.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
-		said, err := readEmbedded(e.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
-		return appendAssigned(e.Topics, said.version, e.Targets[m.MemberID]), err
+		said, err := readClassicSubscription(e.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
+		return encodeClassicAssignment(e.Topics, said.version, e.Targets[m.MemberID]), err
 	})
 	if err != nil {
 		return err
 	}
-	e.bury()
+	e.writeTombstones()
 	e.fx.Records = append(e.fx.Records, to.Record())
 	if rebalance {
 		e.fx.Append(to.Rebalance(e.now))
 	}
-	e.successor = to
+	e.downgraded = to
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"strandline/broker/group"
 )
 
-var _ group.Rules = (*Group)(nil)
+var _ group.OffsetRules = (*Group)(nil)
 
 // Commit validates an offset commit and returns its records and reply.
 func (g *Group) Commit(now time.Time, env Env, req group.CommitRequest) group.Effects {

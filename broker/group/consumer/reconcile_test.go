@@ -46,7 +46,7 @@ type scene struct {
 	view    view
 	clients map[string]*client
 	next    int
-	token   group.Token
+	token   group.RequestToken
 }
 
 func (s *scene) newClient() *client {
@@ -165,7 +165,7 @@ func (s *scene) beat(c *client) {
 	if !s.settled(c, fx) {
 		return
 	}
-	next, err := readAssigned(s.topics, fx.Replies[0].Sync.Assignment)
+	next, err := readClassicAssignment(s.topics, fx.Replies[0].Sync.Assignment)
 	require.NoError(s.t, err)
 	c.take(next)
 	c.joins = false
@@ -217,7 +217,7 @@ func (s *scene) refused(c *client, err error) {
 // those that are members, no two have a partition.
 func (s *scene) check() {
 	checkGroup(s.t, s.group, s.env.Config, s.view)
-	owners := map[place]string{}
+	owners := map[topicPartition]string{}
 	for _, id := range sortedKeys(s.clients) {
 		c := s.clients[id]
 		if m := s.group.Members[id]; m == nil || c.epoch == 0 && !c.classic {
@@ -225,7 +225,7 @@ func (s *scene) check() {
 		}
 		for topic, list := range c.has() {
 			for _, p := range list {
-				at := place{topic, p}
+				at := topicPartition{topic, p}
 				require.Empty(s.t, owners[at], "%s-%d is with %s too", nameOf(topic), p, id)
 				owners[at] = id
 			}
@@ -338,7 +338,7 @@ func (s *scene) settle() {
 	}
 	require.Equal(s.t, want, have, "C3: partitions that somebody has")
 	for _, e := range slices.Sorted(maps.Keys(s.group.regexes)) {
-		require.Equal(s.t, match(s.topics, []string{e})[e], s.group.regexes[e].topics, "%s is up to date", e)
+		require.Equal(s.t, matchTopics(s.topics, []string{e})[e], s.group.regexes[e].topics, "%s is up to date", e)
 	}
 }
 
@@ -383,7 +383,7 @@ func (s *scene) migrate() {
 	}
 	epoch := s.group.Epoch
 	s.view.add(s.t, s.group.Leave(s.now, s.env, req).Records)
-	old := s.group.Successor()
+	old := s.group.DowngradedGroup()
 	require.NotNil(s.t, old)
 	require.Equal(s.t, epoch, old.Generation())
 	loaded, err := classic.Load(s.env.Config.Classic, "g", s.now, s.view.records())
@@ -392,7 +392,7 @@ func (s *scene) migrate() {
 	var ids []string
 	for _, m := range loaded.Members() {
 		ids = append(ids, m.MemberID)
-		a, err := readAssigned(s.topics, m.Assignment)
+		a, err := readClassicAssignment(s.topics, m.Assignment)
 		require.NoError(s.t, err)
 		require.True(s.t, before[m.MemberID].Equal(a))
 	}

@@ -25,17 +25,17 @@ const (
 	kindRegex        = group.ConsumerRegularExpressionRecord
 )
 
-var types = roster.Types{Group: kindGroup, Member: kindMember, Target: kindTarget, TargetMember: kindTargetMember, Current: kindCurrent}
+var recordTypes = roster.RecordTypes{Group: kindGroup, Member: kindMember, Target: kindTarget, TargetMember: kindTargetMember, Current: kindCurrent}
 
 // Short names of the roster's types.
 type (
-	value             = roster.Value
+	value             = roster.RecordValue
 	groupValue        = roster.Epoch
 	targetValue       = roster.Target
 	targetMemberValue = roster.TargetMember
-	currentValue      = roster.Current
+	currentValue      = roster.CurrentAssignment
 	assignment        = roster.Assignment
-	holding           = roster.Holding
+	partitionEpochs   = roster.PartitionEpochs
 )
 
 // memberValue is a member's metadata and subscription.
@@ -120,7 +120,7 @@ func decodeValue(k kind, b []byte) (value, error) {
 		case kindTargetMember:
 			return r.TargetMember()
 		case kindCurrent:
-			return r.Current()
+			return r.CurrentAssignment()
 		case kindRegex:
 			return readRegex(r)
 		}
@@ -164,7 +164,7 @@ func nullable(s string) *string {
 	return &s
 }
 
-func text(s *string) string {
+func stringOrEmpty(s *string) string {
 	if s == nil {
 		return ""
 	}

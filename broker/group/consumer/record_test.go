@@ -85,8 +85,8 @@ func TestRecordsComeBack(t *testing.T) {
 			}
 			return nil
 		}
-		hold := func() holding {
-			h := holding{}
+		hold := func() partitionEpochs {
+			h := partitionEpochs{}
 			for range rapid.IntRange(0, 5).Draw(t, "partitions") {
 				h.Add(idOf(name.Draw(t, "topic"), 0), rapid.Int32Min(0).Draw(t, "partition"), rapid.Int32Min(0).Draw(t, "epoch"))
 			}
@@ -159,7 +159,7 @@ func TestLaterRecords(t *testing.T) {
 			require.Equal(t, s.v, got)
 		})
 	}
-	v, err := decodeValue(kindCurrent, currentValue{State: 9, Assigned: holding{}, Revoking: holding{}}.Encode())
+	v, err := decodeValue(kindCurrent, currentValue{State: 9, Assigned: partitionEpochs{}, Revoking: partitionEpochs{}}.Encode())
 	require.NoError(t, err)
 	require.Equal(t, roster.Unknown, v.(currentValue).State)
 	_, err = decodeValue(99, []byte{0, 0})
@@ -214,11 +214,11 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 	load := func() *Group {
 		g := New("g")
 		e := &event{Group: g, Env: env, now: now}
-		e.put(kindMember, "m", memberValue{topics: []string{"a"}, rebalanceTimeout: time.Minute})
-		e.put(kindGroup, "", groupValue{Epoch: 4, Hash: roster.HashTopics(w, g.topicNames())})
-		e.put(kindTarget, "", targetValue{Epoch: 4})
-		e.put(kindTargetMember, "m", targetMemberValue{Partitions: assignment{topic.ID: {0}}})
-		e.put(kindCurrent, "m", currentValue{Epoch: 3, Previous: 2, State: roster.Unknown, Assigned: holding{}, Revoking: holding{}})
+		e.putRecord(kindMember, "m", memberValue{topics: []string{"a"}, rebalanceTimeout: time.Minute})
+		e.putRecord(kindGroup, "", groupValue{Epoch: 4, Hash: roster.HashTopics(w, g.topicNames())})
+		e.putRecord(kindTarget, "", targetValue{Epoch: 4})
+		e.putRecord(kindTargetMember, "m", targetMemberValue{Partitions: assignment{topic.ID: {0}}})
+		e.putRecord(kindCurrent, "m", currentValue{Epoch: 3, Previous: 2, State: roster.Unknown, Assigned: partitionEpochs{}, Revoking: partitionEpochs{}})
 		return g
 	}
 	for _, owned := range [][]group.TopicPartitions{nil, {{Topic: topic.ID, Partitions: []int32{0}}}} {
@@ -232,7 +232,7 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		MemberID: "m", MemberEpoch: 4, HeartbeatInterval: 5 * time.Second, HasAssignment: true,
 		Assignment: []group.TopicPartitions{{Topic: topic.ID, Partitions: []int32{0}}},
 	}, fx.Replies[0].ConsumerHeartbeat)
-	require.True(t, lastCurrent(fx).Equal(currentValue{Epoch: 4, Previous: 4, Assigned: holding{topic.ID: {0: 4}}, Revoking: holding{}}))
+	require.True(t, lastCurrent(fx).Equal(currentValue{Epoch: 4, Previous: 4, Assigned: partitionEpochs{topic.ID: {0: 4}}, Revoking: partitionEpochs{}}))
 }
 
 // lastCurrent is the last record of what an event has made of a member.
@@ -281,12 +281,12 @@ func TestOddValues(t *testing.T) {
 	one := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 3, 0, 0, 0, 1, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3)
 	v, err = decodeValue(kindCurrent, append(one, 1, 0))
 	require.NoError(t, err)
-	require.Equal(t, holding{id: {1: 7, 2: 7}}, v.(currentValue).Assigned)
+	require.Equal(t, partitionEpochs{id: {1: 7, 2: 7}}, v.(currentValue).Assigned)
 	// So are none at all, in the words that mean just that.
 	null := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 2, 0, 0, 0, 1, 1, 0, 1, 0)
 	v, err = decodeValue(kindCurrent, append(null, 1, 0))
 	require.NoError(t, err)
-	require.Equal(t, holding{id: {1: 7}}, v.(currentValue).Assigned)
+	require.Equal(t, partitionEpochs{id: {1: 7}}, v.(currentValue).Assigned)
 }
 
 // A joining member's metadata is recorded as Apache Kafka does.
@@ -364,11 +364,11 @@ func TestDowngradeThatCannotBe(t *testing.T) {
 	require.NoError(t, again.Replies[0].Err)
 	require.Equal(t, "m2", again.Replies[0].Join.MemberID)
 	v.add(t, again.Records)
-	require.Nil(t, g.Successor())
+	require.Nil(t, g.DowngradedGroup())
 	checkGroup(t, g, env.Config, v)
 	fx := g.Leave(now, env, group.LeaveRequest{Members: []group.LeavingMember{{MemberID: "m2"}}})
 	v.add(t, fx.Records)
-	require.Nil(t, g.Successor())
+	require.Nil(t, g.DowngradedGroup())
 	require.Len(t, g.Members, 3)
 	checkGroup(t, g, env.Config, v)
 }
@@ -399,5 +399,5 @@ func TestUpgradeTakesTheChosenProtocol(t *testing.T) {
 func TestExpressionsOfOldLogs(t *testing.T) {
 	w := newWorld()
 	w.set("a", 1, nil)
-	require.Equal(t, map[string][]string{"(": nil, "a": {"a"}}, match(w, []string{"(", "a"}))
+	require.Equal(t, map[string][]string{"(": nil, "a": {"a"}}, matchTopics(w, []string{"(", "a"}))
 }

@@ -15,8 +15,8 @@ import (
 // group to the next, however often topics are created.
 const regexRefreshMin = 10 * time.Second
 
-// expressionShown bounds the characters of a regex that an error message quotes.
-const expressionShown = 200
+// regexCharsInErrorMax bounds the characters of a regex that an error message quotes.
+const regexCharsInErrorMax = 200
 
 // checkRegex refuses an invalid regular expression. It skips those already in use, which
 // were checked before.
@@ -24,17 +24,17 @@ func (e *event) checkRegex(expression string) error {
 	if expression == "" || e.regexMembers[expression] > 0 {
 		return nil
 	}
-	if _, err := Compile(expression); err != nil {
+	if _, err := CompileRegex(expression); err != nil {
 		if bad := (*syntax.Error)(nil); errors.As(err, &bad) {
 			err = errors.New(string(bad.Code)) // the original error quotes the whole expression
 		}
-		return fmt.Errorf("%w: %.*q: %v", group.ErrInvalidRegex, expressionShown, expression, err)
+		return fmt.Errorf("%w: %.*q: %v", group.ErrInvalidRegex, regexCharsInErrorMax, expression, err)
 	}
 	return nil
 }
 
-// mayMatch reports whether regexRefreshMin has passed since the group's regexes were last matched.
-func (e *event) mayMatch() bool {
+// mayRefreshRegexes reports whether regexRefreshMin has passed since the group's regexes were last matched.
+func (e *event) mayRefreshRegexes() bool {
 	for _, v := range e.regexes {
 		// A time in the future means that the clock was set back.
 		if age := e.now.Sub(v.at); age >= 0 && age < regexRefreshMin {
@@ -55,16 +55,16 @@ func (e *event) refreshRegexes(hidden func(topic string) bool) {
 		return
 	}
 	expressions := sortedKeys(e.regexMembers)
-	matched, changed := match(e.Topics, expressions), false
+	matched, changed := matchTopics(e.Topics, expressions), false
 	for _, expression := range expressions {
 		if hidden != nil {
 			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
 		}
-		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.InMillis(e.now)}
+		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.TruncateToMillis(e.now)}
 		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
-		e.put(kindRegex, expression, next)
+		e.putRecord(kindRegex, expression, next)
 	}
-	e.bump(changed || e.targetIsStale())
+	e.bumpEpoch(changed || e.targetIsStale())
 }
 
 // targetIsStale reports whether the current target gives a member a topic that
@@ -73,10 +73,10 @@ func (e *event) targetIsStale() bool {
 	if e.Target.Epoch < e.Epoch {
 		return false // a new target is due anyway
 	}
-	topics := roster.Remember(e.Topics)
+	topics := roster.CacheTopics(e.Topics)
 	for id, m := range e.Members {
 		for _, t := range e.Targets[id].List() {
-			if !e.reads(topics, m, t.Topic) {
+			if !e.subscribesTo(topics, m, t.Topic) {
 				return true
 			}
 		}
@@ -87,7 +87,7 @@ func (e *event) targetIsStale() bool {
 // dropRegex deletes the matches of an expression that no member uses.
 func (e *event) dropRegex(expression string) {
 	if _, ok := e.regexes[expression]; ok && e.regexMembers[expression] == 0 {
-		e.put(kindRegex, expression, nil)
+		e.putRecord(kindRegex, expression, nil)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestExpressionsAreBounded(t *testing.T) {
 		"letters": `\pL+[\pN\pS]*`,
 		"usual":   `^(?:orders|payments)-[a-z0-9]{1,64}(?:-dlq)?$`,
 	} {
-		_, err := Compile(expression)
+		_, err := CompileRegex(expression)
 		require.NoError(t, err, name)
 	}
 }
@@ -50,7 +50,7 @@ func TestInstructionsAreCounted(t *testing.T) {
 	for _, expression := range []string{"", "abc", "a|bc|[d-f]+", "(a{2,5}){3,7}x*", "(?:ab?){1,50}", "a{3,}b{0,100}", `(?i)k.*[^a]\z`} {
 		re, err := syntax.Parse(expression, syntax.Perl)
 		require.NoError(t, err)
-		counted := instructions(re)
+		counted := instructionCount(re)
 		prog, err := syntax.Compile(re.Simplify())
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(prog.Inst), 2*counted+4, expression)

@@ -17,21 +17,21 @@ type (
 	Topics = roster.Topics
 )
 
-// expressionMax bounds the size of a regular expression, in instructions: to match
+// regexInstructionsMax bounds the size of a regular expression, in instructions: to match
 // a name takes up to that many steps for each of its characters, while the other
 // groups of the partition wait.
-const expressionMax = 10_000
+const regexInstructionsMax = 10_000
 
-var errLargeExpression = fmt.Errorf("it has more than %d instructions", expressionMax)
+var errLargeExpression = fmt.Errorf("it has more than %d instructions", regexInstructionsMax)
 
-// Compile makes a regular expression of bounded size that matches whole names.
-func Compile(expression string) (*regexp.Regexp, error) {
+// CompileRegex makes a regular expression of bounded size that matches whole names.
+func CompileRegex(expression string) (*regexp.Regexp, error) {
 	// Parse before anchoring: the invalid "a)(b" would be valid inside parentheses.
 	parsed, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	if instructions(parsed) > expressionMax {
+	if instructionCount(parsed) > regexInstructionsMax {
 		return nil, errLargeExpression
 	}
 	return regexp.Compile(`\A(?:` + expression + `)\z`)
@@ -41,8 +41,8 @@ func Compile(expression string) (*regexp.Regexp, error) {
 // instruction.
 const rangesPerInstruction = 32
 
-// instructions estimates how many instructions a regex compiles to.
-func instructions(re *syntax.Regexp) int {
+// instructionCount estimates how many instructions a regex compiles to.
+func instructionCount(re *syntax.Regexp) int {
 	n := 1
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -51,7 +51,7 @@ func instructions(re *syntax.Regexp) int {
 		n += len(re.Rune) / 2 / rangesPerInstruction
 	}
 	for _, sub := range re.Sub {
-		n += instructions(sub)
+		n += instructionCount(sub)
 	}
 	if re.Op == syntax.OpRepeat {
 		n *= max(1, re.Min, re.Max)
@@ -59,14 +59,14 @@ func instructions(re *syntax.Regexp) int {
 	return n
 }
 
-// match returns the topics that each of the expressions matches, in order. One
+// matchTopics returns the topics that each of the expressions matches, in order. One
 // that cannot be compiled matches none.
-func match(topics Topics, expressions []string) map[string][]string {
+func matchTopics(topics Topics, expressions []string) map[string][]string {
 	names := slices.Sorted(topics.Names())
 	matched := map[string][]string{}
 	for _, e := range expressions {
 		matched[e] = nil
-		re, err := Compile(e)
+		re, err := CompileRegex(e)
 		if err != nil {
 			continue
 		}

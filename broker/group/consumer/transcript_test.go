@@ -57,7 +57,7 @@ type script struct {
 	group   *Group
 	view    view
 	records bool
-	token   group.Token
+	token   group.RequestToken
 	// epochs are those that members were told last.
 	epochs map[string]int32
 	// classic is the group while it is a classic one; group is then nil.
@@ -202,7 +202,7 @@ func (s *script) pass(took time.Duration) string {
 		before := sortedKeys(g.Members)
 		fx := g.Tick(s.now, s.env)
 		for _, id := range before {
-			if g.Members[id] == nil && g.Successor() == nil {
+			if g.Members[id] == nil && g.DowngradedGroup() == nil {
 				out += fmt.Sprintf("%s is out\n", id)
 			}
 		}
@@ -301,7 +301,7 @@ func (s *script) partitions(words []string) []group.TopicPartitions {
 			topic, ok = s.topics.former[name]
 		}
 		require.True(s.t, ok, name)
-		list = append(list, group.TopicPartitions{Topic: topic.ID, Partitions: sequence(int32(from), int32(end)+1)})
+		list = append(list, group.TopicPartitions{Topic: topic.ID, Partitions: partitionRange(int32(from), int32(end)+1)})
 	}
 	return list
 }
@@ -309,8 +309,8 @@ func (s *script) partitions(words []string) []group.TopicPartitions {
 // effects keeps the records, and tells of the replies.
 func (s *script) effects(fx group.Effects) string {
 	s.view.add(s.t, fx.Records)
-	if s.group != nil && s.group.Successor() != nil {
-		s.group, s.classic = nil, s.group.Successor()
+	if s.group != nil && s.group.DowngradedGroup() != nil {
+		s.group, s.classic = nil, s.group.DowngradedGroup()
 	}
 	var out strings.Builder
 	for _, r := range fx.Replies {
@@ -366,7 +366,7 @@ func (s *script) other(out *strings.Builder, r group.Reply) {
 }
 
 func (s *script) assigned(b []byte) string {
-	a, err := readAssigned(s.topics, b)
+	a, err := readClassicAssignment(s.topics, b)
 	if err != nil {
 		return err.Error()
 	}
@@ -439,7 +439,7 @@ func (s *script) sync(d *datadriven.TestData) string {
 			for _, t := range s.partitions([]string{what}) {
 				assigned[t.Topic] = t.Partitions
 			}
-			b := appendAssigned(s.topics, 1, assigned)
+			b := encodeClassicAssignment(s.topics, 1, assigned)
 			if d.HasArg("user-data") {
 				b = (&kmsg.ConsumerMemberAssignment{UserData: []byte("x")}).AppendTo(nil)
 			}
@@ -512,7 +512,7 @@ func recordText(t testing.TB, r group.Record) string {
 				out += " " + []string{"instance", "rack", "assignor"}[i] + "=" + *p
 			}
 		}
-		if text(v.regex) != "" {
+		if stringOrEmpty(v.regex) != "" {
 			out += " regex=" + *v.regex
 		}
 		if v.classic != nil {

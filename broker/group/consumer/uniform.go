@@ -12,14 +12,14 @@ import (
 // a partition; a few are usual.
 const balancePasses = 64
 
-type place struct {
+type topicPartition struct {
 	topic     cluster.TopicID
 	partition int32
 }
 
-// uniform holds the state of one uniform assignment. It refers to subscribers by their
+// uniformAssignor holds the state of one uniform assignment. It refers to subscribers by their
 // index in id order.
-type uniform struct {
+type uniformAssignor struct {
 	subscribers []subscriber
 	partitions  map[cluster.TopicID]int32
 	topics      []cluster.TopicID
@@ -32,7 +32,7 @@ type uniform struct {
 	holds []map[cluster.TopicID]int
 }
 
-const none = -1
+const noSubscriber = -1
 
 func assignUniformly(subscribers []subscriber, partitions map[cluster.TopicID]int32) []assignment {
 	order := make([]int, len(subscribers))
@@ -40,15 +40,15 @@ func assignUniformly(subscribers []subscriber, partitions map[cluster.TopicID]in
 		order[i] = i
 	}
 	slices.SortFunc(order, func(i, j int) int { return cmp.Compare(subscribers[i].id, subscribers[j].id) })
-	u := newUniform(subscribers, order, partitions)
-	if u.alike() {
+	u := newUniformAssignor(subscribers, order, partitions)
+	if u.isHomogeneous() {
 		u.fillQuotas()
 	} else {
-		u.keep()
-		u.handOut()
+		u.keepCurrent()
+		u.assignUnowned()
 		u.balance()
-		u.chain()
-		u.restore()
+		u.balanceTransitively()
+		u.restorePreviousOwners()
 	}
 	targets := make([]assignment, len(subscribers))
 	for i := range targets {
@@ -56,7 +56,7 @@ func assignUniformly(subscribers []subscriber, partitions map[cluster.TopicID]in
 	}
 	for _, topic := range u.topics {
 		for p, i := range u.owner[topic] {
-			if i != none {
+			if i != noSubscriber {
 				to := targets[order[i]]
 				to[topic] = append(to[topic], int32(p))
 			}
@@ -65,8 +65,8 @@ func assignUniformly(subscribers []subscriber, partitions map[cluster.TopicID]in
 	return targets
 }
 
-func newUniform(subscribers []subscriber, order []int, partitions map[cluster.TopicID]int32) *uniform {
-	u := &uniform{
+func newUniformAssignor(subscribers []subscriber, order []int, partitions map[cluster.TopicID]int32) *uniformAssignor {
+	u := &uniformAssignor{
 		partitions: partitions, readers: map[cluster.TopicID][]int{}, owner: map[cluster.TopicID][]int{},
 		load: make([]int, len(order)),
 	}
@@ -80,13 +80,13 @@ func newUniform(subscribers []subscriber, order []int, partitions map[cluster.To
 	}
 	u.topics = roster.SortedTopics(u.readers)
 	for _, topic := range u.topics {
-		u.owner[topic] = slices.Repeat([]int{none}, int(partitions[topic]))
+		u.owner[topic] = slices.Repeat([]int{noSubscriber}, int(partitions[topic]))
 	}
 	return u
 }
 
-// alike reports whether all subscribers read the same topics.
-func (u *uniform) alike() bool {
+// isHomogeneous reports whether all subscribers read the same topics.
+func (u *uniformAssignor) isHomogeneous() bool {
 	for _, topic := range u.topics {
 		if len(u.readers[topic]) != len(u.subscribers) {
 			return false
@@ -95,9 +95,9 @@ func (u *uniform) alike() bool {
 	return true
 }
 
-// give makes subscriber i the owner of a partition.
-func (u *uniform) give(at place, i int) {
-	if from := u.owner[at.topic][at.partition]; from != none {
+// setOwner makes subscriber i the owner of a partition.
+func (u *uniformAssignor) setOwner(at topicPartition, i int) {
+	if from := u.owner[at.topic][at.partition]; from != noSubscriber {
 		u.load[from]--
 		u.holds[from][at.topic]--
 	}
@@ -106,32 +106,32 @@ func (u *uniform) give(at place, i int) {
 	u.holds[i][at.topic]++
 }
 
-// held calls visit with the partitions that subscriber i already has and may keep.
-func (u *uniform) held(i int, visit func(place)) {
+// eachCurrentPartition calls visit with the partitions that subscriber i already has and may keep.
+func (u *uniformAssignor) eachCurrentPartition(i int, visit func(topicPartition)) {
 	s := u.subscribers[i]
 	for _, topic := range s.current.Topics() {
-		if !s.reads(topic) {
+		if !s.subscribesTo(topic) {
 			continue
 		}
 		for _, p := range s.current[topic] {
-			if p >= 0 && p < u.partitions[topic] && u.owner[topic][p] == none {
-				visit(place{topic: topic, partition: p})
+			if p >= 0 && p < u.partitions[topic] && u.owner[topic][p] == noSubscriber {
+				visit(topicPartition{topic: topic, partition: p})
 			}
 		}
 	}
 }
 
-// keep gives each subscriber its current partitions.
-func (u *uniform) keep() {
+// keepCurrent gives each subscriber its current partitions.
+func (u *uniformAssignor) keepCurrent() {
 	for i := range u.subscribers {
-		u.held(i, func(at place) { u.give(at, i) })
+		u.eachCurrentPartition(i, func(at topicPartition) { u.setOwner(at, i) })
 	}
 }
 
 // fillQuotas assigns partitions when all subscriptions are equal, so each member's quota
 // is known. If the quotas are uneven, subscribers that already have more partitions get
 // the larger ones.
-func (u *uniform) fillQuotas() {
+func (u *uniformAssignor) fillQuotas() {
 	total := 0
 	for _, topic := range u.topics {
 		total += int(u.partitions[topic])
@@ -141,7 +141,7 @@ func (u *uniform) fillQuotas() {
 	var small []int
 	for i := range u.subscribers {
 		has := 0
-		u.held(i, func(place) { has++ })
+		u.eachCurrentPartition(i, func(topicPartition) { has++ })
 		if has > each && larger > 0 {
 			quota[i]++
 			larger--
@@ -153,29 +153,29 @@ func (u *uniform) fillQuotas() {
 		quota[i]++
 	}
 	for i := range u.subscribers {
-		u.held(i, func(at place) {
+		u.eachCurrentPartition(i, func(at topicPartition) {
 			if u.load[i] < quota[i] {
-				u.give(at, i)
+				u.setOwner(at, i)
 			}
 		})
 	}
 	next := 0
 	for _, topic := range u.topics {
 		for p, owner := range u.owner[topic] {
-			if owner != none {
+			if owner != noSubscriber {
 				continue
 			}
 			for u.load[next] >= quota[next] {
 				next++
 			}
-			u.give(place{topic: topic, partition: int32(p)}, next)
+			u.setOwner(topicPartition{topic: topic, partition: int32(p)}, next)
 		}
 	}
 }
 
-// byDemand sorts the topics by partitions per subscriber, highest first, because the
+// topicsByDemand sorts the topics by partitions per subscriber, highest first, because the
 // others leave more choice.
-func (u *uniform) byDemand() []cluster.TopicID {
+func (u *uniformAssignor) topicsByDemand() []cluster.TopicID {
 	return slices.SortedFunc(slices.Values(u.topics), func(a, b cluster.TopicID) int {
 		// Cross-multiply to compare the fractions without dividing.
 		more := cmp.Compare(int64(u.partitions[b])*int64(len(u.readers[a])), int64(u.partitions[a])*int64(len(u.readers[b])))
@@ -183,18 +183,18 @@ func (u *uniform) byDemand() []cluster.TopicID {
 	})
 }
 
-// handOut gives each partition without an owner to the subscriber that has the
+// assignUnowned gives each partition without an owner to the subscriber that has the
 // fewest.
-func (u *uniform) handOut() {
-	least := u.heap(1)
-	for _, topic := range u.byDemand() {
+func (u *uniformAssignor) assignUnowned() {
+	least := u.newLoadHeap(1)
+	for _, topic := range u.topicsByDemand() {
 		least.reset(u.readers[topic])
 		for p, owner := range u.owner[topic] {
-			if owner != none {
+			if owner != noSubscriber {
 				continue
 			}
 			to := least.top()
-			u.give(place{topic: topic, partition: int32(p)}, to)
+			u.setOwner(topicPartition{topic: topic, partition: int32(p)}, to)
 			least.fix(to)
 		}
 	}
@@ -202,9 +202,9 @@ func (u *uniform) handOut() {
 
 // balance moves each topic's partitions from its most loaded subscriber to its
 // least loaded one, until no move helps.
-func (u *uniform) balance() {
-	topics := u.byDemand()
-	most, least := u.heap(-1), u.heap(1)
+func (u *uniformAssignor) balance() {
+	topics := u.topicsByDemand()
+	most, least := u.newLoadHeap(-1), u.newLoadHeap(1)
 	for range balancePasses {
 		moved := false
 		for _, topic := range topics {
@@ -216,10 +216,10 @@ func (u *uniform) balance() {
 	}
 }
 
-// chain evens out partition counts that no single move can. If A has two more than C, and
+// balanceTransitively evens out partition counts that no single move can. If A has two more than C, and
 // only B shares a topic with each, B takes one from A and C one from B. The result is as
 // even as possible.
-func (u *uniform) chain() {
+func (u *uniformAssignor) balanceTransitively() {
 	done := make([]bool, len(u.subscribers))
 	for {
 		order := make([]int, 0, len(u.subscribers))
@@ -233,7 +233,7 @@ func (u *uniform) chain() {
 		seen := map[cluster.TopicID]bool{}
 		improved := false
 		for _, from := range order {
-			if improved = u.chainFrom(from, done, seen); improved {
+			if improved = u.transferFrom(from, done, seen); improved {
 				break
 			}
 		}
@@ -243,20 +243,20 @@ func (u *uniform) chain() {
 	}
 }
 
-// hop is one edge of a path of moves: a subscriber gets a partition of topic from the subscriber from.
-type hop struct {
+// transferStep is one edge of a path of moves: a subscriber gets a partition of topic from the subscriber from.
+type transferStep struct {
 	from  int
 	topic cluster.TopicID
 }
 
-// chainFrom finds the shortest path of moves to a subscriber with two partitions fewer
+// transferFrom finds the shortest path of moves to a subscriber with two partitions fewer
 // than from, and moves one partition along each step.
-func (u *uniform) chainFrom(from int, done []bool, seen map[cluster.TopicID]bool) bool {
+func (u *uniformAssignor) transferFrom(from int, done []bool, seen map[cluster.TopicID]bool) bool {
 	if done[from] {
 		return false
 	}
 	done[from] = true
-	came := map[int]hop{}
+	came := map[int]transferStep{}
 	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
 		i := queue[0]
 		for _, topic := range u.topics {
@@ -269,9 +269,9 @@ func (u *uniform) chainFrom(from int, done []bool, seen map[cluster.TopicID]bool
 					continue
 				}
 				done[to] = true
-				came[to] = hop{from: i, topic: topic}
+				came[to] = transferStep{from: i, topic: topic}
 				if u.load[from]-u.load[to] >= 2 {
-					u.shift(from, to, came)
+					u.moveAlongPath(from, to, came)
 					return true
 				}
 				queue = append(queue, to)
@@ -281,17 +281,17 @@ func (u *uniform) chainFrom(from int, done []bool, seen map[cluster.TopicID]bool
 	return false
 }
 
-// shift moves a partition along each step of the path from one subscriber to another.
-func (u *uniform) shift(from, to int, came map[int]hop) {
+// moveAlongPath moves a partition along each step of the path from one subscriber to another.
+func (u *uniformAssignor) moveAlongPath(from, to int, came map[int]transferStep) {
 	for to != from {
 		h := came[to]
-		u.give(place{topic: h.topic, partition: u.spare(h.from, h.topic)}, to)
+		u.setOwner(topicPartition{topic: h.topic, partition: u.partitionToMove(h.from, h.topic)}, to)
 		to = h.from
 	}
 }
 
-// spare picks which of an owner's partitions of a topic to give away.
-func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
+// partitionToMove picks which of an owner's partitions of a topic to give away.
+func (u *uniformAssignor) partitionToMove(owner int, topic cluster.TopicID) int32 {
 	var found int32
 	for p, i := range u.owner[topic] {
 		if i != owner {
@@ -304,17 +304,17 @@ func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
 	return found
 }
 
-// restore gives partitions back to their previous owners, if that leaves the
+// restorePreviousOwners gives partitions back to their previous owners, if that leaves the
 // loads as even as they are.
-func (u *uniform) restore() {
+func (u *uniformAssignor) restorePreviousOwners() {
 	for i, s := range u.subscribers {
 		for _, topic := range s.current.Topics() {
-			if !s.reads(topic) {
+			if !s.subscribesTo(topic) {
 				continue
 			}
 			for _, p := range s.current[topic] {
 				if p >= 0 && p < u.partitions[topic] && u.load[u.owner[topic][p]] > u.load[i] {
-					u.give(place{topic: topic, partition: p}, i)
+					u.setOwner(topicPartition{topic: topic, partition: p}, i)
 				}
 			}
 		}
@@ -323,7 +323,7 @@ func (u *uniform) restore() {
 
 // balanceTopic moves partitions of a topic while an owner has at least two more than
 // another subscriber; partitions that it owned before are moved last.
-func (u *uniform) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (moved bool) {
+func (u *uniformAssignor) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (moved bool) {
 	least.reset(u.readers[topic])
 	most.reset(u.readers[topic])
 	if u.load[most.top()]-u.load[least.top()] < 2 {
@@ -349,7 +349,7 @@ func (u *uniform) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (mo
 		}
 		p := has[len(has)-1]
 		owned[from], owned[to] = has[:len(has)-1], append(owned[to], p)
-		u.give(place{topic: topic, partition: p}, to)
+		u.setOwner(topicPartition{topic: topic, partition: p}, to)
 		moved = true
 		for _, i := range []int{from, to} {
 			most.fix(i)
@@ -359,10 +359,10 @@ func (u *uniform) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (mo
 	return moved
 }
 
-// heap makes a heap with the fewest partitions on top for sign 1, and with the
+// newLoadHeap makes a heap with the fewest partitions on top for sign 1, and with the
 // most for -1.
-func (u *uniform) heap(sign int) *loadHeap {
-	return &loadHeap{load: u.load, sign: sign, at: slices.Repeat([]int{none}, len(u.subscribers))}
+func (u *uniformAssignor) newLoadHeap(sign int) *loadHeap {
+	return &loadHeap{load: u.load, sign: sign, at: slices.Repeat([]int{noSubscriber}, len(u.subscribers))}
 }
 
 // loadHeap is a heap of subscribers by partition count. The lower index wins a tie.
@@ -376,7 +376,7 @@ type loadHeap struct {
 
 func (h *loadHeap) reset(list []int) {
 	for _, i := range h.list {
-		h.at[i] = none
+		h.at[i] = noSubscriber
 	}
 	// A sorted list is a valid heap.
 	h.list = append(h.list[:0], list...)
@@ -392,7 +392,7 @@ func (h *loadHeap) top() int    { return h.list[0] }
 func (h *loadHeap) pop() {
 	last := len(h.list) - 1
 	h.swap(0, last)
-	h.at[h.list[last]] = none
+	h.at[h.list[last]] = noSubscriber
 	h.list = h.list[:last]
 	if last > 0 {
 		h.fix(h.list[0])
@@ -402,7 +402,7 @@ func (h *loadHeap) pop() {
 // fix restores the heap order after subscriber i's partition count has changed.
 func (h *loadHeap) fix(i int) {
 	at := h.at[i]
-	if at == none {
+	if at == noSubscriber {
 		return
 	}
 	for at > 0 && h.before(at, (at-1)/2) {

@@ -16,8 +16,8 @@ func TestLoadHeap(t *testing.T) {
 		n := rapid.IntRange(1, 20).Draw(t, "n")
 		load := rapid.SliceOfN(rapid.IntRange(0, 9), n, n).Draw(t, "load")
 		sign := rapid.SampledFrom([]int{1, -1}).Draw(t, "sign")
-		u := &uniform{load: load, subscribers: make([]subscriber, n)}
-		h := u.heap(sign)
+		u := &uniformAssignor{load: load, subscribers: make([]subscriber, n)}
+		h := u.newLoadHeap(sign)
 		for range 3 {
 			in := map[int]bool{}
 			var list []int
@@ -39,14 +39,14 @@ func TestLoadHeap(t *testing.T) {
 					load[i] = rapid.IntRange(0, 9).Draw(t, "load")
 					h.fix(i)
 				}
-				first := none
+				first := noSubscriber
 				for i := range n {
-					if in[i] && (first == none || sign*load[i] < sign*load[first]) {
+					if in[i] && (first == noSubscriber || sign*load[i] < sign*load[first]) {
 						first = i
 					}
 				}
-				require.Equal(t, first == none, h.empty())
-				if first != none {
+				require.Equal(t, first == noSubscriber, h.empty())
+				if first != noSubscriber {
 					require.Equal(t, first, h.top())
 				}
 			}
@@ -56,19 +56,19 @@ func TestLoadHeap(t *testing.T) {
 
 // scattered draws subscribers with some partitions assigned and the rest
 // unassigned.
-func scattered(t *rapid.T) (*uniform, party) {
+func scattered(t *rapid.T) (*uniformAssignor, party) {
 	p := party{partitions: drawTopics(t)}
 	p.draw(t, false)
 	order := make([]int, len(p.subscribers))
 	for i := range order {
 		order[i] = i
 	}
-	u := newUniform(p.subscribers, order, p.partitions)
+	u := newUniformAssignor(p.subscribers, order, p.partitions)
 	for _, topic := range u.topics {
 		few := u.readers[topic][:rapid.IntRange(1, len(u.readers[topic])).Draw(t, "few")]
 		for n := range p.partitions[topic] {
 			if rapid.IntRange(0, 2).Draw(t, "owned") > 0 {
-				u.give(place{topic: topic, partition: n}, rapid.SampledFrom(few).Draw(t, "owner"))
+				u.setOwner(topicPartition{topic: topic, partition: n}, rapid.SampledFrom(few).Draw(t, "owner"))
 			}
 		}
 	}
@@ -79,24 +79,24 @@ func scattered(t *rapid.T) (*uniform, party) {
 func TestHandOut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, p := scattered(t)
-		had := map[place]int{}
+		had := map[topicPartition]int{}
 		for _, topic := range u.topics {
 			for n, i := range u.owner[topic] {
-				had[place{topic, int32(n)}] = i
+				had[topicPartition{topic, int32(n)}] = i
 			}
 		}
 		load := append([]int{}, u.load...)
-		u.handOut()
+		u.assignUnowned()
 		previous := cluster.TopicID{}
-		for k, topic := range u.byDemand() {
+		for k, topic := range u.topicsByDemand() {
 			if k > 0 {
 				before, now := float64(p.partitions[previous])/float64(len(u.readers[previous])), float64(p.partitions[topic])/float64(len(u.readers[topic]))
 				require.GreaterOrEqual(t, before, now)
 			}
 			previous = topic
 			for n, i := range u.owner[topic] {
-				if had[place{topic, int32(n)}] != none {
-					require.Equal(t, had[place{topic, int32(n)}], i)
+				if had[topicPartition{topic, int32(n)}] != noSubscriber {
+					require.Equal(t, had[topicPartition{topic, int32(n)}], i)
 					continue
 				}
 				least := u.readers[topic][0]
@@ -118,7 +118,7 @@ func TestHandOut(t *testing.T) {
 func TestBalance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, _ := scattered(t)
-		u.handOut()
+		u.assignUnowned()
 		total := 0
 		for _, n := range u.load {
 			total += n
@@ -126,7 +126,7 @@ func TestBalance(t *testing.T) {
 		u.balance()
 		for _, topic := range u.topics {
 			for n, i := range u.owner[topic] {
-				require.NotEqual(t, none, i)
+				require.NotEqual(t, noSubscriber, i)
 				total--
 				for _, r := range u.readers[topic] {
 					require.Less(t, u.load[i]-u.load[r], 2, "%s-%d", nameOf(topic), n)
@@ -153,7 +153,7 @@ func manyToOne() party {
 		topic := idOf(fmt.Sprintf("t%02d", i), 0)
 		p.partitions[topic] = 200
 		first.topics = append(first.topics, topic)
-		first.current[topic] = sequence(0, 200)
+		first.current[topic] = partitionRange(0, 200)
 	}
 	p.subscribers = append(p.subscribers, first)
 	for i := range 300 {

@@ -110,7 +110,7 @@ func hard(g *Group) string {
 	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n", g.Epoch, g.Hash, g.Target.Epoch, g.Target.At, g.partitionsRecord)
 	for _, id := range sortedKeys(g.Members) {
 		m := g.Members[id]
-		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.Encode(), showCurrent(m.Current))
+		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.Encode(), showCurrent(m.CurrentAssignment))
 	}
 	for _, id := range sortedKeys(g.Targets) {
 		fmt.Fprintf(&out, "target of %s: %s\n", id, shown(g.Targets[id].List()))
@@ -129,14 +129,14 @@ func hard(g *Group) string {
 // loaded from its records is.
 func checkGroup(t require.TestingT, g *Group, c Config, v view) {
 	require.GreaterOrEqual(t, g.Epoch, g.Target.Epoch, "C4: the group's epoch and its target's")
-	held := map[place]string{}
+	held := map[topicPartition]string{}
 	for id, m := range g.Members {
 		require.LessOrEqual(t, m.Epoch, g.Target.Epoch, "C4: the target's epoch and that of %s", id)
-		for _, h := range []holding{m.Assigned, m.Revoking} {
+		for _, h := range []partitionEpochs{m.Assigned, m.Revoking} {
 			for topic, partitions := range h {
 				require.NotEmpty(t, partitions)
 				for p := range partitions {
-					at := place{topic, p}
+					at := topicPartition{topic, p}
 					require.Empty(t, held[at], "C1: %s-%d is held by %s too", nameOf(topic), p, id)
 					held[at] = id
 					require.Equal(t, id, g.Holders[topic][p])
@@ -183,7 +183,7 @@ func ranges(partitions []int32) string {
 	return strings.Join(words, ",")
 }
 
-func showHolding(h holding) string {
+func showHolding(h partitionEpochs) string {
 	var words []string
 	for _, topic := range h.Topics() {
 		byEpoch := map[int32][]int32{}

@@ -7,35 +7,35 @@ import (
 	"strandline/broker/group"
 )
 
-// Claim holds the ids, epoch and owned partitions that a heartbeat reports.
-type Claim struct {
+// HeartbeatSender holds the ids, epoch and owned partitions that a heartbeat reports.
+type HeartbeatSender struct {
 	MemberID, InstanceID string
 	Epoch                int32
 	// Owned are the partitions that the member has; nil: it sent no list.
 	Owned []group.TopicPartitions
 }
 
-// Sender returns the member that a heartbeat is from. For a join it returns the member
+// ResolveSender returns the member that a heartbeat is from. For a join it returns the member
 // that the sender replaces, or a new one that is not in the group yet. A join replaces a
 // static member that has left temporarily, or for which replaceable, if not nil, is true.
 //
 // Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance, ErrUnreleasedInstance,
 // ErrFencedMemberEpoch.
-func (r *Roster[M]) Sender(c Claim, maxSize int, yields func(M) bool) (M, error) {
+func (r *Roster[M]) ResolveSender(c HeartbeatSender, maxSize int, replaceable func(M) bool) (M, error) {
 	var none M
 	joins := c.Epoch == group.JoinEpoch
 	if err := r.CheckSize(maxSize, c.MemberID, c.InstanceID); err != nil {
 		return none, err
 	}
 	if !joins {
-		m, err := r.Named(c.MemberID, c.InstanceID, false)
+		m, err := r.FindMember(c.MemberID, c.InstanceID, false)
 		if err != nil {
 			return none, err
 		}
 		return m, m.member().checkEpoch(c)
 	}
 	if static, ok := r.Members[r.Instances[c.InstanceID]]; ok && c.InstanceID != "" {
-		if static.member().Epoch != group.LeaveStaticEpoch && (yields == nil || !yields(static)) {
+		if static.member().Epoch != group.LeaveStaticEpoch && (replaceable == nil || !replaceable(static)) {
 			return none, fmt.Errorf("%w: %q is that of member %q, %q cannot have it",
 				group.ErrUnreleasedInstance, c.InstanceID, static.member().ID, c.MemberID)
 		}
@@ -47,10 +47,10 @@ func (r *Roster[M]) Sender(c Claim, maxSize int, yields func(M) bool) (M, error)
 	return r.newMember(strings.Clone(c.MemberID)), nil
 }
 
-// Named returns the member that a request names by its id and, where it is static, its
+// FindMember returns the member that a request names by its id and, where it is static, its
 // instance id. With anyID, an id of "" matches any member id. Errors: ErrUnknownMember,
 // ErrFencedInstance.
-func (r *Roster[M]) Named(memberID, instanceID string, anyID bool) (M, error) {
+func (r *Roster[M]) FindMember(memberID, instanceID string, anyID bool) (M, error) {
 	var none M
 	m, ok := r.Members[memberID]
 	if instanceID != "" {
@@ -62,13 +62,13 @@ func (r *Roster[M]) Named(memberID, instanceID string, anyID bool) (M, error) {
 	case !ok:
 		return none, fmt.Errorf("%w: %q in group %q", group.ErrUnknownMember, memberID, r.id)
 	case instanceID != "" && m.member().ID != memberID && !(anyID && memberID == ""):
-		return none, FencedInstance(memberID, instanceID, m.member().ID)
+		return none, FencedInstanceError(memberID, instanceID, m.member().ID)
 	}
 	return m, nil
 }
 
-// FencedInstance returns the error for a member whose instance id now belongs to another member, by.
-func FencedInstance(memberID, instanceID, by string) error {
+// FencedInstanceError returns the error for a member whose instance id now belongs to another member, by.
+func FencedInstanceError(memberID, instanceID, by string) error {
 	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, by)
 }
 
@@ -83,9 +83,9 @@ func (r *Roster[M]) CheckSize(maxSize int, memberID, instanceID string) error {
 
 // checkEpoch validates a member's epoch. The previous epoch is accepted after a
 // lost response, provided that the member owns only assigned partitions.
-func (m *Member) checkEpoch(c Claim) error {
+func (m *Member) checkEpoch(c HeartbeatSender) error {
 	switch {
-	case m.Lost(c.Owned):
+	case m.MustRejoin(c.Owned):
 		return fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
 	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnly(c.Owned, m.Assigned):
 		return nil
@@ -93,7 +93,7 @@ func (m *Member) checkEpoch(c Claim) error {
 	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.Epoch, c.Epoch)
 }
 
-func ownsOnly(owned []group.TopicPartitions, assigned Holding) bool {
+func ownsOnly(owned []group.TopicPartitions, assigned PartitionEpochs) bool {
 	for _, t := range owned {
 		for _, p := range t.Partitions {
 			if !assigned.Has(t.Topic, p) {
@@ -118,7 +118,7 @@ func (r *Roster[M]) CheckCommitOf(req group.CommitRequest, classic bool) error {
 	if req.Transactional && req.Generation == -1 && req.MemberID == "" && req.InstanceID == "" {
 		return nil
 	}
-	named, err := r.Named(req.MemberID, "", false)
+	named, err := r.FindMember(req.MemberID, "", false)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (r *Roster[M]) CheckCommitOf(req group.CommitRequest, classic bool) error {
 	case req.Generation == m.Epoch:
 		return nil
 	case req.Generation > m.Epoch:
-		return fmt.Errorf("%w: %d, and the member is in %d", stale(classic), req.Generation, m.Epoch)
+		return fmt.Errorf("%w: %d, and the member is in %d", staleEpochError(classic), req.Generation, m.Epoch)
 	}
 	for _, p := range req.Partitions {
 		epoch, ok := m.Assigned[p.TopicID][p.Partition]
@@ -137,10 +137,10 @@ func (r *Roster[M]) CheckCommitOf(req group.CommitRequest, classic bool) error {
 			epoch, ok = m.Revoking[p.TopicID][p.Partition]
 		}
 		if !ok {
-			return fmt.Errorf("%w: the member does not have %s-%d", stale(classic), p.Topic, p.Partition)
+			return fmt.Errorf("%w: the member does not have %s-%d", staleEpochError(classic), p.Topic, p.Partition)
 		}
 		if req.Generation < epoch {
-			return fmt.Errorf("%w: %d, and the member has had %[4]s-%[5]d since %[3]d", stale(classic), req.Generation, epoch, p.Topic, p.Partition)
+			return fmt.Errorf("%w: %d, and the member has had %[4]s-%[5]d since %[3]d", staleEpochError(classic), req.Generation, epoch, p.Topic, p.Partition)
 		}
 	}
 	return nil
@@ -152,15 +152,15 @@ func (r *Roster[M]) CheckFetchOf(memberID string, memberEpoch int32, classic boo
 	if memberID == "" && memberEpoch < 0 {
 		return nil
 	}
-	m, err := r.Named(memberID, "", false)
+	m, err := r.FindMember(memberID, "", false)
 	if err == nil && memberEpoch != m.member().Epoch {
-		return fmt.Errorf("%w: %d, and the member is in %d", stale(classic), memberEpoch, m.member().Epoch)
+		return fmt.Errorf("%w: %d, and the member is in %d", staleEpochError(classic), memberEpoch, m.member().Epoch)
 	}
 	return err
 }
 
-// stale returns the error for a wrong epoch in a member's protocol.
-func stale(classic bool) error {
+// staleEpochError returns the error for a wrong epoch in a member's protocol.
+func staleEpochError(classic bool) error {
 	if classic {
 		return group.ErrIllegalGeneration
 	}

@@ -11,16 +11,16 @@ import (
 
 func TestWhoMaySendAHeartbeat(t *testing.T) {
 	g := newGroup()
-	g.add("m", "", Current{Epoch: 5, Previous: 3, Assigned: held(epochs{0: 3})})
-	g.add("static", "i", Current{Epoch: 5})
-	g.add("away", "j", Current{Epoch: group.LeaveStaticEpoch})
-	g.add("lost", "", Current{Epoch: 5, State: Unknown})
+	g.add("m", "", CurrentAssignment{Epoch: 5, Previous: 3, Assigned: held(epochs{0: 3})})
+	g.add("static", "i", CurrentAssignment{Epoch: 5})
+	g.add("away", "j", CurrentAssignment{Epoch: group.LeaveStaticEpoch})
+	g.add("lost", "", CurrentAssignment{Epoch: 5, State: Unknown})
 	for name, c := range map[string]struct {
 		id, instance string
 		epoch        int32
 		owned        []group.TopicPartitions
 		room         int
-		yields       bool
+		replaceable  bool
 		want         string
 		err          error
 	}{
@@ -39,10 +39,10 @@ func TestWhoMaySendAHeartbeat(t *testing.T) {
 		"join of a full group":        {id: "new", err: group.ErrGroupMaxSize},
 		"rejoin of a full group":      {id: "m", want: "m"},
 		"instance in use":             {id: "new", instance: "i", err: group.ErrUnreleasedInstance},
-		"instance that yields":        {id: "new", instance: "i", yields: true, want: "static"},
+		"instance that yields":        {id: "new", instance: "i", replaceable: true, want: "static"},
 		"instance that returns":       {id: "new", instance: "j", want: "away"},
 	} {
-		m, err := g.Sender(Claim{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Owned: c.owned}, 4+c.room, func(*Member) bool { return c.yields })
+		m, err := g.ResolveSender(HeartbeatSender{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Owned: c.owned}, 4+c.room, func(*Member) bool { return c.replaceable })
 		if assert.ErrorIs(t, err, c.err, name) && err == nil {
 			assert.Equal(t, c.want, m.ID, name)
 		}
@@ -53,7 +53,7 @@ func TestWhoMaySendAHeartbeat(t *testing.T) {
 func TestWhoMayCommitAndFetchOffsets(t *testing.T) {
 	g := newGroup()
 	require.NoError(t, g.CheckCommitOf(group.CommitRequest{Generation: -1}, false), "anybody may commit to an empty group")
-	g.add("m", "", Current{Epoch: 5, Assigned: held(epochs{0: 3}), Revoking: held(epochs{1: 2})})
+	g.add("m", "", CurrentAssignment{Epoch: 5, Assigned: held(epochs{0: 3}), Revoking: held(epochs{1: 2})})
 	commit := func(epoch int32, partitions ...int32) group.CommitRequest {
 		req := group.CommitRequest{MemberID: "m", Generation: epoch, Partitions: make([]group.CommitPartition, len(partitions))}
 		for i, p := range partitions {

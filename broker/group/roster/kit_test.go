@@ -11,7 +11,7 @@ import (
 var (
 	orders    = cluster.TopicID{1}
 	start     = time.UnixMilli(1_700_000_000_000)
-	testTypes = Types{
+	testTypes = RecordTypes{
 		Group: group.ConsumerGroupMetadataRecord, Member: group.ConsumerMemberMetadataRecord,
 		Target: group.ConsumerTargetAssignmentMetadataRecord, TargetMember: group.ConsumerTargetAssignmentMemberRecord,
 		Current: group.ConsumerCurrentAssignmentRecord,
@@ -33,28 +33,28 @@ func newGroup() *testGroup {
 	return &testGroup{Roster: New("g", testTypes, func(id string) *Member { return new(NewMember(id)) }), log: map[string][]byte{}}
 }
 
-func (g *testGroup) apply(k group.RecordType, name string, v Value) {
+func (g *testGroup) apply(k group.RecordType, name string, v RecordValue) {
 	if instance, ok := v.(instanceID); ok {
-		g.Identify(g.Member(name), string(instance), time.Minute)
+		g.SetMemberInfo(g.Member(name), string(instance), time.Minute)
 	}
 	g.Apply(k, name, v)
 }
 
-func (g *testGroup) put(k group.RecordType, name string, v Value) {
+func (g *testGroup) put(k group.RecordType, name string, v RecordValue) {
 	record := g.Record(k, name, v)
 	g.log[string(record.Key)] = record.Value
 	g.writes++
 	g.apply(k, name, v)
 }
 
-func (g *testGroup) add(id string, instance instanceID, c Current) *Member {
+func (g *testGroup) add(id string, instance instanceID, c CurrentAssignment) *Member {
 	g.put(testTypes.Member, id, instance)
 	g.put(testTypes.Current, id, c)
 	return g.Members[id]
 }
 
-func decodeValue(k group.RecordType, b []byte) (Value, error) {
-	return Decode(k, b, func(r *Reader) Value {
+func decodeValue(k group.RecordType, b []byte) (RecordValue, error) {
+	return Decode(k, b, func(r *Reader) RecordValue {
 		switch k {
 		case testTypes.Group:
 			return r.Epoch()
@@ -65,7 +65,7 @@ func decodeValue(k group.RecordType, b []byte) (Value, error) {
 		case testTypes.TargetMember:
 			return r.TargetMember()
 		case testTypes.Current:
-			return r.Current()
+			return r.CurrentAssignment()
 		}
 		return nil
 	})
@@ -74,7 +74,7 @@ func decodeValue(k group.RecordType, b []byte) (Value, error) {
 // epochs maps partitions to the epochs at which they were assigned.
 type epochs = map[int32]int32
 
-func held(e epochs) Holding { return Holding{orders: e} }
+func held(e epochs) PartitionEpochs { return PartitionEpochs{orders: e} }
 
 // owning is the list of partitions in a heartbeat. It is never nil.
 func owning(partitions ...int32) []group.TopicPartitions {

@@ -11,7 +11,7 @@ import (
 // Member is the member state that consumer, share and Streams groups have in common.
 type Member struct {
 	ID string
-	Current
+	CurrentAssignment
 
 	// Session, Join and Sync are deadlines; zero: none. Set them to a result of ArmDeadline.
 	// Only the classic protocol has Join and Sync.
@@ -24,24 +24,24 @@ type Member struct {
 	rebalanceTimeout time.Duration
 }
 
-// Embedder is a pointer to a struct that embeds Member.
-type Embedder interface{ member() *Member }
+// MemberPointer is a pointer to a struct that embeds Member.
+type MemberPointer interface{ member() *Member }
 
 func (m *Member) member() *Member { return m }
 
 // NewMember makes a member that has no record yet.
 func NewMember(id string) Member {
-	return Member{ID: id, Current: Current{Previous: NoEpoch}, rebalanceTimeout: NoTimeout}
+	return Member{ID: id, CurrentAssignment: CurrentAssignment{Previous: NoEpoch}, rebalanceTimeout: NoTimeout}
 }
 
-// Reached reports whether the member is stable in that epoch.
-func (m *Member) Reached(epoch int32) bool { return m.State == Stable && m.Epoch == epoch }
+// IsStableAt reports whether the member is stable in that epoch.
+func (m *Member) IsStableAt(epoch int32) bool { return m.State == Stable && m.Epoch == epoch }
 
-// Away is the assignment of a static member that has left and will be back. The
+// AssignmentAfterStaticLeave is the assignment of a static member that has left and will be back. The
 // assignment epochs are reset, so they are valid for any epoch of the returning member.
-func (m *Member) Away() Current {
-	next := m.Current
-	next.Epoch, next.Revoking, next.Assigned = group.LeaveStaticEpoch, Holding{}, Holding{}
+func (m *Member) AssignmentAfterStaticLeave() CurrentAssignment {
+	next := m.CurrentAssignment
+	next.Epoch, next.Revoking, next.Assigned = group.LeaveStaticEpoch, PartitionEpochs{}, PartitionEpochs{}
 	for topic, partitions := range m.Assigned {
 		for p := range partitions {
 			next.Assigned.Add(topic, p, 0)
@@ -59,12 +59,12 @@ func (m *Member) deadlines() []time.Time {
 }
 
 // Deadline returns when ExpireMembers must next run, or zero if no member has a deadline.
-func (r *Roster[M]) Deadline() time.Time { return r.next }
+func (r *Roster[M]) Deadline() time.Time { return r.nextDeadline }
 
-// Arm makes sure that Deadline is no later than t, and returns t.
-func (r *Roster[M]) Arm(t time.Time) time.Time {
-	if r.next.IsZero() || t.Before(r.next) {
-		r.next = t
+// ArmDeadline makes sure that Deadline is no later than t, and returns t.
+func (r *Roster[M]) ArmDeadline(t time.Time) time.Time {
+	if r.nextDeadline.IsZero() || t.Before(r.nextDeadline) {
+		r.nextDeadline = t
 	}
 	return t
 }
@@ -74,17 +74,17 @@ func (r *Roster[M]) ArmRebalance(now time.Time, of M) {
 	m := of.member()
 	m.Rebalance = time.Time{}
 	if m.State == Unrevoked {
-		m.Rebalance, m.rebalanceEpoch = r.Arm(now.Add(max(m.rebalanceTimeout, 0))), m.Epoch
+		m.Rebalance, m.rebalanceEpoch = r.ArmDeadline(now.Add(max(m.rebalanceTimeout, 0))), m.Epoch
 	}
 }
 
-// ExpelMax bounds the members that one ExpireMembers removes, so that their records fit one batch.
-const ExpelMax = 256
+// ExpiredMembersMax bounds the members that one ExpireMembers removes, so that their records fit one batch.
+const ExpiredMembersMax = 256
 
-// Expel gives the members that have missed a deadline to remove, in order, and then
+// ExpireMembers gives the members that have missed a deadline to remove, in order, and then
 // computes Deadline again from the members' deadlines.
-func (r *Roster[M]) Expel(now time.Time, takeOut func(gone ...M)) {
-	if r.next.IsZero() || now.Before(r.next) {
+func (r *Roster[M]) ExpireMembers(now time.Time, remove func(gone ...M)) {
+	if r.nextDeadline.IsZero() || now.Before(r.nextDeadline) {
 		return
 	}
 	var gone []M
@@ -95,12 +95,12 @@ func (r *Roster[M]) Expel(now time.Time, takeOut func(gone ...M)) {
 	}
 	slices.SortFunc(gone, func(a, b M) int { return cmp.Compare(a.member().ID, b.member().ID) })
 	if len(gone) > 0 {
-		takeOut(gone[:min(len(gone), ExpelMax)]...)
+		remove(gone[:min(len(gone), ExpiredMembersMax)]...)
 	}
-	r.next = time.Time{}
+	r.nextDeadline = time.Time{}
 	for _, m := range r.Members {
 		for _, t := range m.member().deadlines() {
-			r.Arm(t)
+			r.ArmDeadline(t)
 		}
 	}
 }

@@ -42,20 +42,20 @@ func (a Assignment) List() []group.TopicPartitions {
 	return list
 }
 
-// Holding maps a member's partitions to the epochs at which they were assigned. Topics
+// PartitionEpochs maps a member's partitions to the epochs at which they were assigned. Topics
 // without partitions have no entry. It is immutable once a member has it.
-type Holding map[cluster.TopicID]map[int32]int32
+type PartitionEpochs map[cluster.TopicID]map[int32]int32
 
 // Topics returns the sorted topic ids.
-func (h Holding) Topics() []cluster.TopicID { return SortedTopics(h) }
+func (h PartitionEpochs) Topics() []cluster.TopicID { return SortedTopics(h) }
 
 // Partitions are the partitions of a topic, in order.
-func (h Holding) Partitions(topic cluster.TopicID) []int32 {
+func (h PartitionEpochs) Partitions(topic cluster.TopicID) []int32 {
 	return slices.Sorted(maps.Keys(h[topic]))
 }
 
 // Add adds a partition that was assigned at epoch.
-func (h Holding) Add(topic cluster.TopicID, partition, epoch int32) {
+func (h PartitionEpochs) Add(topic cluster.TopicID, partition, epoch int32) {
 	if h[topic] == nil {
 		h[topic] = map[int32]int32{}
 	}
@@ -63,7 +63,7 @@ func (h Holding) Add(topic cluster.TopicID, partition, epoch int32) {
 }
 
 // AddAll adds the partitions of other.
-func (h Holding) AddAll(other Holding) {
+func (h PartitionEpochs) AddAll(other PartitionEpochs) {
 	for topic, partitions := range other {
 		for p, epoch := range partitions {
 			h.Add(topic, p, epoch)
@@ -72,16 +72,18 @@ func (h Holding) AddAll(other Holding) {
 }
 
 // Has reports whether the partition is in h.
-func (h Holding) Has(topic cluster.TopicID, partition int32) bool {
+func (h PartitionEpochs) Has(topic cluster.TopicID, partition int32) bool {
 	_, ok := h[topic][partition]
 	return ok
 }
 
 // Equal reports whether both have the same partitions and epochs.
-func (h Holding) Equal(other Holding) bool { return maps.EqualFunc(h, other, maps.Equal) }
+func (h PartitionEpochs) Equal(other PartitionEpochs) bool {
+	return maps.EqualFunc(h, other, maps.Equal)
+}
 
 // Assignment returns the partitions without their epochs.
-func (h Holding) Assignment() Assignment {
+func (h PartitionEpochs) Assignment() Assignment {
 	a := make(Assignment, len(h))
 	for topic := range h {
 		a[topic] = h.Partitions(topic)

@@ -19,8 +19,8 @@ const (
 	Unknown MemberState = 127
 )
 
-// Step holds the inputs for moving one member a step towards its target assignment.
-type Step struct {
+// Reconciler holds the inputs for moving one member a step towards its target assignment.
+type Reconciler struct {
 	Target Assignment
 	Epoch  int32
 	// Reads reports whether the member subscribes to a topic that exists.
@@ -34,31 +34,31 @@ type Step struct {
 	Prune bool
 }
 
-// From returns the member's assignment after one step. A member in an unknown state owns
+// NextAssignment returns the member's assignment after one step. A member in an unknown state owns
 // nothing: see MustRejoin.
-func (s Step) From(c Current) Current {
+func (s Reconciler) NextAssignment(c CurrentAssignment) CurrentAssignment {
 	switch {
 	case c.State == Unreleased,
 		c.State == Stable && c.Epoch != s.Epoch,
-		c.State == Unrevoked && !s.Owns(c.Revoking):
+		c.State == Unrevoked && !s.OwnsAny(c.Revoking):
 		return s.advance(c)
 	case c.State == Unknown:
 		c.Epoch = s.Epoch
 		return s.advance(c)
 	case s.Prune:
-		return s.pruned(c)
+		return s.withoutUnsubscribed(c)
 	}
 	return c
 }
 
-// Lost reports whether a member must rejoin: its state is unknown and it has not
+// MustRejoin reports whether a member must rejoin: its state is unknown and it has not
 // reported an empty assignment.
-func (c Current) Lost(owned []group.TopicPartitions) bool {
+func (c CurrentAssignment) MustRejoin(owned []group.TopicPartitions) bool {
 	return c.State == Unknown && (owned == nil || len(owned) > 0)
 }
 
-// Owns reports whether the member still has any of the partitions, or may have.
-func (s Step) Owns(partitions Holding) bool {
+// OwnsAny reports whether the member still has any of the partitions, or may have.
+func (s Reconciler) OwnsAny(partitions PartitionEpochs) bool {
 	if s.Owned == nil {
 		return true
 	}
@@ -72,9 +72,9 @@ func (s Step) Owns(partitions Holding) bool {
 	return false
 }
 
-// pruned removes unsubscribed topics from c's assignment.
-func (s Step) pruned(c Current) Current {
-	next := Current{Epoch: c.Epoch, Previous: c.Epoch, State: c.State, Assigned: Holding{}, Revoking: Holding{}}
+// withoutUnsubscribed removes unsubscribed topics from c's assignment.
+func (s Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
+	next := CurrentAssignment{Epoch: c.Epoch, Previous: c.Epoch, State: c.State, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
 	next.Revoking.AddAll(c.Revoking)
 	changed := false
 	for topic, partitions := range c.Assigned {
@@ -83,12 +83,12 @@ func (s Step) pruned(c Current) Current {
 			continue
 		}
 		changed = true
-		next.Revoking.AddAll(Holding{topic: partitions})
+		next.Revoking.AddAll(PartitionEpochs{topic: partitions})
 	}
 	if !changed {
 		return c
 	}
-	if s.Owns(next.Revoking) {
+	if s.OwnsAny(next.Revoking) {
 		next.State = Unrevoked
 	} else {
 		next.Revoking = c.Revoking
@@ -98,8 +98,8 @@ func (s Step) pruned(c Current) Current {
 
 // advance moves the member towards its target. It first revokes partitions
 // outside the target (R2), then assigns the free ones (R1).
-func (s Step) advance(c Current) Current {
-	next := Current{Epoch: s.Epoch, Previous: c.Epoch, Assigned: Holding{}, Revoking: Holding{}}
+func (s Reconciler) advance(c CurrentAssignment) CurrentAssignment {
+	next := CurrentAssignment{Epoch: s.Epoch, Previous: c.Epoch, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
 	for topic, partitions := range c.Assigned {
 		for p, epoch := range partitions {
 			if s.Reads(topic) && s.Target.Has(topic, p) {
@@ -109,11 +109,11 @@ func (s Step) advance(c Current) Current {
 			}
 		}
 	}
-	if len(next.Revoking) > 0 && s.Owns(next.Revoking) {
+	if len(next.Revoking) > 0 && s.OwnsAny(next.Revoking) {
 		next.State, next.Epoch = Unrevoked, c.Epoch
 		return next
 	}
-	next.Revoking = Holding{}
+	next.Revoking = PartitionEpochs{}
 	for topic, partitions := range s.Target {
 		if !s.Reads(topic) {
 			continue
@@ -132,6 +132,6 @@ func (s Step) advance(c Current) Current {
 }
 
 // Equal reports whether both would have the same record.
-func (v Current) Equal(w Current) bool {
+func (v CurrentAssignment) Equal(w CurrentAssignment) bool {
 	return v.Epoch == w.Epoch && v.Previous == w.Previous && v.State == w.State && v.Assigned.Equal(w.Assigned) && v.Revoking.Equal(w.Revoking)
 }

@@ -15,12 +15,12 @@ import (
 )
 
 func TestOneStepTowardsTheTarget(t *testing.T) {
-	stable := Current{Epoch: 4, Previous: 3, Assigned: held(epochs{0: 2, 1: 3})}
-	revoking := Current{Epoch: 4, Previous: 4, State: Unrevoked, Assigned: held(epochs{1: 3}), Revoking: held(epochs{0: 2})}
-	waiting := Current{Epoch: 5, Previous: 4, State: Unreleased, Assigned: held(epochs{1: 3})}
-	done := Current{Epoch: 5, Previous: 4, Assigned: held(epochs{1: 3, 2: 5})}
+	stable := CurrentAssignment{Epoch: 4, Previous: 3, Assigned: held(epochs{0: 2, 1: 3})}
+	revoking := CurrentAssignment{Epoch: 4, Previous: 4, State: Unrevoked, Assigned: held(epochs{1: 3}), Revoking: held(epochs{0: 2})}
+	waiting := CurrentAssignment{Epoch: 5, Previous: 4, State: Unreleased, Assigned: held(epochs{1: 3})}
+	done := CurrentAssignment{Epoch: 5, Previous: 4, Assigned: held(epochs{1: 3, 2: 5})}
 	for name, c := range map[string]struct {
-		from, want          Current
+		from, want          CurrentAssignment
 		owned               []group.TopicPartitions
 		taken, unsubscribed bool
 	}{
@@ -30,17 +30,17 @@ func TestOneStepTowardsTheTarget(t *testing.T) {
 		"no list confirms nothing":       {from: revoking, want: revoking},
 		"confirms the revocation":        {from: revoking, owned: owning(1), want: done},
 		"waits for the previous owner":   {from: revoking, owned: owning(1), taken: true, want: waiting},
-		"gets a released partition":      {from: waiting, want: Current{Epoch: 5, Previous: 5, Assigned: done.Assigned}},
+		"gets a released partition":      {from: waiting, want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: done.Assigned}},
 		"stays at its target":            {from: done, want: done},
-		"gets no unsubscribed topic":     {from: Current{Epoch: 4}, unsubscribed: true, want: Current{Epoch: 5, Previous: 4}},
-		"revokes an unsubscribed topic":  {from: done, unsubscribed: true, want: Current{Epoch: 5, Previous: 5, State: Unrevoked, Revoking: done.Assigned}},
-		"has left an unsubscribed topic": {from: done, unsubscribed: true, owned: owning(), want: Current{Epoch: 5, Previous: 5}},
-		"rejoins from an unknown state":  {from: Current{State: Unknown}, owned: owning(), want: Current{Epoch: 5, Previous: 5, Assigned: held(epochs{1: 5, 2: 5})}},
+		"gets no unsubscribed topic":     {from: CurrentAssignment{Epoch: 4}, unsubscribed: true, want: CurrentAssignment{Epoch: 5, Previous: 4}},
+		"revokes an unsubscribed topic":  {from: done, unsubscribed: true, want: CurrentAssignment{Epoch: 5, Previous: 5, State: Unrevoked, Revoking: done.Assigned}},
+		"has left an unsubscribed topic": {from: done, unsubscribed: true, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5}},
+		"rejoins from an unknown state":  {from: CurrentAssignment{State: Unknown}, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: held(epochs{1: 5, 2: 5})}},
 	} {
-		got := Step{
+		got := Reconciler{
 			Target: Assignment{orders: {1, 2}}, Epoch: 5, Owned: c.owned, Prune: c.unsubscribed,
 			Reads: func(cluster.TopicID) bool { return !c.unsubscribed }, Free: func(cluster.TopicID, int32) bool { return !c.taken },
-		}.From(c.from)
+		}.NextAssignment(c.from)
 		assert.True(t, c.want.Equal(got), "%s: want %+v, got %+v", name, c.want, got)
 	}
 }
@@ -51,7 +51,7 @@ func TestNoPartitionEverHasTwoConsumers(t *testing.T) {
 	for seed := range uint64(25) {
 		rng, g := rand.New(rand.NewPCG(seed, 0)), newGroup()
 		consumes, unsubscribed := map[string]Assignment{}, map[string]cluster.TopicID{}
-		bump := func() { g.Bump(g.put, true, &oneTopic{}, slices.Values([]string{})) }
+		bump := func() { g.BumpEpoch(g.put, true, &oneTopic{}, slices.Values([]string{})) }
 		assign := func() {
 			ids := g.MemberIDs()
 			targets := make([]Assignment, len(ids))
@@ -83,10 +83,10 @@ func TestNoPartitionEverHasTwoConsumers(t *testing.T) {
 			id := fmt.Sprint(rng.IntN(4))
 			switch m, event := g.Members[id], rng.IntN(20); {
 			case m == nil:
-				g.add(id, instanceID("i"+id), Current{})
+				g.add(id, instanceID("i"+id), CurrentAssignment{})
 				bump()
 			case event == 0 && len(g.Members) > 1:
-				g.Forget(g.put, m)
+				g.DeleteMember(g.put, m)
 				delete(consumes, id)
 				bump()
 			case event == 1:
@@ -134,6 +134,6 @@ func requireSameAfterReplay(t *testing.T, g *testGroup, rng *rand.Rand) {
 	}
 	require.Equal(t, state(g), state(loaded))
 	for id, m := range g.Members {
-		require.True(t, m.Equal(loaded.Members[id].Current), id)
+		require.True(t, m.Equal(loaded.Members[id].CurrentAssignment), id)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Value is a decoded record value. nil is a tombstone.
-type Value interface{ Encode() []byte }
+// RecordValue is a decoded record value. nil is a tombstone.
+type RecordValue interface{ Encode() []byte }
 
 // Epoch is the group's epoch and the hash of the topics that it reads, as
 // they were when the epoch began.
@@ -31,11 +31,11 @@ type Target struct {
 // TargetMember is the record value with one member's target assignment.
 type TargetMember struct{ Partitions Assignment }
 
-// Current is a member's epoch, reconciliation state, and assigned and revoking partitions.
-type Current struct {
+// CurrentAssignment is a member's epoch, reconciliation state, and assigned and revoking partitions.
+type CurrentAssignment struct {
 	Epoch, Previous    int32
 	State              MemberState
-	Assigned, Revoking Holding
+	Assigned, Revoking PartitionEpochs
 }
 
 // ValueVersion is the version that every value begins with.
@@ -74,13 +74,13 @@ func (v TargetMember) Encode() []byte {
 }
 
 // Encode implements Value, in the schema of consumer groups.
-func (v Current) Encode() []byte {
+func (v CurrentAssignment) Encode() []byte {
 	b := kbin.AppendInt16(nil, ValueVersion)
 	b = kbin.AppendInt32(b, v.Epoch)
 	b = kbin.AppendInt32(b, v.Previous)
 	b = kbin.AppendInt8(b, int8(v.State))
-	b = AppendHolding(b, v.Assigned)
-	b = AppendHolding(b, v.Revoking)
+	b = AppendPartitionEpochs(b, v.Assigned)
+	b = AppendPartitionEpochs(b, v.Revoking)
 	return AppendTag(b, nil)
 }
 
@@ -121,21 +121,21 @@ func (r *Reader) TargetMember() TargetMember {
 	return v
 }
 
-// Current reads what Current.Encode wrote after the version.
-func (r *Reader) Current() Current {
-	v := Current{Epoch: r.Int32(), Previous: r.Int32(), State: MemberState(r.Int8())}
+// CurrentAssignment reads what Current.Encode wrote after the version.
+func (r *Reader) CurrentAssignment() CurrentAssignment {
+	v := CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: MemberState(r.Int8())}
 	if v.State < Stable || v.State > Unreleased {
 		v.State = Unknown
 	}
-	v.Assigned, v.Revoking = r.Holding(v.Epoch), r.Holding(v.Epoch)
+	v.Assigned, v.Revoking = r.PartitionEpochs(v.Epoch), r.PartitionEpochs(v.Epoch)
 	r.Tags(nil)
 	return v
 }
 
-// Holding reads partitions with the epochs that they were assigned at; those without one,
+// PartitionEpochs reads partitions with the epochs that they were assigned at; those without one,
 // as Apache Kafka wrote them before 4.3, get memberEpoch.
-func (r *Reader) Holding(memberEpoch int32) Holding {
-	h := Holding{}
+func (r *Reader) PartitionEpochs(memberEpoch int32) PartitionEpochs {
+	h := PartitionEpochs{}
 	for range r.Array() {
 		topic := cluster.TopicID(r.Uuid())
 		partitions := r.Int32s()
@@ -241,8 +241,8 @@ func AppendInt32s(b []byte, list []int32) []byte {
 	return b
 }
 
-// AppendHolding appends partitions with their epochs.
-func AppendHolding(b []byte, h Holding) []byte {
+// AppendPartitionEpochs appends partitions with their epochs.
+func AppendPartitionEpochs(b []byte, h PartitionEpochs) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(h))
 	for _, topic := range h.Topics() {
 		partitions := h.Partitions(topic)
@@ -268,8 +268,8 @@ func ToMillis(d time.Duration) int32 {
 	return int32(min(d.Milliseconds(), 1<<31-1))
 }
 
-// InMillis truncates a time to the precision that records store.
-func InMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
+// TruncateToMillis truncates a time to the precision that records store.
+func TruncateToMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
 
 // FromMillis is the inverse of ToMillis.
 func FromMillis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
@@ -277,7 +277,7 @@ func FromMillis(ms int32) time.Duration { return time.Duration(ms) * time.Millis
 // Decode decodes the value of a record of type k; nil is a tombstone. read gets the
 // bytes after the version, and returns nil for a type that it does not know. Errors:
 // group.ErrUnknownRecord, group.ErrMalformedRecord.
-func Decode(k group.RecordType, b []byte, read func(*Reader) Value) (Value, error) {
+func Decode(k group.RecordType, b []byte, read func(*Reader) RecordValue) (RecordValue, error) {
 	if b == nil {
 		return nil, nil
 	}

@@ -24,7 +24,7 @@ func fromHex(t *testing.T, text string) []byte {
 func TestStoredBytes(t *testing.T) {
 	for _, c := range []struct {
 		kind  group.RecordType
-		value Value
+		value RecordValue
 		bytes string
 	}{
 		{testTypes.Group, Epoch{Epoch: 7}, "0000 00000007 00"},
@@ -34,7 +34,7 @@ func TestStoredBytes(t *testing.T) {
 		{testTypes.TargetMember, TargetMember{Assignment{orders: {1, 2}}}, "0000 02" + ordersHex + "03 00000001 00000002 00 00"},
 		{
 			testTypes.Current,
-			Current{Epoch: 7, Previous: 6, State: Unrevoked, Assigned: Holding{}, Revoking: held(epochs{2: 5})},
+			CurrentAssignment{Epoch: 7, Previous: 6, State: Unrevoked, Assigned: PartitionEpochs{}, Revoking: held(epochs{2: 5})},
 			"0000 00000007 00000006 01 01 02" + ordersHex + "02 00000002 010005 02 00000005 00",
 		},
 	} {
@@ -54,7 +54,7 @@ func TestStoredBytes(t *testing.T) {
 func TestAValueOfAnotherReleaseIsRead(t *testing.T) {
 	got, err := decodeValue(testTypes.Current, fromHex(t, "0000 00000007 00000006 09 02"+ordersHex+"02 00000002 010501ff 01 00"))
 	require.NoError(t, err)
-	require.Equal(t, Current{Epoch: 7, Previous: 6, State: Unknown, Assigned: held(epochs{2: 7}), Revoking: Holding{}}, got)
+	require.Equal(t, CurrentAssignment{Epoch: 7, Previous: 6, State: Unknown, Assigned: held(epochs{2: 7}), Revoking: PartitionEpochs{}}, got)
 }
 
 func TestReplayRefusesWhatItCannotRead(t *testing.T) {

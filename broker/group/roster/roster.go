@@ -19,17 +19,17 @@ const (
 	NoEpoch = -1
 )
 
-// Types are the types under which one kind of group stores the common records.
-type Types struct{ Group, Member, Target, TargetMember, Current group.RecordType }
+// RecordTypes are the types under which one kind of group stores the common records.
+type RecordTypes struct{ Group, Member, Target, TargetMember, Current group.RecordType }
 
-// Put appends a record and applies it. name is a member id, or "". A nil v is a tombstone.
-type Put func(k group.RecordType, name string, v Value)
+// PutRecord appends a record and applies it. name is a member id, or "". A nil v is a tombstone.
+type PutRecord func(k group.RecordType, name string, v RecordValue)
 
 // Roster is the membership of one group. M is a pointer to the kind's member. Callers
 // only read the fields.
-type Roster[M Embedder] struct {
+type Roster[M MemberPointer] struct {
 	id        string
-	types     Types
+	types     RecordTypes
 	newMember func(id string) M
 
 	// State stored in records.
@@ -51,16 +51,16 @@ type Roster[M Embedder] struct {
 
 	// State that is lost on unload.
 
-	// checked is the version of the topics that Hash was last compared with.
-	checked int64
-	// next is no later than the first deadline of a member; zero: none.
-	next time.Time
+	// checkedVersion is the version of the topics that Hash was last compared with.
+	checkedVersion int64
+	// nextDeadline is no later than the first deadline of a member; zero: none.
+	nextDeadline time.Time
 }
 
 // New makes the roster of a group that has no record yet. newMember calls NewMember.
-func New[M Embedder](id string, types Types, newMember func(id string) M) Roster[M] {
+func New[M MemberPointer](id string, types RecordTypes, newMember func(id string) M) Roster[M] {
 	return Roster[M]{
-		id: id, types: types, newMember: newMember, Epoch: FirstEpoch, Target: Target{Epoch: FirstEpoch}, checked: -1,
+		id: id, types: types, newMember: newMember, Epoch: FirstEpoch, Target: Target{Epoch: FirstEpoch}, checkedVersion: -1,
 		Members: map[string]M{}, Targets: map[string]Assignment{},
 		Instances: map[string]string{}, Holders: map[cluster.TopicID]map[int32]string{},
 	}
@@ -84,7 +84,7 @@ func (r *Roster[M]) State() group.State {
 		return group.Assigning
 	}
 	for _, m := range r.Members {
-		if !m.member().Reached(r.Target.Epoch) {
+		if !m.member().IsStableAt(r.Target.Epoch) {
 			return group.Reconciling
 		}
 	}
@@ -92,7 +92,7 @@ func (r *Roster[M]) State() group.State {
 }
 
 // Record encodes a record of the group. A nil v is a tombstone.
-func (r *Roster[M]) Record(k group.RecordType, name string, v Value) group.Record {
+func (r *Roster[M]) Record(k group.RecordType, name string, v RecordValue) group.Record {
 	record := group.Record{Key: group.RecordKey{Type: k, Group: r.id, Member: name}.Append(nil)}
 	if v != nil {
 		record.Value = v.Encode()
@@ -103,7 +103,7 @@ func (r *Roster[M]) Record(k group.RecordType, name string, v Value) group.Recor
 // Replay decodes records and gives them to apply: the latest of each key, in any order.
 // Errors: group.ErrMalformedRecord and group.ErrUnknownRecord, also for records that are
 // not of this group.
-func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType, []byte) (Value, error), apply Put) error {
+func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType, []byte) (RecordValue, error), apply PutRecord) error {
 	for _, record := range records {
 		k, err := group.ParseRecordKey(record.Key)
 		if err != nil {
@@ -125,7 +125,7 @@ func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType,
 
 // Apply applies this package's record values and their tombstones, and ignores other records. For a
 // member's metadata record, the group calls Member and SetMemberInfo itself.
-func (r *Roster[M]) Apply(k group.RecordType, name string, v Value) {
+func (r *Roster[M]) Apply(k group.RecordType, name string, v RecordValue) {
 	switch v := v.(type) {
 	case Epoch:
 		r.Epoch, r.Hash = v.Epoch, v.Hash
@@ -133,8 +133,8 @@ func (r *Roster[M]) Apply(k group.RecordType, name string, v Value) {
 		r.Target = v
 	case TargetMember:
 		r.Targets[name] = v.Partitions
-	case Current:
-		r.move(r.Member(name).member(), v)
+	case CurrentAssignment:
+		r.setAssignment(r.Member(name).member(), v)
 	case nil:
 		r.remove(k, name)
 	}
@@ -149,10 +149,10 @@ func (r *Roster[M]) remove(k group.RecordType, name string) {
 	case k == r.types.TargetMember:
 		delete(r.Targets, name)
 	case k == r.types.Member && ok:
-		r.Identify(m, "", NoTimeout)
+		r.SetMemberInfo(m, "", NoTimeout)
 		delete(r.Members, name)
 	case k == r.types.Current && ok:
-		r.move(m.member(), Current{Epoch: NoEpoch, Previous: NoEpoch, State: m.member().State})
+		r.setAssignment(m.member(), CurrentAssignment{Epoch: NoEpoch, Previous: NoEpoch, State: m.member().State})
 	}
 }
 
@@ -166,8 +166,8 @@ func (r *Roster[M]) Member(id string) M {
 	return m
 }
 
-// Identify records a member's instance id, or "", and its rebalance timeout.
-func (r *Roster[M]) Identify(of M, instanceID string, rebalanceTimeout time.Duration) {
+// SetMemberInfo records a member's instance id, or "", and its rebalance timeout.
+func (r *Roster[M]) SetMemberInfo(of M, instanceID string, rebalanceTimeout time.Duration) {
 	m := of.member()
 	if r.Instances[m.instance] == m.ID {
 		delete(r.Instances, m.instance)
@@ -177,9 +177,9 @@ func (r *Roster[M]) Identify(of M, instanceID string, rebalanceTimeout time.Dura
 	}
 }
 
-// move replaces m's current assignment.
-func (r *Roster[M]) move(m *Member, to Current) {
-	for _, h := range []Holding{m.Assigned, m.Revoking} {
+// setAssignment replaces m's current assignment.
+func (r *Roster[M]) setAssignment(m *Member, to CurrentAssignment) {
+	for _, h := range []PartitionEpochs{m.Assigned, m.Revoking} {
 		for topic, partitions := range h {
 			for p := range partitions {
 				if r.Holders[topic][p] == m.ID {
@@ -191,8 +191,8 @@ func (r *Roster[M]) move(m *Member, to Current) {
 			}
 		}
 	}
-	m.Current = to
-	for _, h := range []Holding{to.Assigned, to.Revoking} {
+	m.CurrentAssignment = to
+	for _, h := range []PartitionEpochs{to.Assigned, to.Revoking} {
 		for topic, partitions := range h {
 			if r.Holders[topic] == nil {
 				r.Holders[topic] = map[int32]string{}
@@ -204,16 +204,16 @@ func (r *Roster[M]) move(m *Member, to Current) {
 	}
 }
 
-// Bump raises the group epoch if always is set, or if the named topics have changed during
+// BumpEpoch raises the group epoch if always is set, or if the named topics have changed during
 // this epoch. It reports whether it compared the topics.
-func (r *Roster[M]) Bump(put Put, always bool, topics Topics, names iter.Seq[string]) bool {
-	if !always && r.checked == topics.Version() {
+func (r *Roster[M]) BumpEpoch(put PutRecord, always bool, topics Topics, names iter.Seq[string]) bool {
+	if !always && r.checkedVersion == topics.Version() {
 		return false
 	}
 	if hash := HashTopics(topics, names); always || hash != r.Hash {
 		put(r.types.Group, "", Epoch{Epoch: r.Epoch + 1, Hash: hash})
 	}
-	r.checked = topics.Version()
+	r.checkedVersion = topics.Version()
 	return true
 }
 
@@ -225,45 +225,45 @@ func (r *Roster[M]) TargetDue(now time.Time, interval time.Duration) bool {
 }
 
 // SetTargets records the target assignment of this epoch: a target for each of ids.
-func (r *Roster[M]) SetTargets(put Put, now time.Time, ids []string, targets []Assignment) {
+func (r *Roster[M]) SetTargets(put PutRecord, now time.Time, ids []string, targets []Assignment) {
 	for i, target := range targets {
 		if old, ok := r.Targets[ids[i]]; !ok || !old.Equal(target) {
 			put(r.types.TargetMember, ids[i], TargetMember{Partitions: target})
 		}
 	}
-	put(r.types.Target, "", Target{Epoch: r.Epoch, At: InMillis(now)})
+	put(r.types.Target, "", Target{Epoch: r.Epoch, At: TruncateToMillis(now)})
 }
 
 // Reconcile moves a member towards its target, and reports whether it moved. The caller
 // then calls ArmRebalance. owned and reads are as in Reconciler. subscribed says that the
 // member's subscription has changed.
-func (r *Roster[M]) Reconcile(put Put, of M, owned []group.TopicPartitions, subscribed bool, reads func(cluster.TopicID) bool) bool {
+func (r *Roster[M]) Reconcile(put PutRecord, of M, owned []group.TopicPartitions, subscribed bool, reads func(cluster.TopicID) bool) bool {
 	m := of.member()
 	// While the target is that of an older epoch, it may hold topics that the member has since
 	// unsubscribed from.
 	prune := subscribed || r.Target.Epoch < r.Epoch
-	if m.Reached(r.Target.Epoch) && !prune {
+	if m.IsStableAt(r.Target.Epoch) && !prune {
 		return false
 	}
-	next := Step{
+	next := Reconciler{
 		Target: r.Targets[m.ID], Epoch: r.Target.Epoch, Owned: owned, Prune: prune, Reads: reads,
 		Free: func(topic cluster.TopicID, p int32) bool {
 			by := r.Holders[topic][p]
 			return by == "" || by == m.ID
 		},
-	}.From(m.Current)
-	if next.Equal(m.Current) {
+	}.NextAssignment(m.CurrentAssignment)
+	if next.Equal(m.CurrentAssignment) {
 		return false
 	}
 	put(r.types.Current, m.ID, next)
 	return true
 }
 
-// Replace gives a static member's target and partitions to a new member id. about is the
+// ReplaceStaticMember gives a static member's target and partitions to a new member id. about is the
 // new member's metadata record.
-func (r *Roster[M]) Replace(put Put, old M, id string, about Value) M {
-	current, target := old.member().Current, r.Targets[old.member().ID]
-	r.Forget(put, old)
+func (r *Roster[M]) ReplaceStaticMember(put PutRecord, old M, id string, about RecordValue) M {
+	current, target := old.member().CurrentAssignment, r.Targets[old.member().ID]
+	r.DeleteMember(put, old)
 	current.Epoch, current.Previous = 0, 0
 	put(r.types.Member, id, about)
 	put(r.types.TargetMember, id, TargetMember{Partitions: target})
@@ -271,8 +271,8 @@ func (r *Roster[M]) Replace(put Put, old M, id string, about Value) M {
 	return r.Members[id]
 }
 
-// Forget deletes a member's records.
-func (r *Roster[M]) Forget(put Put, m M) {
+// DeleteMember deletes a member's records.
+func (r *Roster[M]) DeleteMember(put PutRecord, m M) {
 	for _, k := range []group.RecordType{r.types.Current, r.types.TargetMember, r.types.Member} {
 		put(k, m.member().ID, nil)
 	}
@@ -286,9 +286,9 @@ func (r *Roster[M]) CheckDelete() error {
 	return nil
 }
 
-// Bury deletes the records of the members and of the target assignment, and stops the
+// WriteTombstones deletes the records of the members and of the target assignment, and stops the
 // timers. The caller then deletes its own records, and that of RecordTypes.Group last.
-func (r *Roster[M]) Bury(put Put) {
+func (r *Roster[M]) WriteTombstones(put PutRecord) {
 	ids := r.MemberIDs()
 	for _, id := range ids {
 		put(r.types.Current, id, nil)
@@ -300,5 +300,5 @@ func (r *Roster[M]) Bury(put Put) {
 	for _, id := range ids {
 		put(r.types.Member, id, nil)
 	}
-	r.next = time.Time{}
+	r.nextDeadline = time.Time{}
 }

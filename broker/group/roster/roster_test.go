@@ -14,19 +14,19 @@ import (
 
 func TestAStaticMemberReturnsToItsPartitions(t *testing.T) {
 	g := newGroup()
-	old := g.add("old", "i", Current{Epoch: 1, Assigned: held(epochs{0: 1}), Revoking: held(epochs{1: 1})})
+	old := g.add("old", "i", CurrentAssignment{Epoch: 1, Assigned: held(epochs{0: 1}), Revoking: held(epochs{1: 1})})
 	g.SetTargets(g.put, start, []string{"old"}, []Assignment{{orders: {0}}})
-	g.put(testTypes.Current, "old", old.Away())
+	g.put(testTypes.Current, "old", old.AssignmentAfterStaticLeave())
 	require.Equal(t, map[int32]string{0: "old"}, g.Holders[orders], "leaving confirms a revocation")
 
-	m := g.Replace(g.put, old, "new", instanceID("i"))
-	require.True(t, m.Equal(Current{Assigned: held(epochs{0: 0})}))
+	m := g.ReplaceStaticMember(g.put, old, "new", instanceID("i"))
+	require.True(t, m.Equal(CurrentAssignment{Assigned: held(epochs{0: 0})}))
 	require.Equal(t, map[int32]string{0: "new"}, g.Holders[orders])
 	require.Equal(t, map[string]Assignment{"new": {orders: {0}}}, g.Targets)
 	require.EqualValues(t, FirstEpoch, g.Epoch, "no rebalance")
-	_, err := g.Named("old", "i", true)
+	_, err := g.FindMember("old", "i", true)
 	require.ErrorIs(t, err, group.ErrFencedInstance)
-	found, err := g.Named("", "i", true)
+	found, err := g.FindMember("", "i", true)
 	require.NoError(t, err)
 	require.Same(t, m, found)
 }
@@ -34,10 +34,10 @@ func TestAStaticMemberReturnsToItsPartitions(t *testing.T) {
 func TestADeletedGroupLeavesOnlyTombstones(t *testing.T) {
 	g := newGroup()
 	g.put(testTypes.Group, "", Epoch{Epoch: 7, Hash: 1})
-	g.add("m", "i", Current{Assigned: held(epochs{0: 1})}).Session = g.Arm(start)
+	g.add("m", "i", CurrentAssignment{Assigned: held(epochs{0: 1})}).Session = g.ArmDeadline(start)
 	g.SetTargets(g.put, start, []string{"m", "gone"}, []Assignment{{}, {}})
 	require.ErrorIs(t, g.CheckDelete(), group.ErrNonEmptyGroup)
-	g.Bury(g.put)
+	g.WriteTombstones(g.put)
 	g.put(testTypes.Group, "", nil)
 	for key, value := range g.log {
 		require.Nil(t, value, "%q", key)
@@ -64,17 +64,17 @@ func TestOnlyAChangeOfItsTopicsGivesAGroupANewEpoch(t *testing.T) {
 		{"deleted", Topic{}, 6},
 	} {
 		topics.topic, topics.version = c.topic, topics.version+1
-		require.True(t, g.Bump(g.put, false, topics, slices.Values([]string{"t"})))
-		require.False(t, g.Bump(g.put, false, topics, slices.Values([]string{"t"})), "each version is compared once")
+		require.True(t, g.BumpEpoch(g.put, false, topics, slices.Values([]string{"t"})))
+		require.False(t, g.BumpEpoch(g.put, false, topics, slices.Values([]string{"t"})), "each version is compared once")
 		require.Equal(t, c.epoch, g.Epoch, c.name)
 	}
 }
 
 func TestEachTopicIsLookedUpOnce(t *testing.T) {
 	source := &oneTopic{topic: Topic{ID: orders, Name: "t"}}
-	topics := Remember(source)
+	topics := CacheTopics(source)
 	for range 2 {
-		require.Equal(t, []NamedPartitions{{source.topic, []int32{0}}}, Named(topics, Assignment{orders: {0}, {9}: {1}}))
+		require.Equal(t, []NamedPartitions{{source.topic, []int32{0}}}, WithTopicNames(topics, Assignment{orders: {0}, {9}: {1}}))
 		_, exists := topics.Topic("deleted")
 		require.False(t, exists)
 	}
@@ -96,10 +96,10 @@ func TestTargetAssignmentsKeepTheirInterval(t *testing.T) {
 
 // expire removes the members that have missed a deadline, and returns their ids.
 func (g *testGroup) expire(after time.Duration) (ids []string) {
-	g.Expel(start.Add(after), func(gone ...*Member) {
+	g.ExpireMembers(start.Add(after), func(gone ...*Member) {
 		for _, m := range gone {
 			ids = append(ids, m.ID)
-			g.Forget(g.put, m)
+			g.DeleteMember(g.put, m)
 		}
 	})
 	return ids
@@ -107,11 +107,11 @@ func (g *testGroup) expire(after time.Duration) (ids []string) {
 
 func TestMembersAreRemovedAtTheirDeadlines(t *testing.T) {
 	g := newGroup()
-	g.add("silent", "", Current{}).Session = g.Arm(start.Add(time.Second))
-	g.ArmRebalance(start, g.add("stable", "", Current{Epoch: 1}))
-	g.ArmRebalance(start, g.add("slow", "", Current{Epoch: 1, State: Unrevoked}))
-	g.ArmRebalance(start, g.add("quick", "", Current{Epoch: 1, State: Unrevoked}))
-	g.put(testTypes.Current, "quick", Current{Epoch: 2})
+	g.add("silent", "", CurrentAssignment{}).Session = g.ArmDeadline(start.Add(time.Second))
+	g.ArmRebalance(start, g.add("stable", "", CurrentAssignment{Epoch: 1}))
+	g.ArmRebalance(start, g.add("slow", "", CurrentAssignment{Epoch: 1, State: Unrevoked}))
+	g.ArmRebalance(start, g.add("quick", "", CurrentAssignment{Epoch: 1, State: Unrevoked}))
+	g.put(testTypes.Current, "quick", CurrentAssignment{Epoch: 2})
 	require.Empty(t, g.expire(time.Second-1))
 	require.Equal(t, []string{"silent"}, g.expire(time.Second))
 	require.Equal(t, start.Add(time.Minute), g.Deadline())
@@ -121,10 +121,10 @@ func TestMembersAreRemovedAtTheirDeadlines(t *testing.T) {
 
 func TestManyExpiredMembersAreRemovedInBatches(t *testing.T) {
 	g := newGroup()
-	for i := range ExpelMax + 1 {
-		g.add(fmt.Sprint(i), "", Current{}).Session = g.Arm(start)
+	for i := range ExpiredMembersMax + 1 {
+		g.add(fmt.Sprint(i), "", CurrentAssignment{}).Session = g.ArmDeadline(start)
 	}
 	ids := g.MemberIDs()
-	require.Equal(t, ids[:ExpelMax], g.expire(0))
-	require.Equal(t, ids[ExpelMax:], g.expire(0))
+	require.Equal(t, ids[:ExpiredMembersMax], g.expire(0))
+	require.Equal(t, ids[ExpiredMembersMax:], g.expire(0))
 }

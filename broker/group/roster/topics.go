@@ -40,24 +40,24 @@ type Topics interface {
 	CreatedVersion() int64
 }
 
-// memo caches topic lookups, which may be expensive.
-type memo struct {
+// topicCache caches topic lookups, which may be expensive.
+type topicCache struct {
 	Topics
-	byName map[string]found
-	byID   map[cluster.TopicID]found
+	byName map[string]topicLookup
+	byID   map[cluster.TopicID]topicLookup
 }
 
-type found struct {
+type topicLookup struct {
 	Topic
 	ok bool
 }
 
-// Remember returns topics with a cache of its lookups.
-func Remember(topics Topics) Topics {
-	return &memo{Topics: topics, byName: map[string]found{}, byID: map[cluster.TopicID]found{}}
+// CacheTopics returns topics with a cache of its lookups.
+func CacheTopics(topics Topics) Topics {
+	return &topicCache{Topics: topics, byName: map[string]topicLookup{}, byID: map[cluster.TopicID]topicLookup{}}
 }
 
-func (m *memo) Topic(name string) (Topic, bool) {
+func (m *topicCache) Topic(name string) (Topic, bool) {
 	f, ok := m.byName[name]
 	if !ok {
 		f.Topic, f.ok = m.Topics.Topic(name)
@@ -66,7 +66,7 @@ func (m *memo) Topic(name string) (Topic, bool) {
 	return f.Topic, f.ok
 }
 
-func (m *memo) TopicByID(id cluster.TopicID) (Topic, bool) {
+func (m *topicCache) TopicByID(id cluster.TopicID) (Topic, bool) {
 	f, ok := m.byID[id]
 	if !ok {
 		f.Topic, f.ok = m.Topics.TopicByID(id)
@@ -95,7 +95,7 @@ func HashTopic(t Topic) uint64 {
 	b := []byte{0}
 	b = binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(t.ID[:8]))
 	b = binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(t.ID[8:]))
-	b, _ = appendChars(b, t.Name)
+	b, _ = appendUTF16(b, t.Name)
 	b = binary.LittleEndian.AppendUint32(b, uint32(t.Partitions))
 	for p := range t.Partitions {
 		b = binary.LittleEndian.AppendUint32(b, uint32(p))
@@ -103,7 +103,7 @@ func HashTopic(t Topic) uint64 {
 			continue
 		}
 		for _, rack := range slices.Sorted(slices.Values(t.Racks[p])) {
-			chars, units := appendChars(nil, rack)
+			chars, units := appendUTF16(nil, rack)
 			b = binary.LittleEndian.AppendUint32(b, units)
 			b = append(b, chars...)
 		}
@@ -111,8 +111,8 @@ func HashTopic(t Topic) uint64 {
 	return xxh3.Hash(b)
 }
 
-// appendChars appends s as UTF-16, and also returns the number of code units.
-func appendChars(b []byte, s string) ([]byte, uint32) {
+// appendUTF16 appends s as UTF-16, and also returns the number of code units.
+func appendUTF16(b []byte, s string) ([]byte, uint32) {
 	units := utf16.Encode([]rune(s))
 	for _, u := range units {
 		b = binary.LittleEndian.AppendUint16(b, u)
@@ -126,8 +126,8 @@ type NamedPartitions struct {
 	Partitions []int32
 }
 
-// Named lists the partitions of a with their topics. It omits deleted topics.
-func Named(topics Topics, a Assignment) []NamedPartitions {
+// WithTopicNames lists the partitions of a with their topics. It omits deleted topics.
+func WithTopicNames(topics Topics, a Assignment) []NamedPartitions {
 	var list []NamedPartitions
 	for _, id := range a.Topics() {
 		if t, ok := topics.TopicByID(id); ok {

@@ -42,7 +42,7 @@ type member struct {
 // New makes a group that has no record yet.
 func New(id string) *Group {
 	newMember := func(id string) *member { return &member{Member: roster.NewMember(id)} }
-	return &Group{Roster: roster.New(id, types, newMember), readers: map[string]int{}}
+	return &Group{Roster: roster.New(id, recordTypes, newMember), readers: map[string]int{}}
 }
 
 // Load rebuilds a group from its records: the latest of each key, in any order. Every member gets a
@@ -53,23 +53,23 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 		return nil, err
 	}
 	for _, m := range g.Members {
-		m.Session = g.Arm(now.Add(c.SessionTimeout))
+		m.Session = g.ArmDeadline(now.Add(c.SessionTimeout))
 	}
 	return g, nil
 }
 
 // apply applies a record to the state; a nil v is a tombstone.
-func (g *Group) apply(k group.RecordType, name string, v roster.Value) {
-	if k == types.Member {
+func (g *Group) apply(k group.RecordType, name string, v roster.RecordValue) {
+	if k == recordTypes.Member {
 		m := g.Member(name)
-		g.count(m, -1)
+		g.countSubscriptions(m, -1)
 		m.memberValue, _ = v.(memberValue)
-		g.count(m, 1)
+		g.countSubscriptions(m, 1)
 	}
 	g.Apply(k, name, v)
 }
 
-func (g *Group) count(m *member, n int) {
+func (g *Group) countSubscriptions(m *member, n int) {
 	for _, topic := range m.topics {
 		if g.readers[topic] += n; g.readers[topic] == 0 {
 			delete(g.readers, topic)
@@ -85,15 +85,15 @@ type event struct {
 	fx  group.Effects
 }
 
-// put appends a record and applies it.
-func (e *event) put(k group.RecordType, name string, v roster.Value) {
-	e.fx.Records = append(e.fx.Records, e.Record(k, name, inSchema(v)))
+// putRecord appends a record and applies it.
+func (e *event) putRecord(k group.RecordType, name string, v roster.RecordValue) {
+	e.fx.Records = append(e.fx.Records, e.Record(k, name, withShareSchema(v)))
 	e.apply(k, name, v)
 }
 
 // Create returns the record that stores a new group without members.
 func (g *Group) Create() group.Record {
-	return g.Record(types.Group, "", inSchema(roster.Epoch{Epoch: g.Epoch, Hash: g.Hash}))
+	return g.Record(recordTypes.Group, "", withShareSchema(roster.Epoch{Epoch: g.Epoch, Hash: g.Hash}))
 }
 
 // State is Empty or Stable, because a share group never waits for a member.
@@ -104,9 +104,9 @@ func (g *Group) State() group.State {
 	return group.Stable
 }
 
-// Listed is the group as ListGroups shows it.
-func (g *Group) Listed() group.Listed {
-	return group.Listed{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Share}
+// Listing is the group as ListGroups shows it.
+func (g *Group) Listing() group.Listing {
+	return group.Listing{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Share}
 }
 
 // Subscription returns the topic names of a member, in order. Callers only read them.
@@ -120,18 +120,18 @@ func (g *Group) Subscription(memberID string) []string {
 // Tick removes the members whose sessions have expired.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
-	g.Expel(now, e.takeOut)
+	g.ExpireMembers(now, e.removeMembers)
 	return e.fx
 }
 
-// takeOut removes members, and begins a new epoch.
-func (e *event) takeOut(gone ...*member) {
+// removeMembers removes members, and begins a new epoch.
+func (e *event) removeMembers(gone ...*member) {
 	for _, m := range gone {
-		e.Forget(e.put, m)
+		e.DeleteMember(e.putRecord, m)
 	}
-	e.Bump(e.put, true, e.Topics, maps.Keys(e.readers))
+	e.BumpEpoch(e.putRecord, true, e.Topics, maps.Keys(e.readers))
 	if e.Empty() {
-		e.put(types.Target, "", roster.Target{Epoch: e.Epoch})
+		e.putRecord(recordTypes.Target, "", roster.Target{Epoch: e.Epoch})
 	}
 }
 
@@ -142,12 +142,12 @@ func (g *Group) Delete(time.Time) (group.Effects, error) {
 		return group.Effects{}, err
 	}
 	e := &event{Group: g}
-	e.Bury(e.put)
-	e.put(types.Group, "", nil)
+	e.WriteTombstones(e.putRecord)
+	e.putRecord(recordTypes.Group, "", nil)
 	return e.fx, nil
 }
 
-var _ group.Rules = (*Group)(nil)
+var _ group.OffsetRules = (*Group)(nil)
 
 // CheckCommit refuses every commit with ErrGroupIDNotFound: a share group has no offsets.
 func (g *Group) CheckCommit(group.CommitRequest) error { return g.CheckOffsetDelete() }
@@ -185,12 +185,12 @@ type MemberDescription struct {
 // Describe returns the group's description for ShareGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch}
-	topics = roster.Remember(topics)
+	topics = roster.CacheTopics(topics)
 	for _, id := range g.MemberIDs() {
 		m := g.Members[id]
 		d.Members = append(d.Members, MemberDescription{
 			MemberID: id, RackID: m.rack, Epoch: m.Epoch, Client: m.client,
-			SubscribedTopics: slices.Clone(m.topics), Assigned: roster.Named(topics, m.Assigned.Assignment()),
+			SubscribedTopics: slices.Clone(m.topics), Assigned: roster.WithTopicNames(topics, m.Assigned.Assignment()),
 		})
 	}
 	return d

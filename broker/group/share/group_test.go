@@ -65,7 +65,7 @@ func TestAssignmentsAreEvenAndSurviveALoad(t *testing.T) {
 func TestAClockThatWasAheadDelaysNoAssignment(t *testing.T) {
 	g, spaced := New("g"), env
 	spaced.Config.AssignmentInterval = time.Second
-	join := func(id string, now time.Time) roster.Holding {
+	join := func(id string, now time.Time) roster.PartitionEpochs {
 		g.Heartbeat(now, spaced, HeartbeatRequest{MemberID: id, SubscribedTopics: []string{"1"}})
 		return g.Members[id].Assigned
 	}

@@ -14,7 +14,7 @@ import (
 // HeartbeatRequest joins a share group, stays in it, or leaves it. A nil field has not
 // changed since the member's last request.
 type HeartbeatRequest struct {
-	Token    group.Token
+	Token    group.RequestToken
 	MemberID string
 	// MemberEpoch may be group.JoinEpoch or group.LeaveEpoch.
 	MemberEpoch      int32
@@ -55,35 +55,35 @@ func (g *Group) Heartbeat(now time.Time, env Env, req HeartbeatRequest) group.Ef
 }
 
 func (e *event) leave(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
-	m, err := e.Named(req.MemberID, "", false)
+	m, err := e.FindMember(req.MemberID, "", false)
 	if err != nil {
 		return nil, err
 	}
-	e.takeOut(m)
+	e.removeMembers(m)
 	return &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: group.LeaveEpoch}, nil
 }
 
 func (e *event) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
 	// A share member owns no partition, so its previous epoch is always accepted.
-	claim := roster.Claim{MemberID: req.MemberID, Epoch: req.MemberEpoch, Owned: []group.TopicPartitions{}}
-	m, err := e.Sender(claim, e.Config.MaxSize, nil)
+	claim := roster.HeartbeatSender{MemberID: req.MemberID, Epoch: req.MemberEpoch, Owned: []group.TopicPartitions{}}
+	m, err := e.ResolveSender(claim, e.Config.MaxSize, nil)
 	if err != nil {
 		return nil, err
 	}
-	about := m.changed(req)
+	about := m.updatedBy(req)
 	subscribed := !slices.Equal(about.topics, m.topics)
 	if subscribed || about.rack != m.rack || about.client != m.client {
-		e.put(types.Member, m.ID, about.clone())
+		e.putRecord(recordTypes.Member, m.ID, about.clone())
 		m = e.Members[m.ID]
 	}
-	e.Bump(e.put, subscribed, e.Topics, maps.Keys(e.readers))
+	e.BumpEpoch(e.putRecord, subscribed, e.Topics, maps.Keys(e.readers))
 	if e.TargetDue(e.now, e.Config.AssignmentInterval) {
 		ids := e.MemberIDs()
-		e.SetTargets(e.put, e.now, ids, e.assign(ids))
+		e.SetTargets(e.putRecord, e.now, ids, e.assign(ids))
 	}
 	missed := req.MemberEpoch != m.Epoch // a response was lost
-	moved := (subscribed || !m.Reached(e.Target.Epoch)) && e.reconcile(m)
-	m.Session = e.Arm(e.now.Add(e.Config.SessionTimeout))
+	moved := (subscribed || !m.IsStableAt(e.Target.Epoch)) && e.reconcile(m)
+	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
 
 	resp := &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
 	if moved || missed || req.SubscribedTopics != nil {
@@ -92,8 +92,8 @@ func (e *event) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatRespons
 	return resp, nil
 }
 
-// changed returns the metadata updated by req.
-func (v memberValue) changed(req HeartbeatRequest) memberValue {
+// updatedBy returns the metadata updated by req.
+func (v memberValue) updatedBy(req HeartbeatRequest) memberValue {
 	v.client = req.Client
 	if req.RackID != nil {
 		v.rack = *req.RackID
@@ -107,11 +107,11 @@ func (v memberValue) changed(req HeartbeatRequest) memberValue {
 // reconcile gives a member its target, less the topics that it no longer reads. It
 // reports whether the member's partitions changed.
 func (e *event) reconcile(m *member) bool {
-	next := roster.Current{Epoch: e.Target.Epoch, Previous: m.Epoch, Assigned: roster.Holding{}}
+	next := roster.CurrentAssignment{Epoch: e.Target.Epoch, Previous: m.Epoch, Assigned: roster.PartitionEpochs{}}
 	if next.Epoch == m.Epoch {
 		next.Previous = m.Previous
 	}
-	for _, t := range roster.Named(e.Topics, e.Targets[m.ID]) {
+	for _, t := range roster.WithTopicNames(e.Topics, e.Targets[m.ID]) {
 		if _, reads := slices.BinarySearch(m.topics, t.Topic.Name); reads {
 			for _, p := range t.Partitions {
 				next.Assigned.Add(t.Topic.ID, p, next.Epoch)
@@ -119,8 +119,8 @@ func (e *event) reconcile(m *member) bool {
 		}
 	}
 	moved := !next.Assigned.Assignment().Equal(m.Assigned.Assignment())
-	if !next.Equal(m.Current) {
-		e.put(types.Current, m.ID, next)
+	if !next.Equal(m.CurrentAssignment) {
+		e.putRecord(recordTypes.Current, m.ID, next)
 	}
 	return moved
 }

@@ -9,7 +9,7 @@ import (
 	"strandline/broker/group/roster"
 )
 
-var types = roster.Types{
+var recordTypes = roster.RecordTypes{
 	Group: group.ShareGroupMetadataRecord, Member: group.ShareMemberMetadataRecord, Current: group.ShareCurrentAssignmentRecord,
 	Target: group.ShareTargetAssignmentMetadataRecord, TargetMember: group.ShareTargetAssignmentMemberRecord,
 }
@@ -44,15 +44,15 @@ func (v memberValue) Encode() []byte {
 // The roster's values that have another schema in a share group.
 type (
 	epochValue   roster.Epoch
-	currentValue roster.Current
+	currentValue roster.CurrentAssignment
 )
 
-// inSchema returns v with the encoding of a share group.
-func inSchema(v roster.Value) roster.Value {
+// withShareSchema returns v with the encoding of a share group.
+func withShareSchema(v roster.RecordValue) roster.RecordValue {
 	switch v := v.(type) {
 	case roster.Epoch:
 		return epochValue(v)
-	case roster.Current:
+	case roster.CurrentAssignment:
 		return currentValue(v)
 	}
 	return v
@@ -70,23 +70,23 @@ func (v currentValue) Encode() []byte {
 	return append(b, roster.TargetMember{Partitions: v.Assigned.Assignment()}.Encode()[2:]...)
 }
 
-func decodeValue(k group.RecordType, b []byte) (roster.Value, error) {
-	return roster.Decode(k, b, func(r *roster.Reader) roster.Value {
+func decodeValue(k group.RecordType, b []byte) (roster.RecordValue, error) {
+	return roster.Decode(k, b, func(r *roster.Reader) roster.RecordValue {
 		switch k {
-		case types.Target:
+		case recordTypes.Target:
 			return r.Target()
-		case types.TargetMember:
+		case recordTypes.TargetMember:
 			return r.TargetMember()
-		case types.Group:
+		case recordTypes.Group:
 			defer r.Tags(nil)
 			return roster.Epoch{Epoch: r.Int32(), Hash: uint64(r.Int64())}
-		case types.Current:
+		case recordTypes.Current:
 			defer r.Tags(nil)
-			v := roster.Current{Epoch: r.Int32(), Previous: r.Int32()}
+			v := roster.CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32()}
 			r.Int8() // skip the state: a share member has only one
-			v.Assigned = r.Holding(v.Epoch)
+			v.Assigned = r.PartitionEpochs(v.Epoch)
 			return v
-		case types.Member:
+		case recordTypes.Member:
 			defer r.Tags(nil)
 			var v memberValue
 			if rack := r.CompactNullableString(); rack != nil {

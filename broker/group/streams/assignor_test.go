@@ -19,7 +19,7 @@ func processes(threads ...int) (candidates []candidate) {
 }
 
 // reassign runs the assignor, checks S3, and makes the result the previous assignment.
-func reassign(t *testing.T, candidates []candidate, work []workload, standbys int) (moved int) {
+func reassign(t *testing.T, candidates []candidate, work []subtopologyTasks, standbys int) (moved int) {
 	t.Helper()
 	targets := assign(candidates, work, standbys)
 	active, holders, hosts := map[Task]int{}, map[Task][]string{}, map[string]bool{}
@@ -60,9 +60,9 @@ func reassign(t *testing.T, candidates []candidate, work []workload, standbys in
 func TestAssignmentsAreCompleteBalancedAndSticky(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		var work []workload
+		var work []subtopologyTasks
 		for i := range 1 + r.IntN(5) {
-			work = append(work, workload{fmt.Sprint(i), 1 + r.Int32N(12), r.IntN(3) > 0})
+			work = append(work, subtopologyTasks{fmt.Sprint(i), 1 + r.Int32N(12), r.IntN(3) > 0})
 		}
 		candidates, standbys := processes(1+r.IntN(3), 1+r.IntN(3)), r.IntN(3)
 		for range 8 {
@@ -81,13 +81,13 @@ func TestAssignmentsAreCompleteBalancedAndSticky(t *testing.T) {
 }
 
 func TestANewMemberTakesOnlyItsShare(t *testing.T) {
-	candidates, work := processes(1, 1, 1), []workload{{"0", 12, true}, {"1", 12, false}}
+	candidates, work := processes(1, 1, 1), []subtopologyTasks{{"0", 12, true}, {"1", 12, false}}
 	reassign(t, candidates, work, 1)
 	require.Equal(t, 6, reassign(t, append(candidates, candidate{process: "new"}), work, 1))
 }
 
 func TestTasksOfALostProcessGoToTheirStandbys(t *testing.T) {
-	candidates, work := processes(2, 2, 2), []workload{{"0", 12, true}}
+	candidates, work := processes(2, 2, 2), []subtopologyTasks{{"0", 12, true}}
 	reassign(t, candidates, work, 1)
 	left := candidates[2:]
 	had := map[string][]Task{}
@@ -101,7 +101,7 @@ func TestTasksOfALostProcessGoToTheirStandbys(t *testing.T) {
 }
 
 func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
-	candidates, work := processes(1), []workload{{"0", 4, true}}
+	candidates, work := processes(1), []subtopologyTasks{{"0", 4, true}}
 	reassign(t, candidates, work, 0)
 	candidates = append(candidates, candidate{process: "back", offsets: []TaskOffset{{Task{"0", 0}, 7}, {Task{"0", 2}, 9}, {Task{"gone", 0}, 1}}})
 	reassign(t, candidates, work, 0)
@@ -110,16 +110,16 @@ func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
 
 func TestFewTasksAreSpreadOverProcesses(t *testing.T) {
 	candidates := processes(4, 4)
-	reassign(t, candidates, []workload{{"0", 4, false}}, 0)
+	reassign(t, candidates, []subtopologyTasks{{"0", 4, false}}, 0)
 	require.Len(t, slices.DeleteFunc(candidates[:4], func(c candidate) bool { return len(c.previous.Active) == 0 }), 2)
 }
 
 func TestStandbysGoToAnotherZone(t *testing.T) {
 	candidates := processes(1, 1, 1, 1)
 	for i := range candidates {
-		candidates[i].zones = []Pair{{"zone", fmt.Sprint(i / 2)}}
+		candidates[i].zones = []KeyValue{{"zone", fmt.Sprint(i / 2)}}
 	}
-	reassign(t, candidates, []workload{{"0", 8, true}}, 1)
+	reassign(t, candidates, []subtopologyTasks{{"0", 8, true}}, 1)
 	for _, zone := range [][]candidate{candidates[:2], candidates[2:]} {
 		tasks := slices.Concat(zone[0].previous.Active, zone[0].previous.Standby, zone[1].previous.Active, zone[1].previous.Standby)
 		slices.SortFunc(tasks, compareTasks)
@@ -129,9 +129,9 @@ func TestStandbysGoToAnotherZone(t *testing.T) {
 
 func BenchmarkAssignTheLargestTopology(b *testing.B) {
 	candidates := processes(slices.Repeat([]int{4}, 50)...)
-	var work []workload
+	var work []subtopologyTasks
 	for i := range 100 {
-		work = append(work, workload{fmt.Sprint(i), tasksMax / 100, true})
+		work = append(work, subtopologyTasks{fmt.Sprint(i), tasksMax / 100, true})
 	}
 	for b.Loop() {
 		assign(candidates, work, 2)

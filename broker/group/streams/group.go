@@ -26,26 +26,26 @@ type Group struct {
 	// State stored in records.
 
 	// topology is nil until the first member has joined.
-	topology  *Topology
-	validated int32
+	topology       *Topology
+	validatedEpoch int32
 
 	// State derived from the records and the topics.
 
-	names names
+	names subtopologyIDs
 	// inputs maps each input topic to the roster id of the active tasks that read it.
 	inputs map[string]topicID
 	// layout and topicsHash were computed at the Topics.Version in layoutVersion, which is -1 before that.
-	layout     layout
-	topicsHash uint64
-	sized      int64
+	layout        layout
+	topicsHash    uint64
+	layoutVersion int64
 	// endpoints is a cache. If it is nil, it and endpointEpoch must be recomputed.
 	endpoints     []EndpointPartitions
 	endpointEpoch int32
 
 	// State that is lost on unload.
 
-	// delayed is when the initial rebalance delay ends.
-	delayed time.Time
+	// initialDelayEnd is when the initial rebalance delay ends.
+	initialDelayEnd time.Time
 	// shutdownBy is the member that asked all to stop, or "".
 	shutdownBy string
 }
@@ -60,7 +60,7 @@ type member struct {
 
 // New makes a group that has no record yet.
 func New(id string) *Group {
-	return &Group{validated: notValidated, sized: -1, Roster: roster.New(id, types, func(id string) *member {
+	return &Group{validatedEpoch: notValidated, layoutVersion: -1, Roster: roster.New(id, recordTypes, func(id string) *member {
 		return &member{Member: roster.NewMember(id)}
 	})}
 }
@@ -76,23 +76,23 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 		return nil, fmt.Errorf("%w: group %q has no valid topology", group.ErrMalformedRecord, id)
 	}
 	for _, m := range g.Members {
-		m.Session = g.Arm(now.Add(c.SessionTimeout))
+		m.Session = g.ArmDeadline(now.Add(c.SessionTimeout))
 		g.ArmRebalance(now, m)
 	}
 	return g, nil
 }
 
 // apply applies a record; a nil v is a tombstone. No other code changes the stored state.
-func (g *Group) apply(k group.RecordType, name string, v roster.Value) {
+func (g *Group) apply(k group.RecordType, name string, v roster.RecordValue) {
 	g.endpoints = nil
 	switch v := v.(type) {
 	case groupValue:
-		g.validated = v.validated
+		g.validatedEpoch = v.validated
 		g.Apply(k, name, v.epoch)
 	case memberValue:
 		m := g.Member(name)
 		m.memberValue = v
-		g.Identify(m, text(v.instance), v.rebalanceTimeout)
+		g.SetMemberInfo(m, stringOrEmpty(v.instance), v.rebalanceTimeout)
 	case Topology:
 		g.topology, g.inputs = &v, map[string]topicID{}
 		for _, s := range v.Subtopologies {
@@ -106,7 +106,7 @@ func (g *Group) apply(k group.RecordType, name string, v roster.Value) {
 	}
 }
 
-func text(s *string) string {
+func stringOrEmpty(s *string) string {
 	if s == nil {
 		return ""
 	}
@@ -121,38 +121,38 @@ type event struct {
 	records []group.Record
 }
 
-// put appends a record and applies it; see roster.PutRecord.
-func (e *event) put(k group.RecordType, name string, v roster.Value) {
-	e.records = append(e.records, e.Record(k, name, e.names.stored(v)))
+// putRecord appends a record and applies it; see roster.PutRecord.
+func (e *event) putRecord(k group.RecordType, name string, v roster.RecordValue) {
+	e.records = append(e.records, e.Record(k, name, e.names.withStreamsSchema(v)))
 	e.apply(k, name, v)
 }
 
-// size recomputes the topology's task and partition counts if the topics have changed.
-func (g *Group) size(topics roster.Topics) {
-	if g.sized == topics.Version() {
+// updateLayout recomputes the topology's task and partition counts if the topics have changed.
+func (g *Group) updateLayout(topics roster.Topics) {
+	if g.layoutVersion == topics.Version() {
 		return
 	}
-	topics = roster.Remember(topics)
-	if hash := roster.HashTopics(topics, slices.Values(g.topology.Topics())); g.sized < 0 || hash != g.topicsHash {
+	topics = roster.CacheTopics(topics)
+	if hash := roster.HashTopics(topics, slices.Values(g.topology.Topics())); g.layoutVersion < 0 || hash != g.topicsHash {
 		g.topicsHash, g.endpoints = hash, nil
-		g.layout = g.topology.size(func(name string) int32 {
+		g.layout = g.topology.computeLayout(func(name string) int32 {
 			t, _ := topics.Topic(name)
 			return t.Partitions
 		})
 	}
-	g.sized = topics.Version()
+	g.layoutVersion = topics.Version()
 }
 
-// bump raises the group epoch if always is set, or if the topics or the assignor's
+// bumpEpoch raises the group epoch if always is set, or if the topics or the assignor's
 // settings have changed during this epoch. The stored hash covers both.
-func (e *event) bump(always bool) {
-	e.size(e.Topics)
+func (e *event) bumpEpoch(always bool) {
+	e.updateLayout(e.Topics)
 	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, notValidated}
 	if e.layout.problem == nil {
 		v.validated = e.topology.Epoch
 	}
 	if always || v.epoch.Hash != e.Hash {
-		e.put(types.Group, "", v)
+		e.putRecord(recordTypes.Group, "", v)
 	}
 }
 
@@ -165,25 +165,25 @@ func hashOf(values ...any) uint64 {
 
 // State returns the group's current state. It depends only on the records.
 func (g *Group) State() group.State {
-	if !g.Empty() && g.validated == notValidated {
+	if !g.Empty() && g.validatedEpoch == notValidated {
 		return group.NotReady
 	}
 	return g.Roster.State()
 }
 
-// Listed is the group as ListGroups shows it.
-func (g *Group) Listed() group.Listed {
-	return group.Listed{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Streams}
+// Listing is the group as ListGroups shows it.
+func (g *Group) Listing() group.Listing {
+	return group.Listing{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Streams}
 }
 
 // Describe returns the group's description for StreamsGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Topology: *g.topology}
-	if g.size(topics); g.layout.problem == nil {
+	if g.updateLayout(topics); g.layout.problem == nil {
 		d.Topology.Subtopologies = slices.Clone(d.Topology.Subtopologies)
 		for i := range d.Topology.Subtopologies {
 			s := &d.Topology.Subtopologies[i]
-			s.Repartitions, s.Changelogs = g.layout.sized(s.Repartitions), g.layout.sized(s.Changelogs)
+			s.Repartitions, s.Changelogs = g.layout.withPartitionCounts(s.Repartitions), g.layout.withPartitionCounts(s.Changelogs)
 		}
 	}
 	for _, id := range g.MemberIDs() {
@@ -200,19 +200,19 @@ func (g *Group) Describe(topics roster.Topics) Description {
 // Tick removes members whose sessions have expired, or that did not revoke tasks in time.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
-	g.Expel(now, e.takeOut)
+	g.ExpireMembers(now, e.removeMembers)
 	return group.Effects{Records: e.records}
 }
 
-// takeOut removes members, and begins a new epoch.
-func (e *event) takeOut(gone ...*member) {
+// removeMembers removes members, and begins a new epoch.
+func (e *event) removeMembers(gone ...*member) {
 	for _, m := range gone {
-		e.Forget(e.put, m)
+		e.DeleteMember(e.putRecord, m)
 	}
-	e.bump(true)
+	e.bumpEpoch(true)
 	if e.Empty() {
 		e.shutdownBy = ""
-		e.put(types.Target, "", roster.Target{Epoch: e.Epoch})
+		e.putRecord(recordTypes.Target, "", roster.Target{Epoch: e.Epoch})
 	}
 }
 
@@ -223,13 +223,13 @@ func (g *Group) Delete() (group.Effects, error) {
 		return group.Effects{}, err
 	}
 	e := &event{Group: g}
-	g.Bury(e.put)
-	e.put(group.StreamsTopologyRecord, "", nil)
-	e.put(types.Group, "", nil)
+	g.WriteTombstones(e.putRecord)
+	e.putRecord(group.StreamsTopologyRecord, "", nil)
+	e.putRecord(recordTypes.Group, "", nil)
 	return group.Effects{Records: e.records}, nil
 }
 
-var _ group.Rules = (*Group)(nil)
+var _ group.OffsetRules = (*Group)(nil)
 
 // CheckCommit reports whether the group accepts a commit. A member in a later epoch may
 // still commit for the inputs of its active tasks; see roster.Roster.CheckCommitOf.

@@ -82,7 +82,7 @@ func (w *world) reload() {
 	require.NoError(w.t, err)
 	require.Equal(w.t, w.g.Describe(w), g.Describe(w))
 	for id, m := range w.g.Members {
-		require.Equal(w.t, w.g.names.stored(m.Current).Encode()[:11], g.names.stored(g.Members[id].Current).Encode()[:11])
+		require.Equal(w.t, w.g.names.withStreamsSchema(m.CurrentAssignment).Encode()[:11], g.names.withStreamsSchema(g.Members[id].CurrentAssignment).Encode()[:11])
 		require.Equal(w.t, w.g.names.tasks(m.Revoking.Assignment()), g.names.tasks(g.Members[id].Revoking.Assignment()))
 	}
 	w.g = g
@@ -282,7 +282,7 @@ func TestRefusals(t *testing.T) {
 	w.join("a", "pa")
 	for want, change := range map[string]func(*Request){
 		"cannot change": func(r *Request) { r.Topology.Subtopologies[1].Changelogs = nil },
-		"at most 32767": func(r *Request) { r.Tags = []Pair{{"k", strings.Repeat("v", memberBytesMax)}} },
+		"at most 32767": func(r *Request) { r.Tags = []KeyValue{{"k", strings.Repeat("v", memberBytesMax)}} },
 		"none of the numbe": func(r *Request) {
 			r.MemberID, r.MemberEpoch, r.Topology, r.Owned.Standby = "a", 2, nil, []Task{{"9", 0}}
 		},
@@ -302,7 +302,7 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 		k, err := group.ParseRecordKey([]byte(key))
 		require.NoError(t, err)
 		for n := range len(value) - 1 {
-			_, err := new(names).decode(k.Type, value[:n])
+			_, err := new(subtopologyIDs).decode(k.Type, value[:n])
 			require.ErrorIs(t, err, group.ErrMalformedRecord, "%d bytes of type %d", n, k.Type)
 		}
 	}

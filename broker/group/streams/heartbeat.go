@@ -16,7 +16,7 @@ import (
 // memberBytesMax bounds the size of a member's id plus its metadata record.
 const memberBytesMax = math.MaxInt16
 
-func invalid(format string, args ...any) error {
+func invalidRequest(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", group.ErrInvalidRequest, fmt.Sprintf(format, args...))
 }
 
@@ -27,23 +27,23 @@ func (req Request) Check() error {
 	long := func(t Task) bool { return len(t.Subtopology) > idBytesMax }
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
 	case blank(&req.MemberID) || blank(req.InstanceID) || blank(req.RackID):
-		return invalid("the member id, the instance id or the rack id is blank")
+		return invalidRequest("the member id, the instance id or the rack id is blank")
 	case req.MemberEpoch < group.LeaveStaticEpoch:
-		return invalid("not a member epoch")
+		return invalidRequest("not a member epoch")
 	case req.MemberEpoch == group.LeaveStaticEpoch && req.InstanceID == nil:
-		return invalid("only a static member can leave for a time")
+		return invalidRequest("only a static member can leave for a time")
 	case joins != (req.Topology != nil):
-		return invalid("a member sends its topology when it joins, and only then")
+		return invalidRequest("a member sends its topology when it joins, and only then")
 	case req.Owned != nil && (slices.ContainsFunc(req.Owned.Active, long) || slices.ContainsFunc(req.Owned.Standby, long)):
-		return invalid("the id of a subtopology takes more than %d bytes", idBytesMax)
+		return invalidRequest("the id of a subtopology takes more than %d bytes", idBytesMax)
 	case !joins:
 		return nil
 	case req.RebalanceTimeout < 0:
-		return invalid("a rebalance timeout is missing")
+		return invalidRequest("a rebalance timeout is missing")
 	case req.Owned == nil || len(req.Owned.Active)+len(req.Owned.Standby) > 0:
-		return invalid("a member that joins has no tasks")
+		return invalidRequest("a member that joins has no tasks")
 	}
-	return cmp.Or(req.Topology.check(), req.Topology.checkRepeats())
+	return cmp.Or(req.Topology.check(), req.Topology.checkPerTaskCost())
 }
 
 // Heartbeat adds, refreshes or removes a member. req must have passed Check, and none of its
@@ -63,7 +63,7 @@ func (g *Group) Heartbeat(now time.Time, env Env, req Request) (Response, []grou
 
 // leave removes a member. A static member that will return keeps its tasks until its session expires.
 func (e *event) leave(req Request) (Response, error) {
-	m, err := e.Named(req.MemberID, text(req.InstanceID), false)
+	m, err := e.FindMember(req.MemberID, stringOrEmpty(req.InstanceID), false)
 	if err != nil {
 		return Response{}, err
 	}
@@ -71,51 +71,51 @@ func (e *event) leave(req Request) (Response, error) {
 		e.shutdownBy = cmp.Or(e.shutdownBy, m.ID)
 	}
 	if req.MemberEpoch == group.LeaveEpoch {
-		e.takeOut(m)
+		e.removeMembers(m)
 	} else {
-		e.put(types.Current, m.ID, m.Away())
+		e.putRecord(recordTypes.Current, m.ID, m.AssignmentAfterStaticLeave())
 	}
 	return Response{MemberEpoch: req.MemberEpoch}, nil
 }
 
 func (e *event) heartbeat(req Request) (Response, error) {
-	claim := roster.Claim{MemberID: req.MemberID, InstanceID: text(req.InstanceID), Epoch: req.MemberEpoch}
+	claim := roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Epoch: req.MemberEpoch}
 	var owned roster.Assignment
 	if req.Owned != nil {
 		owned = e.names.partitions(*req.Owned)
 		claim.Owned = owned.List()
 	}
-	m, err := e.Sender(claim, e.Config.MaxSize, nil)
+	m, err := e.ResolveSender(claim, e.Config.MaxSize, nil)
 	if err != nil {
 		return Response{}, err
 	}
-	about := changed(m.memberValue, req).Encode()
+	about := updatedMetadata(m.memberValue, req).Encode()
 	if n := len(req.MemberID) + len(about); n > memberBytesMax {
-		return Response{}, invalid("the member's ids, endpoint and tags take %d bytes, at most %d are allowed", n, memberBytesMax)
+		return Response{}, invalidRequest("the member's ids, endpoint and tags take %d bytes, at most %d are allowed", n, memberBytesMax)
 	}
-	if err := cmp.Or(e.checkTasks(m, req.Owned), e.adopt(req.Topology)); err != nil {
+	if err := cmp.Or(e.checkTasks(m, req.Owned), e.setOrCheckTopology(req.Topology)); err != nil {
 		return Response{}, err
 	}
 	if e.Empty() {
-		e.delayed = e.now.Add(e.Config.InitialDelay)
+		e.initialDelayEnd = e.now.Add(e.Config.InitialDelay)
 	}
 	had := m.Assigned
-	m = e.describe(m, req, about)
+	m = e.updateMember(m, req, about)
 	if req.Shutdown {
 		e.shutdownBy = cmp.Or(e.shutdownBy, m.ID)
 	}
-	if !e.now.Before(e.delayed) && e.TargetDue(e.now, e.Config.AssignmentInterval) {
-		e.retarget()
+	if !e.now.Before(e.initialDelayEnd) && e.TargetDue(e.now, e.Config.AssignmentInterval) {
+		e.updateTargetAssignment()
 	}
 	e.reconcile(m, claim.Owned)
-	m.Session = e.Arm(e.now.Add(e.Config.SessionTimeout))
+	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
 
 	resp := Response{MemberEpoch: m.Epoch, Config: e.Config, Statuses: e.statuses(m), Missing: e.layout.missing}
 	// A member that reports other tasks may have missed a response.
 	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || owned != nil && !owned.Equal(m.Assigned.Assignment()) {
 		resp.Assignment = new(e.names.tasks(m.Assigned.Assignment()))
 	}
-	if e.locate(); e.endpointEpoch != req.EndpointEpoch {
+	if e.updateEndpoints(); e.endpointEpoch != req.EndpointEpoch {
 		resp.Endpoints = e.endpoints
 	}
 	resp.EndpointEpoch = e.endpointEpoch
@@ -127,21 +127,21 @@ func (e *event) checkTasks(m *member, owned *Assignment) error {
 	if owned == nil || e.topology == nil {
 		return nil
 	}
-	if e.size(e.Topics); e.layout.problem != nil {
+	if e.updateLayout(e.Topics); e.layout.problem != nil {
 		return nil
 	}
 	for _, t := range slices.Concat(owned.Active, owned.Standby) {
 		id := e.names.ids[t.Subtopology]
-		if n := e.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holds(active.of(id), t.Partition) && !m.holds(standby.of(id), t.Partition) {
-			return invalid("subtopology %.100q has %d tasks, and none of the number %d", t.Subtopology, n, t.Partition)
+		if n := e.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holds(active.applyTo(id), t.Partition) && !m.holds(standby.applyTo(id), t.Partition) {
+			return invalidRequest("subtopology %.100q has %d tasks, and none of the number %d", t.Subtopology, n, t.Partition)
 		}
 	}
 	return nil
 }
 
-// adopt stores the topology of the first member. Later members must have the same, or one of
+// setOrCheckTopology stores the topology of the first member. Later members must have the same, or one of
 // an older epoch.
-func (e *event) adopt(t *Topology) error {
+func (e *event) setOrCheckTopology(t *Topology) error {
 	switch {
 	case t == nil:
 	case e.topology == nil:
@@ -149,16 +149,16 @@ func (e *event) adopt(t *Topology) error {
 		if err != nil {
 			return err
 		}
-		e.put(group.StreamsTopologyRecord, "", own)
+		e.putRecord(group.StreamsTopologyRecord, "", own)
 	case t.Epoch >= e.topology.Epoch && !bytes.Equal(t.sorted().Encode(), e.topology.Encode()):
-		return invalid("the topology differs from that of group %q, which cannot change; "+
+		return invalidRequest("the topology differs from that of group %q, which cannot change; "+
 			"use a new application.id, or stop the application, save its offsets and delete the group", e.ID())
 	}
 	return nil
 }
 
-// changed returns v updated by req.
-func changed(v memberValue, req Request) memberValue {
+// updatedMetadata returns v updated by req.
+func updatedMetadata(v memberValue, req Request) memberValue {
 	v.client, v.instance, v.rack = req.Client, cmp.Or(req.InstanceID, v.instance), cmp.Or(req.RackID, v.rack)
 	v.process = *cmp.Or(req.ProcessID, &v.process)
 	if req.Topology != nil {
@@ -174,32 +174,32 @@ func changed(v memberValue, req Request) memberValue {
 	return v
 }
 
-// describe records a member's metadata, encoded in about. It begins a new epoch if the
+// updateMember records a member's metadata, encoded in about. It begins a new epoch if the
 // target assignment depends on what changed. old may be a static member that the sender
 // replaces.
-func (e *event) describe(old *member, req Request, about []byte) *member {
+func (e *event) updateMember(old *member, req Request, about []byte) *member {
 	m, was, isNew := old, old.memberValue, e.Members[old.ID] == nil
 	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew || !bytes.Equal(about, was.Encode()) {
-		own, _ := e.names.decode(types.Member, about) // a copy without the request's memory
+		own, _ := e.names.decode(recordTypes.Member, about) // a copy without the request's memory
 		if replaces {
-			e.Replace(e.put, old, strings.Clone(req.MemberID), own)
+			e.ReplaceStaticMember(e.putRecord, old, strings.Clone(req.MemberID), own)
 		} else {
-			e.put(types.Member, old.ID, own)
+			e.putRecord(recordTypes.Member, old.ID, own)
 		}
 		m = e.Members[req.MemberID]
 	}
 	if req.Offsets != nil {
-		m.offsets = e.known(req.Offsets)
+		m.offsets = e.knownTaskOffsets(req.Offsets)
 	}
 	if req.EndOffsets != nil {
-		m.endOffsets = e.known(req.EndOffsets)
+		m.endOffsets = e.knownTaskOffsets(req.EndOffsets)
 	}
-	e.bump(isNew || m.process != was.process || !slices.Equal(m.tags, was.tags))
+	e.bumpEpoch(isNew || m.process != was.process || !slices.Equal(m.tags, was.tags))
 	return m
 }
 
-// known copies the task offsets that belong to the topology. A member's state directory may have others.
-func (g *Group) known(offsets []TaskOffset) (kept []TaskOffset) {
+// knownTaskOffsets copies the task offsets that belong to the topology. A member's state directory may have others.
+func (g *Group) knownTaskOffsets(offsets []TaskOffset) (kept []TaskOffset) {
 	for _, o := range offsets {
 		if id, ok := g.names.ids[o.Subtopology]; ok && len(kept) < tasksMax {
 			kept = append(kept, TaskOffset{Task{g.names.subtopology(id), o.Partition}, o.Offset})
@@ -215,7 +215,7 @@ func (e *event) statuses(m *member) (list []Status) {
 	if m.topologyEpoch < e.topology.Epoch {
 		add(StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, e.topology.Epoch)
 	}
-	if e.now.Before(e.delayed) {
+	if e.now.Before(e.initialDelayEnd) {
 		add(AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
 	} else if e.Target.Epoch < e.Epoch {
 		add(AssignmentDelayed, "The assignment waits for the assignment interval.")
@@ -227,7 +227,7 @@ func (e *event) statuses(m *member) (list []Status) {
 		add(ShutdownApplication, "Member %s had a fatal error and asked the whole application to shut down.", e.shutdownBy)
 	}
 	missing := slices.DeleteFunc(slices.Clone(e.Config.ZoneTags), func(key string) bool {
-		return slices.ContainsFunc(m.tags, func(tag Pair) bool { return tag.Key == key })
+		return slices.ContainsFunc(m.tags, func(tag KeyValue) bool { return tag.Key == key })
 	})
 	if len(missing) > 0 {
 		add(MissingClientTags, "Standbys are spread over client tags that the member lacks: %v. Set client.tag.NAME in the application.", missing)
@@ -235,14 +235,14 @@ func (e *event) statuses(m *member) (list []Status) {
 	return list
 }
 
-// locate lists the partitions behind each endpoint. Their epoch is a hash of the list, so it
+// updateEndpoints lists the partitions behind each endpoint. Their epoch is a hash of the list, so it
 // means the same to the next coordinator.
-func (e *event) locate() {
+func (e *event) updateEndpoints() {
 	if e.endpoints != nil {
 		return
 	}
 	e.endpoints = []EndpointPartitions{}
-	topics := roster.Remember(e.Topics)
+	topics := roster.CacheTopics(e.Topics)
 	for _, id := range e.MemberIDs() {
 		if m := e.Members[id]; m.endpoint != nil {
 			e.endpoints = append(e.endpoints, EndpointPartitions{*m.endpoint, e.inputsOf(topics, m, active), e.inputsOf(topics, m, standby)})
@@ -254,7 +254,7 @@ func (e *event) locate() {
 // inputsOf lists the input partitions of a member's tasks in one role.
 func (g *Group) inputsOf(topics roster.Topics, m *member, r role) (list []Partitions) {
 	for _, s := range g.topology.Subtopologies {
-		tasks := m.Assigned.Partitions(r.of(g.names.ids[s.ID]))
+		tasks := m.Assigned.Partitions(r.applyTo(g.names.ids[s.ID]))
 		if len(tasks) == 0 {
 			continue
 		}

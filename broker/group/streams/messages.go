@@ -25,7 +25,7 @@ type Request struct {
 	Owned     *Assignment
 	ProcessID *string
 	Endpoint  *Endpoint
-	Tags      []Pair
+	Tags      []KeyValue
 	// Offsets are the changelog offsets of the member's local state, and EndOffsets the changelogs' ends.
 	Offsets, EndOffsets []TaskOffset
 	// Shutdown asks all members to stop.
@@ -103,7 +103,7 @@ type MemberDescription struct {
 	Client               group.Client
 	ProcessID            string
 	Endpoint             *Endpoint
-	Tags                 []Pair
+	Tags                 []KeyValue
 	Offsets, EndOffsets  []TaskOffset
 	Assigned, Target     Assignment
 }

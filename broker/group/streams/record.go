@@ -10,7 +10,7 @@ import (
 	"strandline/broker/group/roster"
 )
 
-var types = roster.Types{
+var recordTypes = roster.RecordTypes{
 	Group: group.StreamsGroupMetadataRecord, Member: group.StreamsMemberMetadataRecord, Current: group.StreamsCurrentAssignmentRecord,
 	Target: group.StreamsTargetAssignmentMetadataRecord, TargetMember: group.StreamsTargetAssignmentMemberRecord,
 }
@@ -32,16 +32,16 @@ type memberValue struct {
 	topologyEpoch    int32
 	process          string
 	endpoint         *Endpoint
-	tags             []Pair
+	tags             []KeyValue
 }
 
-// encoded is a value of package roster in the schema of Streams groups.
-type encoded []byte
+// encodedValue is a value of package roster in the schema of Streams groups.
+type encodedValue []byte
 
 // Encode implements roster.RecordValue.
-func (v encoded) Encode() []byte { return v }
+func (v encodedValue) Encode() []byte { return v }
 
-func version() []byte { return kbin.AppendInt16(nil, roster.ValueVersion) }
+func versionPrefix() []byte { return kbin.AppendInt16(nil, roster.ValueVersion) }
 
 // appendStructs appends an array of structs without tagged fields.
 func appendStructs[T any](b []byte, list []T, fields func([]byte, T) []byte) []byte {
@@ -67,15 +67,15 @@ func readValues[T any](r *roster.Reader, value func() T) (list []T) {
 	return list
 }
 
-func appendPair(b []byte, p Pair) []byte {
+func appendPair(b []byte, p KeyValue) []byte {
 	return kbin.AppendCompactString(kbin.AppendCompactString(b, p.Key), p.Value)
 }
 
-func readPair(r *roster.Reader) Pair { return Pair{r.CompactString(), r.CompactString()} }
+func readPair(r *roster.Reader) KeyValue { return KeyValue{r.CompactString(), r.CompactString()} }
 
 // Encode implements roster.RecordValue.
 func (v groupValue) Encode() []byte {
-	b := kbin.AppendInt64(kbin.AppendInt32(version(), v.epoch.Epoch), int64(v.epoch.Hash))
+	b := kbin.AppendInt64(kbin.AppendInt32(versionPrefix(), v.epoch.Epoch), int64(v.epoch.Hash))
 	return roster.AppendTag(b, kbin.AppendInt32(nil, v.validated))
 }
 
@@ -87,7 +87,7 @@ func readGroup(r *roster.Reader) groupValue {
 
 // Encode implements roster.RecordValue.
 func (v memberValue) Encode() []byte {
-	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(version(), v.instance), v.rack)
+	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(versionPrefix(), v.instance), v.rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
 	b = kbin.AppendInt32(kbin.AppendInt32(b, roster.ToMillis(v.rebalanceTimeout)), v.topologyEpoch)
 	b = kbin.AppendCompactString(b, v.process)
@@ -129,7 +129,7 @@ func (t Topology) Encode() []byte {
 		}
 		return b
 	}
-	return roster.AppendTag(appendStructs(kbin.AppendInt32(version(), t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
+	return roster.AppendTag(appendStructs(kbin.AppendInt32(versionPrefix(), t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
 		b = roster.AppendStrings(roster.AppendStrings(kbin.AppendCompactString(b, s.ID), s.Sources), nil)
 		b = roster.AppendStrings(appendStructs(b, s.Changelogs, topic), s.Sinks)
 		return appendStructs(appendStructs(b, s.Repartitions, topic), s.Copartitions, copartition)
@@ -156,7 +156,7 @@ func readTopology(r *roster.Reader) Topology {
 }
 
 // appendTasks appends the active, standby and warm-up tasks of a. Active tasks get their epochs in h.
-func (n *names) appendTasks(b []byte, a roster.Assignment, h roster.Holding) []byte {
+func (n *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.PartitionEpochs) []byte {
 	for _, of := range []role{active, standby} {
 		topics := slices.DeleteFunc(a.Topics(), func(id topicID) bool { return roleOf(id) != of })
 		b = kbin.AppendCompactArrayLen(b, len(topics))
@@ -175,8 +175,8 @@ func (n *names) appendTasks(b []byte, a roster.Assignment, h roster.Holding) []b
 }
 
 // readTasks is the inverse of appendTasks. A task without an epoch gets 0.
-func (n *names) readTasks(r *roster.Reader) roster.Holding {
-	h := roster.Holding{}
+func (n *subtopologyIDs) readTasks(r *roster.Reader) roster.PartitionEpochs {
+	h := roster.PartitionEpochs{}
 	for _, of := range []role{active, standby, standby} {
 		for range r.Array() {
 			id, partitions := n.add(r.CompactString(), of), r.Int32s()
@@ -190,35 +190,35 @@ func (n *names) readTasks(r *roster.Reader) roster.Holding {
 	return h
 }
 
-// stored returns v with the encoding of a Streams group.
-func (n *names) stored(v roster.Value) roster.Value {
+// withStreamsSchema returns v with the encoding of a Streams group.
+func (n *subtopologyIDs) withStreamsSchema(v roster.RecordValue) roster.RecordValue {
 	switch v := v.(type) {
 	case roster.TargetMember:
-		return encoded(roster.AppendTag(n.appendTasks(version(), v.Partitions, nil), nil))
-	case roster.Current:
-		b := kbin.AppendInt32(kbin.AppendInt32(version(), v.Epoch), v.Previous)
+		return encodedValue(roster.AppendTag(n.appendTasks(versionPrefix(), v.Partitions, nil), nil))
+	case roster.CurrentAssignment:
+		b := kbin.AppendInt32(kbin.AppendInt32(versionPrefix(), v.Epoch), v.Previous)
 		b = kbin.AppendInt8(b, int8(min(v.State, roster.Unknown-1)+1)) // this schema counts from 1
 		b = n.appendTasks(n.appendTasks(b, v.Assigned.Assignment(), v.Assigned), v.Revoking.Assignment(), v.Revoking)
-		return encoded(roster.AppendTag(b, nil))
+		return encodedValue(roster.AppendTag(b, nil))
 	}
 	return v
 }
 
-func (n *names) decode(k group.RecordType, b []byte) (roster.Value, error) {
-	return roster.Decode(k, b, func(r *roster.Reader) roster.Value {
+func (n *subtopologyIDs) decode(k group.RecordType, b []byte) (roster.RecordValue, error) {
+	return roster.Decode(k, b, func(r *roster.Reader) roster.RecordValue {
 		switch k {
-		case types.Group:
+		case recordTypes.Group:
 			return readGroup(r)
-		case types.Member:
+		case recordTypes.Member:
 			return readMember(r)
 		case group.StreamsTopologyRecord:
 			return readTopology(r)
-		case types.Target:
+		case recordTypes.Target:
 			return r.Target()
-		case types.TargetMember:
+		case recordTypes.TargetMember:
 			return roster.TargetMember{Partitions: n.readTasks(r).Assignment()}
-		case types.Current:
-			v := roster.Current{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: n.readTasks(r), Revoking: n.readTasks(r)}
+		case recordTypes.Current:
+			v := roster.CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: n.readTasks(r), Revoking: n.readTasks(r)}
 			if v.State < roster.Stable || v.State > roster.Unreleased {
 				v.State = roster.Unknown
 			}
@@ -231,7 +231,7 @@ func (n *names) decode(k group.RecordType, b []byte) (roster.Value, error) {
 // MemberEpoch reads a member's epoch out of its record of type
 // group.StreamsCurrentAssignmentRecord. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
 func MemberEpoch(value []byte) (int32, error) {
-	v, err := new(names).decode(types.Current, value)
-	current, _ := v.(roster.Current)
+	v, err := new(subtopologyIDs).decode(recordTypes.Current, value)
+	current, _ := v.(roster.CurrentAssignment)
 	return current.Epoch, err
 }

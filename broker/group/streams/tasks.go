@@ -23,19 +23,19 @@ const (
 
 func roleOf(id topicID) role { return role(id[0]) }
 
-func (r role) of(id topicID) topicID {
+func (r role) applyTo(id topicID) topicID {
 	id[0] = byte(r)
 	return id
 }
 
-// names maps subtopology names to synthetic topic ids, and back.
-type names struct {
+// subtopologyIDs maps subtopology names to synthetic topic ids, and back.
+type subtopologyIDs struct {
 	ids  map[string]topicID
 	list []string
 }
 
 // add returns the id of a subtopology, and numbers the subtopology if it is new.
-func (n *names) add(subtopology string, r role) topicID {
+func (n *subtopologyIDs) add(subtopology string, r role) topicID {
 	id, ok := n.ids[subtopology]
 	if !ok {
 		if n.ids == nil {
@@ -45,17 +45,19 @@ func (n *names) add(subtopology string, r role) topicID {
 		binary.BigEndian.PutUint32(id[1:], uint32(len(n.list)))
 		n.ids[subtopology] = id
 	}
-	return r.of(id)
+	return r.applyTo(id)
 }
 
-func (n *names) subtopology(id topicID) string { return n.list[binary.BigEndian.Uint32(id[1:])-1] }
+func (n *subtopologyIDs) subtopology(id topicID) string {
+	return n.list[binary.BigEndian.Uint32(id[1:])-1]
+}
 
 // partitions converts tasks for the roster. Unknown subtopologies share an id that no member holds.
-func (n *names) partitions(a Assignment) roster.Assignment {
+func (n *subtopologyIDs) partitions(a Assignment) roster.Assignment {
 	out := roster.Assignment{}
 	for r, tasks := range map[role][]Task{active: a.Active, standby: a.Standby} {
 		for _, t := range tasks {
-			id := r.of(n.ids[t.Subtopology])
+			id := r.applyTo(n.ids[t.Subtopology])
 			out[id] = append(out[id], t.Partition)
 		}
 	}
@@ -64,7 +66,7 @@ func (n *names) partitions(a Assignment) roster.Assignment {
 }
 
 // tasks converts the roster's partitions back to tasks.
-func (n *names) tasks(a roster.Assignment) (out Assignment) {
+func (n *subtopologyIDs) tasks(a roster.Assignment) (out Assignment) {
 	for id, partitions := range a {
 		list := &out.Active
 		if roleOf(id) == standby {
@@ -85,7 +87,7 @@ func (m *member) holds(id topicID, p int32) bool {
 
 // reconcile moves a member towards its target. owned lists the tasks that it reports.
 func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
-	if m.Reached(e.Target.Epoch) {
+	if m.IsStableAt(e.Target.Epoch) {
 		return
 	}
 	var siblings []*member
@@ -98,64 +100,64 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
 		if by := e.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
 			return false
 		}
-		return !slices.ContainsFunc(siblings, func(s *member) bool { return s.holds(active.of(id), p) || s.holds(standby.of(id), p) })
+		return !slices.ContainsFunc(siblings, func(s *member) bool { return s.holds(active.applyTo(id), p) || s.holds(standby.applyTo(id), p) })
 	}
 	// A standby that is to become active stays until the active task is free (S2).
 	target := roster.Assignment{}
 	maps.Copy(target, e.Targets[m.ID])
 	for id, partitions := range m.Assigned {
 		if roleOf(id) == standby {
-			promoted := slices.DeleteFunc(slices.Clone(target[active.of(id)]), func(p int32) bool { _, has := partitions[p]; return !has })
+			promoted := slices.DeleteFunc(slices.Clone(target[active.applyTo(id)]), func(p int32) bool { _, has := partitions[p]; return !has })
 			target[id] = slices.Sorted(slices.Values(append(promoted, target[id]...)))
 		}
 	}
-	next := roster.Step{Target: target, Epoch: e.Target.Epoch, Owned: owned, Free: free, Reads: func(topicID) bool { return true }}.From(m.Current)
-	if next.Equal(m.Current) {
+	next := roster.Reconciler{Target: target, Epoch: e.Target.Epoch, Owned: owned, Free: free, Reads: func(topicID) bool { return true }}.NextAssignment(m.CurrentAssignment)
+	if next.Equal(m.CurrentAssignment) {
 		return
 	}
 	next.Assigned = changeRoles(next, target)
-	e.put(types.Current, m.ID, next)
+	e.putRecord(recordTypes.Current, m.ID, next)
 	e.ArmRebalance(e.now, m)
 }
 
 // changeRoles returns c's assignment with each switch between active and standby made in one step
 // (S2). A standby ends as its active task is granted, and begins as its active task is revoked.
-func changeRoles(c roster.Current, target roster.Assignment) roster.Holding {
-	out := roster.Holding{}
+func changeRoles(c roster.CurrentAssignment, target roster.Assignment) roster.PartitionEpochs {
+	out := roster.PartitionEpochs{}
 	for id, partitions := range c.Assigned {
 		for p, epoch := range partitions {
 			if roleOf(id) == active {
 				out.Add(id, p, epoch)
-			} else if !c.Assigned.Has(active.of(id), p) {
+			} else if !c.Assigned.Has(active.applyTo(id), p) {
 				out.Add(id, p, 0)
 			}
 		}
 	}
 	for id, partitions := range c.Revoking {
 		for p := range partitions {
-			if roleOf(id) == active && target.Has(standby.of(id), p) {
-				out.Add(standby.of(id), p, 0)
+			if roleOf(id) == active && target.Has(standby.applyTo(id), p) {
+				out.Add(standby.applyTo(id), p, 0)
 			}
 		}
 	}
 	return out
 }
 
-// retarget computes the target assignment of the group's epoch (S3).
-func (e *event) retarget() {
-	var work []workload
+// updateTargetAssignment computes the target assignment of the group's epoch (S3).
+func (e *event) updateTargetAssignment() {
+	var work []subtopologyTasks
 	for _, s := range e.topology.Subtopologies {
 		if e.layout.problem == nil {
-			work = append(work, workload{s.ID, e.layout.tasks[s.ID], len(s.Changelogs) > 0})
+			work = append(work, subtopologyTasks{s.ID, e.layout.tasks[s.ID], len(s.Changelogs) > 0})
 		}
 	}
 	ids := e.MemberIDs()
 	candidates, targets := make([]candidate, len(ids)), make([]roster.Assignment, len(ids))
 	for i, id := range ids {
 		m := e.Members[id]
-		var zones []Pair // one entry per tag key, even if the member repeats the key
+		var zones []KeyValue // one entry per tag key, even if the member repeats the key
 		for _, key := range e.Config.ZoneTags {
-			if at := slices.IndexFunc(m.tags, func(tag Pair) bool { return tag.Key == key }); at >= 0 {
+			if at := slices.IndexFunc(m.tags, func(tag KeyValue) bool { return tag.Key == key }); at >= 0 {
 				zones = append(zones, m.tags[at])
 			}
 		}
@@ -164,5 +166,5 @@ func (e *event) retarget() {
 	for i, a := range assign(candidates, work, e.Config.Standbys) {
 		targets[i] = e.names.partitions(a)
 	}
-	e.SetTargets(e.put, e.now, ids, targets)
+	e.SetTargets(e.putRecord, e.now, ids, targets)
 }

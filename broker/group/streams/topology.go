@@ -45,11 +45,11 @@ type InternalTopic struct {
 	Name        string
 	Partitions  int32
 	Replication int16
-	Configs     []Pair
+	Configs     []KeyValue
 }
 
-// Pair is a topic's setting or a client's tag.
-type Pair struct{ Key, Value string }
+// KeyValue is a topic's setting or a client's tag.
+type KeyValue struct{ Key, Value string }
 
 // Copartition names inputs that need the same partition count, by their indexes in the Subtopology.
 type Copartition struct{ Sources, Repartitions []int16 }
@@ -118,9 +118,9 @@ func (t Topology) check() error {
 	return nil
 }
 
-// checkRepeats refuses long ids and repeated inputs, which multiply the work for each task. Kafka Streams sends
+// checkPerTaskCost refuses long ids and repeated inputs, which multiply the work for each task. Kafka Streams sends
 // none. It is separate from check, because a stored topology must still load.
-func (t Topology) checkRepeats() error {
+func (t Topology) checkPerTaskCost() error {
 	read := map[string]bool{}
 	for _, s := range t.Subtopologies {
 		if len(s.ID) > idBytesMax {
@@ -172,8 +172,8 @@ type layout struct {
 	tasks      map[string]int32
 }
 
-// sized returns a copy of topics with their partition counts.
-func (l layout) sized(topics []InternalTopic) []InternalTopic {
+// withPartitionCounts returns a copy of topics with their partition counts.
+func (l layout) withPartitionCounts(topics []InternalTopic) []InternalTopic {
 	topics = slices.Clone(topics)
 	for i, t := range topics {
 		topics[i].Partitions = l.partitions[t.Name]
@@ -185,10 +185,10 @@ func notReady(code StatusCode, format string, args ...any) layout {
 	return layout{problem: &Status{code, fmt.Sprintf(format, args...)}}
 }
 
-// size computes the task and partition counts of a topology that passed check. existing
+// computeLayout computes the task and partition counts of a topology that passed check. existing
 // returns a topic's partition count, or 0 if it is missing.
-func (t Topology) size(existing func(topic string) int32) layout {
-	if err := t.checkRepeats(); err != nil {
+func (t Topology) computeLayout(existing func(topic string) int32) layout {
+	if err := t.checkPerTaskCost(); err != nil {
 		return notReady(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
 	}
 	var absent []string
@@ -200,7 +200,7 @@ func (t Topology) size(existing func(topic string) int32) layout {
 		}
 	}
 	if len(absent) > 0 {
-		return notReady(MissingSourceTopics, "Source topics %s are missing.", summary(absent))
+		return notReady(MissingSourceTopics, "Source topics %s are missing.", abbreviateNames(absent))
 	}
 	l := layout{partitions: t.repartitionCounts(existing), tasks: map[string]int32{}}
 	count := func(name string) int32 { return cmp.Or(existing(name), l.partitions[name]) }
@@ -231,7 +231,7 @@ func (t Topology) size(existing func(topic string) int32) layout {
 func (t Topology) withInternalTopics(l layout, existing func(topic string) int32) layout {
 	seen := map[string]bool{}
 	for _, s := range t.Subtopologies {
-		for _, topic := range l.sized(slices.Concat(s.Repartitions, s.Changelogs)) {
+		for _, topic := range l.withPartitionCounts(slices.Concat(s.Repartitions, s.Changelogs)) {
 			switch found := existing(topic.Name); {
 			case found == 0 && !seen[topic.Name]:
 				seen[topic.Name] = true
@@ -242,7 +242,7 @@ func (t Topology) withInternalTopics(l layout, existing func(topic string) int32
 		}
 	}
 	if len(l.missing) > 0 {
-		l.problem = &Status{MissingInternalTopics, "Internal topics are missing: " + summary(appendNames(nil, l.missing))}
+		l.problem = &Status{MissingInternalTopics, "Internal topics are missing: " + abbreviateNames(appendNames(nil, l.missing))}
 	}
 	return l
 }
@@ -309,8 +309,8 @@ func (s Subtopology) copartition(c Copartition, count func(topic string) int32, 
 	return ""
 }
 
-// summary lists the first few names, for a message.
-func summary(names []string) string {
+// abbreviateNames lists the first few names, for a message.
+func abbreviateNames(names []string) string {
 	const shown = 3
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) <= shown {

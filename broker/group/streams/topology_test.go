@@ -20,16 +20,16 @@ func joined() Topology {
 		{ID: "0", Sources: []string{"orders"}, Sinks: []string{"by-user"}},
 		{
 			ID: "1", Sources: []string{"users"}, Repartitions: []InternalTopic{{Name: "by-user"}},
-			Changelogs:   []InternalTopic{{Name: "store", Replication: 3, Configs: []Pair{{"cleanup.policy", "compact"}}}},
+			Changelogs:   []InternalTopic{{Name: "store", Replication: 3, Configs: []KeyValue{{"cleanup.policy", "compact"}}}},
 			Copartitions: []Copartition{{Sources: []int16{0}, Repartitions: []int16{0}}},
 		},
 	}}
 }
 
 func TestAJoinSizesItsRepartitionTopicAndChangelog(t *testing.T) {
-	l := joined().size(counts{"orders": 5, "users": 3}.of)
+	l := joined().computeLayout(counts{"orders": 5, "users": 3}.of)
 	require.Equal(t, &Status{MissingInternalTopics, "Internal topics are missing: by-user, store"}, l.problem)
-	require.Equal(t, []InternalTopic{{Name: "by-user", Partitions: 3}, {"store", 3, 3, []Pair{{"cleanup.policy", "compact"}}}}, l.missing)
+	require.Equal(t, []InternalTopic{{Name: "by-user", Partitions: 3}, {"store", 3, 3, []KeyValue{{"cleanup.policy", "compact"}}}}, l.missing)
 	require.Equal(t, map[string]int32{"0": 5, "1": 3}, l.tasks)
 }
 
@@ -51,7 +51,7 @@ func TestTopicsThatKeepAGroupFromBeingReady(t *testing.T) {
 		if c.change != nil {
 			c.change(&topology.Subtopologies[1])
 		}
-		l := topology.size(c.topics.of)
+		l := topology.computeLayout(c.topics.of)
 		require.Equal(t, c.code, l.problem.Code, want)
 		require.Contains(t, l.problem.Detail, want)
 		require.Empty(t, l.missing)
@@ -104,8 +104,8 @@ func TestCreatingTheMissingTopicsMakesAnyTopologyReady(t *testing.T) {
 		r.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
 		topology := Topology{Subtopologies: parts}
 		require.NoError(t, topology.check(), seed)
-		l := topology.size(topics.of)
-		for ; l.problem != nil; l = topology.size(topics.of) {
+		l := topology.computeLayout(topics.of)
+		for ; l.problem != nil; l = topology.computeLayout(topics.of) {
 			require.Equal(t, MissingInternalTopics, l.problem.Code, "seed %d: %s", seed, l.problem.Detail)
 			made := l.missing[r.IntN(len(l.missing))]
 			topics[made.Name] = made.Partitions
@@ -130,7 +130,7 @@ func TestRepeatsAreRefusedButAStoredTopologyLoads(t *testing.T) {
 		topology := Topology{Subtopologies: parts}
 		require.ErrorIs(t, Request{MemberID: "m", Owned: &Assignment{}, Topology: &topology}.Check(), ErrInvalidTopology)
 		require.NoError(t, topology.check())
-		require.Contains(t, topology.size(counts{"t": 1}.of).problem.Detail, "Delete the group")
+		require.Contains(t, topology.computeLayout(counts{"t": 1}.of).problem.Detail, "Delete the group")
 	}
 	owned := &Assignment{Standby: []Task{{Subtopology: strings.Repeat("x", idBytesMax+1)}}}
 	require.ErrorContains(t, Request{MemberID: "m", MemberEpoch: 1, Owned: owned}.Check(), "the id of a subtopology")

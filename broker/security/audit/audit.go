@@ -24,9 +24,9 @@ type Caller struct {
 // Each event has its own budget of lines in a window, so that a flood of one event
 // cannot hide another.
 const (
-	window    = time.Minute
-	linesMax  = 600
-	changeMax = 60_000
+	rateWindow     = time.Minute
+	linesMax       = 600
+	changeLinesMax = 60_000
 	// textMax bounds the length of a client-supplied string in a log line.
 	textMax = 512
 )
@@ -34,11 +34,11 @@ const (
 // Log is the audit log. Nil logs nothing.
 type Log struct {
 	logger                                                *slog.Logger
-	login, loginFailed, change, verify, denied, wouldDeny event
+	login, loginFailed, change, verify, denied, wouldDeny eventKind
 }
 
-// event is one kind of audit line, with its rate limit.
-type event struct {
+// eventKind is one kind of audit line, with its rate limit.
+type eventKind struct {
 	nodeMessage   string // in place of message if the caller is a node
 	name, message string
 	level         slog.Level
@@ -48,12 +48,12 @@ type event struct {
 	mu         sync.Mutex
 	began      time.Time // start of the current rate window
 	lines      int
-	seen       map[repeat]struct{}
+	seen       map[dedupKey]struct{}
 	suppressed int // events not logged since the last line
 }
 
-// repeat identifies equal events, which are logged once per rate window. The zero value is never deduplicated.
-type repeat struct {
+// dedupKey identifies equal events, which are logged once per rate window. The zero value is never deduplicated.
+type dedupKey struct {
 	principal, host, what, name string
 	node                        bool
 }
@@ -65,14 +65,14 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 		Help: "Audited events, including those that the rate limit kept out of the log: login, login_failed, change, verify, denied and would_deny.",
 	}, []string{"event"})
 	reg.MustRegister(total)
-	of := func(name, message, nodeMessage string, level slog.Level, budget int) event {
-		return event{name: name, message: message, nodeMessage: cmp.Or(nodeMessage, message), level: level, budget: budget, count: total.WithLabelValues(name), seen: map[repeat]struct{}{}}
+	of := func(name, message, nodeMessage string, level slog.Level, budget int) eventKind {
+		return eventKind{name: name, message: message, nodeMessage: cmp.Or(nodeMessage, message), level: level, budget: budget, count: total.WithLabelValues(name), seen: map[dedupKey]struct{}{}}
 	}
 	return &Log{
 		logger:      logger,
 		login:       of("login", "client logged in", "node logged in", slog.LevelInfo, linesMax),
 		loginFailed: of("login_failed", "login failed", "", slog.LevelWarn, linesMax),
-		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeMax),
+		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesMax),
 		verify:      of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesMax),
 		denied:      of("denied", "request denied", "", slog.LevelWarn, linesMax),
 		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", "", slog.LevelWarn, linesMax),
@@ -84,9 +84,9 @@ func (l *Log) Login(c Caller, mechanism string, err error) {
 	switch {
 	case l == nil:
 	case err == nil:
-		l.write(&l.login, c, c.repeat(mechanism, c.Listener), "mechanism", mechanism)
+		l.write(&l.login, c, c.dedupKey(mechanism, c.Listener), "mechanism", mechanism)
 	default:
-		l.write(&l.loginFailed, c, c.repeat(mechanism, err.Error()), "mechanism", mechanism, "error", err.Error())
+		l.write(&l.loginFailed, c, c.dedupKey(mechanism, err.Error()), "mechanism", mechanism, "error", err.Error())
 	}
 }
 
@@ -94,14 +94,14 @@ func (l *Log) Login(c Caller, mechanism string, err error) {
 // name for the outcome.
 func (l *Log) Change(c Caller, api, item, result string) {
 	if l != nil {
-		l.write(&l.change, c, repeat{}, "api", api, "item", item, "result", result)
+		l.write(&l.change, c, dedupKey{}, "api", api, "item", item, "result", result)
 	}
 }
 
-// Verify records the start of `tier verify`. topic is "" for all, and rate is 0 for no limit.
-func (l *Log) Verify(c Caller, topic string, rate int64) {
+// TierVerify records the start of `tier verify`. topic is "" for all, and rate is 0 for no limit.
+func (l *Log) TierVerify(c Caller, topic string, rate int64) {
 	if l != nil {
-		l.write(&l.verify, c, repeat{}, "topic", cmp.Or(topic, "*"), "bytes_per_second", strconv.FormatInt(rate, 10))
+		l.write(&l.verify, c, dedupKey{}, "topic", cmp.Or(topic, "*"), "bytes_per_second", strconv.FormatInt(rate, 10))
 	}
 }
 
@@ -123,32 +123,32 @@ func (l *Log) Denied(c Caller, d Denial) {
 	if d.ReportOnly {
 		e = &l.wouldDeny
 	}
-	l.write(e, c, c.repeat(d.Operation+d.Resource, d.Name), "api", d.API, "operation", d.Operation, "resource", d.Resource, "name", d.Name, "reason", d.Reason)
+	l.write(e, c, c.dedupKey(d.Operation+d.Resource, d.Name), "api", d.API, "operation", d.Operation, "resource", d.Resource, "name", d.Name, "reason", d.Reason)
 }
 
-func (c Caller) repeat(what, name string) repeat {
+func (c Caller) dedupKey(what, name string) dedupKey {
 	host, _, _ := net.SplitHostPort(c.Remote)
-	return repeat{short(c.Principal), host, short(what), short(name), c.Node}
+	return dedupKey{truncate(c.Principal), host, truncate(what), truncate(name), c.Node}
 }
 
-// short returns a bounded copy, because s may be a view of a request's frame.
-func short(s string) string {
+// truncate returns a bounded copy, because s may be a view of a request's frame.
+func truncate(s string) string {
 	if len(s) > textMax {
 		return s[:textMax] + "..."
 	}
 	return strings.Clone(s)
 }
 
-func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
+func (l *Log) write(e *eventKind, c Caller, r dedupKey, pairs ...string) {
 	e.count.Inc()
-	suppressed, ok := e.admit(time.Now(), r)
+	suppressed, ok := e.allowLine(time.Now(), r)
 	if !ok {
 		return
 	}
 	pairs = append([]string{"audit", e.name, "principal", c.Principal, "remote", c.Remote, "listener", c.Listener}, pairs...)
 	var attrs []slog.Attr
 	for i := 0; i < len(pairs); i += 2 {
-		attrs = append(attrs, slog.String(pairs[i], short(pairs[i+1])))
+		attrs = append(attrs, slog.String(pairs[i], truncate(pairs[i+1])))
 	}
 	message := e.message
 	if c.Node {
@@ -160,11 +160,11 @@ func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
 	l.logger.LogAttrs(context.Background(), e.level, message, attrs...)
 }
 
-// admit reports whether an event may be logged, and how many were suppressed since the last line.
-func (e *event) admit(now time.Time, r repeat) (suppressed int, ok bool) {
+// allowLine reports whether an event may be logged, and how many were suppressed since the last line.
+func (e *eventKind) allowLine(now time.Time, r dedupKey) (suppressed int, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if now.Sub(e.began) >= window {
+	if now.Sub(e.began) >= rateWindow {
 		e.began, e.lines = now, 0
 		clear(e.seen)
 	}
@@ -172,7 +172,7 @@ func (e *event) admit(now time.Time, r repeat) (suppressed int, ok bool) {
 		e.suppressed++
 		return 0, false
 	}
-	if e.lines++; r != (repeat{}) {
+	if e.lines++; r != (dedupKey{}) {
 		e.seen[r] = struct{}{}
 	}
 	suppressed, e.suppressed = e.suppressed, 0

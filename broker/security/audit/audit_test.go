@@ -34,7 +34,7 @@ func TestAFloodOfDenialsHidesNoOtherEvent(t *testing.T) {
 		require.Equal(t, 2, strings.Count(out.String(), "audit=change"))
 		require.Less(t, out.Len(), 4*textMax)
 
-		time.Sleep(window)
+		time.Sleep(rateWindow)
 		log.Denied(Caller{}, Denial{})
 		require.Contains(t, out.String(), "suppressed="+strconv.Itoa(2*linesMax+1))
 	})

@@ -18,7 +18,7 @@ type Authorizer struct {
 	acls       func() access.Table[access.ACL]
 	audit      *audit.Log
 	loaded     atomic.Bool
-	missing    missing
+	missing    denialCounts
 
 	building sync.Mutex
 	built    atomic.Pointer[Rules]
@@ -34,8 +34,8 @@ func New(b config.Broker, acls func() access.Table[access.ACL], log *audit.Log) 
 	return a
 }
 
-// Loaded says that the ACLs have caught up with the controller.
-func (a *Authorizer) Loaded() {
+// MarkLoaded says that the ACLs have caught up with the controller.
+func (a *Authorizer) MarkLoaded() {
 	if a != nil {
 		a.loaded.Store(true)
 	}
@@ -94,13 +94,13 @@ func (r Rights) HasSome(op access.Operation, resource access.ResourceType) bool 
 	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.question(op, resource, ""))
 }
 
-// Shows reports whether a list may include a resource that the caller did not name.
-func (r Rights) Shows(op access.Operation, resource access.ResourceType, name string) bool {
+// MayList reports whether a list may include a resource that the caller did not name.
+func (r Rights) MayList(op access.Operation, resource access.ResourceType, name string) bool {
 	return r.Authorizer.ReportOnly() || r.Has(op, resource, name)
 }
 
-// ShowsAll reports whether a list may include every resource of a type.
-func (r Rights) ShowsAll(op access.Operation, resource access.ResourceType) bool {
+// MayListAll reports whether a list may include every resource of a type.
+func (r Rights) MayListAll(op access.Operation, resource access.ResourceType) bool {
 	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.question(op, resource, ""))
 }
 

@@ -6,32 +6,32 @@ import (
 	"strandline/metadata/access"
 )
 
-// memoMax bounds the topics in a TopicCache.
-const memoMax = 4096
+// cachedTopicsMax bounds the topics in a TopicCache.
+const cachedTopicsMax = 4096
 
-// Memo remembers the topics on which one connection has a right, until the ACLs change.
+// TopicCache remembers the topics on which one connection has a right, until the ACLs change.
 // It keeps the search of the ACLs off the path of produce and fetch.
-type Memo struct {
+type TopicCache struct {
 	acls      access.Table[access.ACL]
 	principal string
 	topics    map[string]uint32 // a bit for each operation
 }
 
 // May is Rights.May on a topic, with allowed operations cached.
-func (m *Memo) May(r Rights, op access.Operation, topic string) bool {
+func (m *TopicCache) May(r Rights, op access.Operation, topic string) bool {
 	if r.Authorizer == nil {
 		return true
 	}
 	// The ACLs are read before the decision, so an entry is never older than m.acls.
 	if acls := r.Authorizer.acls(); m.topics == nil || m.acls != acls || m.principal != r.Principal {
-		*m = Memo{acls: acls, principal: r.Principal, topics: map[string]uint32{}}
+		*m = TopicCache{acls: acls, principal: r.Principal, topics: map[string]uint32{}}
 	}
 	held, bit := m.topics[topic], uint32(1)<<op
 	switch {
 	case held&bit != 0:
 	case !r.Has(op, access.Topic, topic):
 		return r.May(op, access.Topic, topic)
-	case len(m.topics) < memoMax:
+	case len(m.topics) < cachedTopicsMax:
 		m.topics[strings.Clone(topic)] = held | bit
 	}
 	return true

@@ -9,13 +9,13 @@ import (
 
 // Bounds of the list of missing rights. One principal cannot fill it.
 const (
-	missingMax      = 20_000
-	perPrincipalMax = 2_000
-	nameMax         = 1024
+	missingRightsMax = 20_000
+	perPrincipalMax  = 2_000
+	nameMax          = 1024
 )
 
-// Missing lists the rights that requests have lacked, and that no ACL grants yet.
-type Missing struct {
+// MissingRights lists the rights that requests have lacked, and that no ACL grants yet.
+type MissingRights struct {
 	Rights []MissingRight `json:"rights"`
 	// Dropped counts the denials that found the list full.
 	Dropped int64 `json:"dropped"`
@@ -29,15 +29,15 @@ type MissingRight struct {
 	Deny *access.ACL `json:"deny,omitempty"`
 }
 
-// missing counts denials since the start of the broker.
-type missing struct {
+// denialCounts counts denials since the start of the broker.
+type denialCounts struct {
 	mu          sync.Mutex
 	counts      map[Question]*int64
 	byPrincipal map[string]int
 	dropped     int64
 }
 
-func (m *missing) add(q Question) {
+func (m *denialCounts) add(q Question) {
 	// A client chooses these names, and an ACL suggested from them would act as a wildcard.
 	if q.Name == access.Wildcard || q.Name == "" || q.Principal == anyUser {
 		return
@@ -51,7 +51,7 @@ func (m *missing) add(q Question) {
 	if m.counts == nil {
 		m.counts, m.byPrincipal = map[Question]*int64{}, map[string]int{}
 	}
-	if len(m.counts) >= missingMax || m.byPrincipal[q.Principal] >= perPrincipalMax || len(q.Name) > nameMax {
+	if len(m.counts) >= missingRightsMax || m.byPrincipal[q.Principal] >= perPrincipalMax || len(q.Name) > nameMax {
 		m.dropped++
 		return
 	}
@@ -60,8 +60,8 @@ func (m *missing) add(q Question) {
 	m.byPrincipal[q.Principal]++
 }
 
-// Missing returns the missing rights in no order, and forgets those granted since.
-func (a *Authorizer) Missing() (list Missing) {
+// MissingRights returns the missing rights in no order, and forgets those granted since.
+func (a *Authorizer) MissingRights() (list MissingRights) {
 	if a == nil {
 		return list
 	}
@@ -86,7 +86,7 @@ func (a *Authorizer) Missing() (list Missing) {
 	return list
 }
 
-func (m *missing) forget(q Question) {
+func (m *denialCounts) forget(q Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.counts[q] == nil {

@@ -12,8 +12,8 @@ import (
 // anyUser is the principal of an ACL that applies to all principals.
 const anyUser = "User:*"
 
-// unnamed is a resource name, or a suffix for one, that appears in no ACL.
-const unnamed = "\x00"
+// unmatchedName is a resource name, or a suffix for one, that appears in no ACL.
+const unmatchedName = "\x00"
 
 // Settings are the static inputs of a decision.
 type Settings struct {
@@ -30,22 +30,22 @@ type Question struct {
 	Name      string              `json:"name"`
 }
 
-// Ground is the kind of rule that allowed or denied an access.
-type Ground string
+// DecisionBasis is the kind of rule that allowed or denied an access.
+type DecisionBasis string
 
 // The kinds of rules behind a Decision.
 const (
-	SuperUser Ground = "super-user"
-	ByACL     Ground = "acl"
-	Open      Ground = "open"     // no ACL covers the resource, and that allows everything
-	NoAllow   Ground = "no-allow" // denied by default: no ACL allows the access
-	Loading   Ground = "loading"  // denied because the ACLs are not loaded yet (Z1)
+	SuperUser  DecisionBasis = "super-user"
+	ByACL      DecisionBasis = "acl"
+	NoACLFound DecisionBasis = "open"     // no ACL covers the resource, and that allows everything
+	NoAllow    DecisionBasis = "no-allow" // denied by default: no ACL allows the access
+	Loading    DecisionBasis = "loading"  // denied because the ACLs are not loaded yet (Z1)
 )
 
 // Decision is the result of an access check.
 type Decision struct {
 	Allowed bool
-	Ground  Ground
+	Ground  DecisionBasis
 	ACL     access.ACL // the deciding ACL, if Ground is ByACL
 }
 
@@ -56,7 +56,7 @@ func (d Decision) Reason() string {
 		return "the principal is in super.users"
 	case ByACL:
 		return "the ACL: " + d.ACL.String()
-	case Open:
+	case NoACLFound:
 		return "no ACL covers the resource, and allow.everyone.if.no.acl.found is true"
 	case Loading:
 		return "the broker has not loaded the ACLs yet"
@@ -106,8 +106,8 @@ func (r *Rules) Decide(q Question) Decision {
 			}
 		}
 	}
-	if !d.Allowed && r.AllowIfNoACL && !r.covered(q) {
-		return Decision{Allowed: true, Ground: Open}
+	if !d.Allowed && r.AllowIfNoACL && !r.hasAnyACL(q) {
+		return Decision{Allowed: true, Ground: NoACLFound}
 	}
 	return d
 }
@@ -131,8 +131,8 @@ func (r *Rules) patterns(q Question) iter.Seq[access.Filter] {
 	}
 }
 
-// covered reports whether any principal has an ACL on the question's resource.
-func (r *Rules) covered(q Question) bool {
+// hasAnyACL reports whether any principal has an ACL on the question's resource.
+func (r *Rules) hasAnyACL(q Question) bool {
 	for f := range r.patterns(q) {
 		if f.AnyPrincipal = true; len(r.tables.Find(f)) > 0 {
 			return true
@@ -144,7 +144,7 @@ func (r *Rules) covered(q Question) bool {
 // AllowsSome reports whether the access is allowed for at least one resource name. As in
 // Kafka, it tries the name of each of the principal's ACLs, and one that has no ACL.
 func (r *Rules) AllowsSome(q Question) bool {
-	if q.Name = unnamed; r.Decide(q).Allowed {
+	if q.Name = unmatchedName; r.Decide(q).Allowed {
 		return true
 	}
 	for a := range r.tables.ACLs.All() {
@@ -152,7 +152,7 @@ func (r *Rules) AllowsSome(q Question) bool {
 			continue
 		}
 		if q.Name = a.Name; a.Pattern == access.Prefixed {
-			q.Name += unnamed
+			q.Name += unmatchedName
 		}
 		if applies(a, q) && r.Decide(q).Allowed {
 			return true
@@ -164,13 +164,13 @@ func (r *Rules) AllowsSome(q Question) bool {
 // AllowsAll reports whether the access is allowed for every resource name. Any principal's
 // ACL can restrict a name, so it tries the name of each ACL, and one that has no ACL.
 func (r *Rules) AllowsAll(q Question) bool {
-	q.Name = unnamed
+	q.Name = unmatchedName
 	if d := r.Decide(q); !d.Allowed || d.Ground == SuperUser {
 		return d.Allowed
 	}
 	for a := range r.tables.ACLs.All() {
 		if q.Name = a.Name; a.Pattern == access.Prefixed {
-			q.Name += unnamed
+			q.Name += unmatchedName
 		}
 		if a.Resource == q.Resource && !r.Decide(q).Allowed {
 			return false

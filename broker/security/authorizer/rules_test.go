@@ -65,16 +65,16 @@ func TestAMemoAndTheMissingRightsFollowTheACLs(t *testing.T) {
 		a := New(config.Broker{Authorizer: true, AuthorizerReportOnly: reportOnly}, func() access.Table[access.ACL] { return acls }, nil)
 		r := Rights{Caller: audit.Caller{Principal: "User:a"}, Authorizer: a}
 		require.False(t, r.Has(access.Write, access.Topic, "t"), "Z1")
-		a.Loaded()
-		var m Memo
+		a.MarkLoaded()
+		var m TopicCache
 		require.True(t, m.May(r, access.Write, "t"))
 		acls = tableOf(t)
 		require.Equal(t, reportOnly, m.May(r, access.Write, "t"))
-		require.Equal(t, reportOnly, r.Shows(access.Describe, access.Topic, "listed"))
+		require.Equal(t, reportOnly, r.MayList(access.Describe, access.Topic, "listed"))
 		require.Equal(t, reportOnly, r.May(access.Write, access.Topic, access.Wildcard))
-		require.Len(t, a.Missing().Rights, 1)
+		require.Len(t, a.MissingRights().Rights, 1)
 		acls = granted
-		require.Empty(t, a.Missing().Rights)
+		require.Empty(t, a.MissingRights().Rights)
 	}
 }
 
@@ -89,16 +89,16 @@ func BenchmarkProduceCheck(b *testing.B) {
 	}
 	acls := tableOf(b, all...)
 	a := New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return acls }, nil)
-	a.Loaded()
+	a.MarkLoaded()
 	r := Rights{Caller: audit.Caller{Principal: "User:a", Remote: "10.0.0.1:1"}, Authorizer: a}
 	require.True(b, r.Has(access.Write, access.Topic, "orders-eu"))
 	b.Run("first", func(b *testing.B) {
 		for b.Loop() {
-			new(Memo).May(r, access.Write, "orders-eu")
+			new(TopicCache).May(r, access.Write, "orders-eu")
 		}
 	})
 	b.Run("later", func(b *testing.B) {
-		var m Memo
+		var m TopicCache
 		for b.Loop() {
 			m.May(r, access.Write, "orders-eu")
 		}

@@ -32,8 +32,8 @@ type File struct {
 	Read func(name string) (map[string]string, error)
 }
 
-// Offer submits the users of a file to the controller, unless the cluster has had its initial users.
-func Offer(ctx context.Context, meta Metadata, file File, logger *slog.Logger) error {
+// SubmitOnce submits the users of a file to the controller, unless the cluster has had its initial users.
+func SubmitOnce(ctx context.Context, meta Metadata, file File, logger *slog.Logger) error {
 	if file.Name == "" || meta.Image().Access().Seeded {
 		return nil
 	}
@@ -48,7 +48,7 @@ func Offer(ctx context.Context, meta Metadata, file File, logger *slog.Logger) e
 	if err != nil {
 		return fmt.Errorf("%s=%s: %w", config.InitialUsersKey, file.Name, err)
 	}
-	if why := meta.Image().AccessObstacle(); why != "" {
+	if why := meta.Image().AccessUnsupportedReason(); why != "" {
 		logger.Warn("the initial users wait for a later start", "file", file.Name, "reason", why)
 		return nil
 	}

@@ -54,7 +54,7 @@ func TestUsersAreOfferedOnlyToAClusterThatCanTakeThem(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		c.img = image.Empty()
-		require.NoError(t, Offer(t.Context(), c, file, slog.New(slog.NewTextHandler(&log, nil))))
+		require.NoError(t, SubmitOnce(t.Context(), c, file, slog.New(slog.NewTextHandler(&log, nil))))
 		require.Contains(t, log.String(), logged)
 		if c.latest == old {
 			require.Empty(t, c.offered)
@@ -70,9 +70,9 @@ func TestTheFileIsNeededOnlyUntilTheClusterHasItsUsers(t *testing.T) {
 	gone, logger := errors.New("no such file"), slog.New(slog.DiscardHandler)
 	file := File{Name: "users", Read: func(string) (map[string]string, error) { return nil, gone }}
 	c := &controller{img: image.Empty(), latest: image.Empty()}
-	require.EqualError(t, Offer(t.Context(), c, file, logger), config.InitialUsersKey+"=users: no such file")
-	require.NoError(t, Offer(t.Context(), c, File{}, logger))
+	require.EqualError(t, SubmitOnce(t.Context(), c, file, logger), config.InitialUsersKey+"=users: no such file")
+	require.NoError(t, SubmitOnce(t.Context(), c, File{}, logger))
 	c.latest = imageWith(t, command.AccessChanged{Rows: []access.Row{access.SeededRow()}})
-	require.NoError(t, Offer(t.Context(), c, file, logger), "only the controller knew")
+	require.NoError(t, SubmitOnce(t.Context(), c, file, logger), "only the controller knew")
 	require.Empty(t, c.offered)
 }

@@ -11,10 +11,10 @@ import (
 	"strandline/metadata/config"
 )
 
-// Share passes other nodes' connections on a listener to the mesh, if the listener accepts
+// ShareListener passes other nodes' connections on a listener to the mesh, if the listener accepts
 // nodes. It returns a listener of the remaining connections.
-func (a *Auth) Share(mesh *peer.Mesh, name string, l net.Listener) net.Listener {
-	if !a.takesNodes(name) {
+func (a *Auth) ShareListener(mesh *peer.Mesh, name string, l net.Listener) net.Listener {
+	if !a.acceptsNodes(name) {
 		return l
 	}
 	b := a.cfg.Broker
@@ -27,14 +27,14 @@ func (a *Auth) Share(mesh *peer.Mesh, name string, l net.Listener) net.Listener 
 	return mesh.Split(l, scope, a.guard(name))
 }
 
-func (a *Auth) takesNodes(listener string) bool {
+func (a *Auth) acceptsNodes(listener string) bool {
 	b := a.cfg.Broker
-	return b.IsNodeListener(listener) || b.MayCluster() && b.Nodes.Transition != config.TransitionNone && a.inTransition(listener)
+	return b.IsNodeListener(listener) || b.MayCluster() && b.Nodes.Transition != config.TransitionNone && a.acceptsNodesInTransition(listener)
 }
 
-// inTransition reports whether a client listener accepts nodes during node.security.transition. One
+// acceptsNodesInTransition reports whether a client listener accepts nodes during node.security.transition. One
 // that admits anonymous callers does so only if the node listeners admit them too.
-func (a *Auth) inTransition(listener string) bool {
+func (a *Auth) acceptsNodesInTransition(listener string) bool {
 	b := a.cfg.Broker
 	return b.Authenticates(listener) || b.Nodes.AcceptsPlaintext() || !b.Authenticates(b.InterBrokerListener)
 }
@@ -45,7 +45,7 @@ func (a *Auth) guard(listener string) peer.Guard {
 		Listener: listener, Plaintext: b.Nodes.AcceptsPlaintext() && b.IsNodeListener(listener),
 		NodesOnly: b.Secured() && slices.Contains(b.ControllerListeners, listener),
 	}
-	g.Audit = func(at peer.Attempt) {
+	g.Audit = func(at peer.AuthAttempt) {
 		a.cfg.Audit.Login(audit.Caller{Principal: at.Principal, Remote: at.Remote, Listener: listener, Node: true}, at.Mechanism, at.Err)
 	}
 	if store := a.cfg.Keys(listener); store != nil {
@@ -58,7 +58,7 @@ func (a *Auth) guard(listener string) peer.Guard {
 		}
 	}
 	if b.UsesSASL(listener) {
-		g.Login = func(mechanism string) (peer.Exchange, error) { return a.cfg.Logins.AcceptNode(listener, mechanism) }
+		g.Login = func(mechanism string) (peer.SASLExchange, error) { return a.cfg.Logins.AcceptNode(listener, mechanism) }
 		g.Watch = func(mechanism, principal string, revoke func()) (func(), error) {
 			return a.cfg.Logins.WatchNode(listener, mechanism, principal, revoke)
 		}

@@ -22,7 +22,7 @@ import (
 // Logins is the interface to the SASL service.
 type Logins interface {
 	// AcceptNode starts the server's side of another node's login.
-	AcceptNode(listener, mechanism string) (peer.Exchange, error)
+	AcceptNode(listener, mechanism string) (peer.SASLExchange, error)
 	// WatchNode calls revoke if the user that a node logged in as is deleted; see peer.Guard.Watch.
 	WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error)
 	// NodeLogin returns this node's own login.
@@ -60,7 +60,7 @@ func New(cfg Config) (*Auth, error) {
 	}
 	names := []string{a.controller}
 	for _, l := range b.Listeners {
-		if l.Name != a.controller && a.takesNodes(l.Name) {
+		if l.Name != a.controller && a.acceptsNodes(l.Name) {
 			names = append(names, l.Name)
 		}
 	}
@@ -79,7 +79,7 @@ func New(cfg Config) (*Auth, error) {
 func (a *Auth) credentialsOf(listener string) (creds peer.Credentials, err error) {
 	b := a.cfg.Broker
 	if store := a.cfg.Keys(listener); store != nil {
-		creds.TLS = Connector(store)
+		creds.TLS = TLSConnector(store)
 	}
 	if b.UsesSASL(listener) {
 		mechanism := b.SASL.InterBrokerMechanism
@@ -93,8 +93,8 @@ func (a *Auth) credentialsOf(listener string) (creds peer.Credentials, err error
 	return creds, err
 }
 
-// Connector returns the client's side of TLS with a key store.
-func Connector(store *keystore.Store) func(context.Context, net.Conn, string) (net.Conn, error) {
+// TLSConnector returns the client's side of TLS with a key store.
+func TLSConnector(store *keystore.Store) func(context.Context, net.Conn, string) (net.Conn, error) {
 	return func(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
 		c, err := store.Connect(ctx, raw, host)
 		if f, ok := errors.AsType[*keystore.Failure](err); ok && f.Cause == keystore.Closed {

@@ -100,7 +100,7 @@ func (n *node) change(rows ...access.Row) {
 
 func newMesh(t *testing.T, s peer.Security) *peer.Mesh {
 	m := peer.New(peer.TCP{}, peer.Identity{Node: 1})
-	m.Secure(s)
+	m.SetSecurity(s)
 	t.Cleanup(func() { _ = m.Close() })
 	return m
 }
@@ -115,7 +115,7 @@ func (n *node) listen(name string) (at peer.Endpoint, shared bool) {
 		defer c.Close()
 		_, _ = io.Copy(c, c)
 	})
-	return peer.Endpoint{Node: cluster.NoBroker, Address: l.Addr().String(), InterBroker: name == "INTERNAL"}, n.Share(m, name, l) != l
+	return peer.Endpoint{Node: cluster.NoBroker, Address: l.Addr().String(), InterBroker: name == "INTERNAL"}, n.ShareListener(m, name, l) != l
 }
 
 // open connects as a node. Without a user it sends no login.

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	stream = "client"
-	// openingMax bounds the exchange of the two frames that open a stream.
-	openingMax = 5 * time.Second
+	streamKind = "client"
+	// handshakeTimeout bounds the exchange of the two frames that open a stream.
+	handshakeTimeout = 5 * time.Second
 )
 
 // Client is an authenticated client.
@@ -30,7 +30,7 @@ type Client struct {
 	Listener  string         `json:"listener"` // the listener that accepts the client's credentials
 }
 
-type verdict struct {
+type handshakeReply struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
@@ -47,23 +47,23 @@ type Config struct {
 type Relay struct {
 	cfg       Config
 	listeners []string
-	distrust  error
+	trustErr  error
 }
 
 // New returns a Relay that accepts the clients that other nodes relay.
 func New(cfg Config) *Relay {
-	r := &Relay{cfg: cfg, distrust: Distrust(cfg.Broker)}
+	r := &Relay{cfg: cfg, trustErr: CheckNodesTrusted(cfg.Broker)}
 	for _, l := range cfg.Broker.AdvertisedListeners {
 		r.listeners = append(r.listeners, l.Name)
 	}
-	cfg.Mesh.HandleStream(stream, peer.InterBroker, r.accept)
+	cfg.Mesh.HandleStream(streamKind, peer.InterBroker, r.accept)
 	return r
 }
 
-// Distrust returns an error if a broker cannot trust the principals that other nodes
+// CheckNodesTrusted returns an error if a broker cannot trust the principals that other nodes
 // relay. It trusts them if nodes are authenticated, or if posing as a node would gain no
 // right.
-func Distrust(b *config.Broker) error {
+func CheckNodesTrusted(b *config.Broker) error {
 	switch {
 	case !b.MayCluster() || !b.Authorizer || slices.Contains(b.SuperUsers, peer.Anonymous):
 		return nil
@@ -110,24 +110,24 @@ func (r *Relay) Dial(ctx context.Context, c Client, address string) (net.Conn, e
 	if found == nil {
 		return nil, errors.New("no broker of this cluster has that address")
 	}
-	nc, err := r.cfg.Mesh.OpenBroker(ctx, found.ID, stream)
+	nc, err := r.cfg.Mesh.OpenBroker(ctx, found.ID, streamKind)
 	if errors.Is(err, peer.ErrNotServed) {
 		return nil, fmt.Errorf("broker %d is starting, or needs an upgrade to a release with the console", found.ID)
 	} else if err != nil {
 		return nil, err
 	}
-	if err := introduce(ctx, nc, c); err != nil {
+	if err := handshake(ctx, nc, c); err != nil {
 		_ = nc.Close()
 		return nil, fmt.Errorf("broker %d: %w", found.ID, err)
 	}
 	return nc, nil
 }
 
-func introduce(ctx context.Context, nc net.Conn, c Client) error {
-	ctx, cancel := context.WithTimeout(ctx, openingMax)
+func handshake(ctx context.Context, nc net.Conn, c Client) error {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	var v verdict
+	var v handshakeReply
 	err := peer.Send(nc, c)
 	if err == nil {
 		err = peer.Receive(nc, &v)
@@ -142,31 +142,31 @@ func introduce(ctx context.Context, nc net.Conn, c Client) error {
 }
 
 func (r *Relay) accept(nc net.Conn, _ peer.Identity) {
-	_ = nc.SetDeadline(time.Now().Add(openingMax))
+	_ = nc.SetDeadline(time.Now().Add(handshakeTimeout))
 	var c Client
 	err := peer.Receive(nc, &c)
 	if err == nil {
-		err = r.check(c)
+		err = r.checkClient(c)
 	}
 	if err != nil {
-		_ = peer.Send(nc, verdict{Refusal: err.Error()})
+		_ = peer.Send(nc, handshakeReply{Refusal: err.Error()})
 		_ = nc.Close()
 		return
 	}
 	// The handshake reply precedes Adopt, after which only the server may write. A full server
 	// hangs up, as it does on a client.
-	if peer.Send(nc, verdict{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
+	if peer.Send(nc, handshakeReply{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
 		_ = nc.Close()
 	}
 }
 
-// check keeps a node with laxer settings from opening this broker to more clients than its
+// checkClient keeps a node with laxer settings from opening this broker to more clients than its
 // own listener admits.
-func (r *Relay) check(c Client) error {
+func (r *Relay) checkClient(c Client) error {
 	b := r.cfg.Broker
 	switch {
-	case r.distrust != nil:
-		return r.distrust
+	case r.trustErr != nil:
+		return r.trustErr
 	case c.Principal == "" || !c.Remote.IsValid():
 		return errors.New("the client has no principal or no address")
 	case !slices.Contains(r.listeners, c.Listener):

@@ -41,7 +41,7 @@ func Client(mechanism string, m jaas.Module, tokenURL string) (franz.Mechanism, 
 }
 
 func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
-	next, err := Tokens(m, tokenURL)
+	next, err := TokenSource(m, tokenURL)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +51,8 @@ func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
 	}), nil
 }
 
-// Tokens returns the source of Client's OAUTHBEARER tokens. It reuses a token until shortly before its expiry.
-func Tokens(m jaas.Module, tokenURL string) (func() (string, error), error) {
+// TokenSource returns the source of Client's OAUTHBEARER tokens. It reuses a token until shortly before its expiry.
+func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error) {
 	grant := clientcredentials.Config{
 		ClientID: m.Options["clientId"], ClientSecret: m.Options["clientSecret"], Scopes: strings.Fields(m.Options["scope"]), TokenURL: tokenURL,
 	}
@@ -91,7 +91,7 @@ func providerClient(m jaas.Module, address string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: store.Client(u.Hostname())}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: store.ClientConfig(u.Hostname())}
 	return &http.Client{
 		Transport: transport, Timeout: providerTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -11,7 +11,7 @@
 //   - A failed exchange stays failed, and only its last step yields a principal.
 //   - Passwords and proofs are compared in constant time. An unknown user gets the same
 //     answers as a wrong password. Its salt is made up from a secret that no password
-//     determines (access.Decoys).
+//     determines (access.DecoyCredentials).
 //   - No error holds a password or a token. The name of an unknown user is left out
 //     too, because it may be a password in the wrong field.
 //   - Settings come from the static configuration. Dynamic ones are never read.

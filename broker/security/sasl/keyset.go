@@ -23,8 +23,8 @@ import (
 const (
 	providerTimeout = 5 * time.Second
 	keysBytesMax    = 1 << 20
-	// unknownKeyEvery limits how often tokens with unknown key ids cause a JWKS download.
-	unknownKeyEvery = 10 * time.Second
+	// unknownKeyRefreshInterval limits how often tokens with unknown key ids cause a JWKS download.
+	unknownKeyRefreshInterval = 10 * time.Second
 )
 
 // keySet holds the provider's signing keys (JWKS). A failed read keeps the old ones.
@@ -41,13 +41,13 @@ type keySet struct {
 
 func newKeySet(cfg config.OAuth, client *http.Client) *keySet {
 	return &keySet{
-		cfg: cfg, client: client, limiter: rate.NewLimiter(rate.Every(unknownKeyEvery), 2),
+		cfg: cfg, client: client, limiter: rate.NewLimiter(rate.Every(unknownKeyRefreshInterval), 2),
 		wake: make(chan struct{}, 1), keys: jwk.NewSet(), reading: make(chan struct{}),
 	}
 }
 
-// with returns the signing keys. If they lack the key id, it first waits for a download, if the rate limit allows one.
-func (k *keySet) with(ctx context.Context, id string) jwk.Set {
+// keysFor returns the signing keys. If they lack the key id, it first waits for a download, if the rate limit allows one.
+func (k *keySet) keysFor(ctx context.Context, id string) jwk.Set {
 	k.mu.Lock()
 	keys := k.keys
 	_, known := keys.LookupKeyID(id)
@@ -70,8 +70,8 @@ func (k *keySet) with(ctx context.Context, id string) jwk.Set {
 	return k.keys
 }
 
-// follow downloads the signing keys repeatedly until ctx ends, and reports each result.
-func (k *keySet) follow(ctx context.Context, report func(error)) {
+// refreshLoop downloads the signing keys repeatedly until ctx ends, and reports each result.
+func (k *keySet) refreshLoop(ctx context.Context, report func(error)) {
 	for failures := 0; ; {
 		text, err := k.download(ctx)
 		if ctx.Err() != nil {
@@ -129,7 +129,7 @@ func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
 	var damaged error
 	for _, text := range set.Keys { // AddKey fails only for a duplicate
 		key, err := jwk.ParseKey(text)
-		if err == nil && verifies(key) {
+		if err == nil && isVerificationKey(key) {
 			_ = keys.AddKey(key)
 			fresh++
 		} else if was, ok := old.LookupKeyID(keyID(text)); ok && err != nil {
@@ -143,9 +143,9 @@ func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
 	return keys, damaged
 }
 
-// verifies reports whether a key may check tokens. A published symmetric key would let
+// isVerificationKey reports whether a key may check tokens. A published symmetric key would let
 // every reader sign them.
-func verifies(key jwk.Key) bool {
+func isVerificationKey(key jwk.Key) bool {
 	use, _ := key.KeyUsage()
 	return key.KeyType() != jwa.OctetSeq() && (use == "" || use == jwk.ForSignature.String())
 }

@@ -38,16 +38,16 @@ func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Modu
 	found := jaas.Module{Class: moduleOf[name], Options: map[string]string{}}
 	for _, each := range slices.Backward(modules) { // the first value of an option wins
 		switch {
-		case each.Class == found.Class || m.JAAS != "" && isStock(each.Class):
+		case each.Class == found.Class || m.JAAS != "" && isKafkaLoginModule(each.Class):
 			maps.Copy(found.Options, each.Options)
-		case !isStock(each.Class):
+		case !isKafkaLoginModule(each.Class):
 			return jaas.Module{}, fmt.Errorf("%s: the login module %s cannot run here, and Kerberos is not supported: use %s", source, each.Class, found.Class)
 		}
 	}
 	return found, nil
 }
 
-func isStock(class string) bool {
+func isKafkaLoginModule(class string) bool {
 	return class == plainModule || class == scramModule || class == oauthModule
 }
 

@@ -29,7 +29,7 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 	next, over := m.start(true), false
 	return func(ctx context.Context, token []byte) ([]byte, string, error) {
 		if over {
-			return nil, "", ErrOutOfTurn
+			return nil, "", ErrUnexpectedRequest
 		}
 		reply, id, err := next(ctx, token)
 		if over = err != nil || id.proven; !over {
@@ -37,7 +37,7 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 		}
 		s.logins.WithLabelValues(m.name, resultOf(err)).Inc()
 		if err != nil {
-			s.delay(ctx)
+			s.delayFailure(ctx)
 			return nil, id.principal(), err
 		}
 		return reply, id.principal(), nil
@@ -52,7 +52,7 @@ func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()
 	if !scram || user == s.listeners[listener][mechanism].ownUser() {
 		return nil, nil
 	}
-	return s.watch(identity{user: user, stored: kind}, revoke)
+	return s.watchUser(identity{user: user, stored: kind}, revoke)
 }
 
 // NodeLogin returns this node's own login at a listener of other nodes.

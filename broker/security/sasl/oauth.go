@@ -20,14 +20,14 @@ import (
 var bearerMessage = regexp.MustCompile(`^[ny],(?:a=(` + saslName + `))?,\x01(?:[A-Za-z]+=[^\x01]*\x01)*?` +
 	`auth=(?i:bearer) +(([\w-]+)\.[\w-]+\.([\w-]*))\x01(?:[A-Za-z]+=[^\x01]*\x01)*\x01$`)
 
-func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) step, error) {
+func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) exchangeStep, error) {
 	client, err := providerClient(m.module, m.OAuth.KeysURL)
 	if err != nil {
 		return nil, err
 	}
 	keys := newKeySet(m.OAuth, client)
 	s.wg.Go(func() {
-		keys.follow(ctx, func(err error) {
+		keys.refreshLoop(ctx, func(err error) {
 			s.keyReads.WithLabelValues(resultOf(err)).Inc()
 			if errors.Is(err, errNoKeys) {
 				s.cfg.Logger.Warn("the key set at sasl.oauthbearer.jwks.endpoint.url is empty, so every token is refused until the provider publishes a key")
@@ -40,11 +40,11 @@ func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) ste
 		id, err := checkBearer(ctx, m.OAuth, keys, message)
 		return nil, id, err
 	}
-	return func(bool) step { return check }, nil
+	return func(bool) exchangeStep { return check }, nil
 }
 
-// tokenRecheck is how long the Login of a token lasts at most, since the provider may withdraw its key.
-const tokenRecheck = time.Minute
+// tokenRecheckInterval is how long the Login of a token lasts at most, since the provider may withdraw its key.
+const tokenRecheckInterval = time.Minute
 
 // CheckToken is CheckPassword for a bearer token. Each listener must offer OAUTHBEARER. The
 // caller may be told the error.
@@ -54,9 +54,9 @@ func (s *Service) CheckToken(ctx context.Context, caller audit.Caller, listeners
 		var id identity
 		_, id, err = s.listeners[listeners[i]][config.OAuthBearer].start(false)(ctx, []byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
 		checked := time.Now()
-		login = Login{id.principal(), listeners[i], func() bool { return time.Since(checked) < tokenRecheck && time.Now().Before(id.expires) }}
+		login = Login{id.principal(), listeners[i], func() bool { return time.Since(checked) < tokenRecheckInterval && time.Now().Before(id.expires) }}
 	}
-	if s.conclude(ctx, caller, login, config.OAuthBearer, err); err != nil {
+	if s.finishAttempt(ctx, caller, login, config.OAuthBearer, err); err != nil {
 		return Login{}, err
 	}
 	return login, nil
@@ -65,7 +65,7 @@ func (s *Service) CheckToken(ctx context.Context, caller audit.Caller, listeners
 func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []byte) (identity, error) {
 	m := bearerMessage.FindSubmatch(message)
 	if m == nil {
-		return identity{}, openError("the message holds no JWT")
+		return identity{}, publicError("the message holds no JWT")
 	}
 	actsAs, compact, signature := unescape(string(m[1])), m[2], m[4]
 	var header struct {
@@ -73,20 +73,20 @@ func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []
 	}
 	text, err := base64.RawURLEncoding.DecodeString(string(m[3]))
 	if err != nil || json.Unmarshal(text, &header) != nil || len(signature) == 0 {
-		return identity{}, openError("the token is not a signed JWT")
+		return identity{}, publicError("the token is not a signed JWT")
 	}
-	set := keys.with(ctx, header.KeyID)
+	set := keys.keysFor(ctx, header.KeyID)
 	if set.Len() == 0 {
-		return identity{}, openError("the broker has no signing key of the provider")
+		return identity{}, publicError("the broker has no signing key of the provider")
 	}
 	token, err := jwt.Parse(compact, jwt.WithValidate(false),
 		jwt.WithKeySet(set, jws.WithInferAlgorithmFromKey(true), jws.WithRequireKid(header.KeyID != ""), jws.WithMultipleKeysPerKeyID(true)))
 	if err != nil { // the error's text may quote the token
-		return identity{}, openError("the token is not signed by a key of the provider")
+		return identity{}, publicError("the token is not signed by a key of the provider")
 	}
 	id, err := checkClaims(cfg, token, time.Now())
 	if err == nil && actsAs != "" && actsAs != id.user {
-		err = errActsAs
+		err = errAuthzIDMismatch
 	}
 	id.proven = err == nil
 	return id, err
@@ -99,15 +99,15 @@ func checkClaims(cfg config.OAuth, token jwt.Token, now time.Time) (id identity,
 	audiences, _ := token.Audience()
 	switch {
 	case token.Get(cfg.SubjectClaim, &id.user) != nil || id.user == "":
-		err = openError("the token lacks the claim " + cfg.SubjectClaim)
+		err = publicError("the token lacks the claim " + cfg.SubjectClaim)
 	case !now.Before(id.expires): // no skew applies: the session would be over at once
-		err = openError("the token has expired, or has no expiry")
+		err = publicError("the token has expired, or has no expiry")
 	case now.Add(cfg.Skew).Before(notBefore):
-		err = openError("the token is not valid yet")
+		err = publicError("the token is not valid yet")
 	case issuer != cfg.Issuer:
-		err = openError("the token's issuer is not sasl.oauthbearer.expected.issuer")
+		err = publicError("the token's issuer is not sasl.oauthbearer.expected.issuer")
 	case !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(cfg.Audiences, a) }):
-		err = openError("the token's audience is not in sasl.oauthbearer.expected.audience")
+		err = publicError("the token's audience is not in sasl.oauthbearer.expected.audience")
 	}
 	return id, err
 }

@@ -24,21 +24,21 @@ type Login struct {
 // A failure is delayed, and is always ErrRefused.
 func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listeners []string, user, password string) (Login, error) {
 	login, mechanism, err := s.findLogin(ctx, listeners, user, password)
-	if s.conclude(ctx, caller, login, mechanism, err); err != nil {
+	if s.finishAttempt(ctx, caller, login, mechanism, err); err != nil {
 		return Login{}, ErrRefused
 	}
 	return login, nil
 }
 
-// conclude counts and audits an attempt, and delays a failure.
-func (s *Service) conclude(ctx context.Context, caller audit.Caller, login Login, mechanism string, err error) {
+// finishAttempt counts and audits an attempt, and delays a failure.
+func (s *Service) finishAttempt(ctx context.Context, caller audit.Caller, login Login, mechanism string, err error) {
 	caller.Principal = login.Principal
 	if mechanism != "" {
 		s.logins.WithLabelValues(mechanism, resultOf(err)).Inc()
 	}
 	s.cfg.Audit.Login(caller, mechanism, err)
 	if err != nil {
-		s.delay(ctx)
+		s.delayFailure(ctx)
 	}
 }
 
@@ -51,7 +51,7 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 			if name == config.OAuthBearer {
 				continue
 			}
-			id, err := converse(ctx, s.listeners[listener][name], user, password)
+			id, err := runLocalExchange(ctx, s.listeners[listener][name], user, password)
 			if err == nil {
 				was, _ := before.Credential(id.user, id.stored)
 				return Login{Principal: id.principal(), Listener: listener, Current: func() bool {
@@ -67,8 +67,8 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 	return login, mechanism, cause
 }
 
-// converse runs the client's and the server's side of a SASL exchange in memory.
-func converse(ctx context.Context, m *mechanism, user, password string) (id identity, err error) {
+// runLocalExchange runs the client's and the server's side of a SASL exchange in memory.
+func runLocalExchange(ctx context.Context, m *mechanism, user, password string) (id identity, err error) {
 	client, err := Client(m.name, jaas.Module{Options: map[string]string{"username": user, "password": password}}, "")
 	if err != nil {
 		return id, errMalformed

@@ -9,7 +9,7 @@ import (
 )
 
 // plainServer checks RFC 4616 logins against the JAAS options user_NAME.
-func plainServer(m *mechanism) (func(bool) step, error) {
+func plainServer(m *mechanism) (func(bool) exchangeStep, error) {
 	digests := map[string][sha256.Size]byte{} // digests have equal lengths, so comparisons take constant time
 	for option, password := range m.module.Options {
 		if user, ok := strings.CutPrefix(option, "user_"); ok {
@@ -29,13 +29,13 @@ func plainServer(m *mechanism) (func(bool) step, error) {
 		same := subtle.ConstantTimeCompare(got[:], want[:]) == 1
 		switch {
 		case !known:
-			return nil, identity{}, errUnknown
+			return nil, identity{}, errUnknownUser
 		case !same:
 			return nil, identity{user: user}, errPassword
 		case actsAs != "" && actsAs != user:
-			return nil, identity{user: user}, errActsAs
+			return nil, identity{user: user}, errAuthzIDMismatch
 		}
 		return nil, identity{user: user, proven: true}, nil
 	}
-	return func(bool) step { return check }, nil
+	return func(bool) exchangeStep { return check }, nil
 }

@@ -33,25 +33,25 @@ const (
 	rfcFinal       = "c=biws,r=" + rfcClientNonce + rfcServerNonce + ",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
 )
 
-func rfcExchange(t testing.TB) (x scram, salted []byte) {
+func rfcExchange(t testing.TB) (x scramExchange, salted []byte) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	salted, err := access.SCRAMSHA256.SaltedPassword("pencil", salt, 4096)
 	require.NoError(t, err)
 	c := access.NewCredential("user", access.SCRAMSHA256, 4096, salt, salted)
-	return scram{serverNonce: rfcServerNonce, find: func(user string) (access.Credential, identity) { return c, identity{user: user} }}, salted
+	return scramExchange{serverNonce: rfcServerNonce, find: func(user string) (access.Credential, identity) { return c, identity{user: user} }}, salted
 }
 
 func TestSCRAMFollowsTheRFC(t *testing.T) {
 	x, _ := rfcExchange(t)
-	reply, err := x.first(rfcFirst)
+	reply, err := x.handleClientFirst(rfcFirst)
 	require.NoError(t, err)
 	require.Equal(t, "r="+rfcClientNonce+rfcServerNonce+",s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096", reply)
 	require.False(t, x.id.proven)
-	reply, err = x.final(rfcFinal)
+	reply, err = x.handleClientFinal(rfcFinal)
 	require.NoError(t, err)
 	require.Equal(t, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=", reply)
 	require.True(t, x.id.proven)
-	_, err = x.first(rfcFirst + ",tokenauth=true")
+	_, err = x.handleClientFirst(rfcFirst + ",tokenauth=true")
 	require.ErrorContains(t, err, "delegation tokens")
 }
 
@@ -60,14 +60,14 @@ func TestSCRAMAcceptsTwoFormsOfTheNonce(t *testing.T) {
 	start, salted := rfcExchange(t)
 	for nonce, ok := range map[string]bool{whole: true, rfcClientNonce + whole: true, "x" + whole: false, whole + "x": false, rfcClientNonce: false} {
 		x := start
-		_, err := x.first(rfcFirst)
+		_, err := x.handleClientFirst(rfcFirst)
 		require.NoError(t, err)
 		signed := "c=biws,r=" + nonce
 		proof := mac256(x.credential.StoredKey, x.transcript+signed)
 		for i, b := range mac256(salted, "Client Key") {
 			proof[i] ^= b
 		}
-		_, err = x.final(signed + ",p=" + encode(proof))
+		_, err = x.handleClientFinal(signed + ",p=" + encode(proof))
 		require.Equal(t, ok, err == nil, nonce)
 	}
 }
@@ -121,7 +121,7 @@ func TestNodesLogInWithoutMetadata(t *testing.T) {
 		_, err = exchange(t, wrong, server)
 		require.ErrorIs(t, err, errPassword)
 		_, err = exchange(t, own, server)
-		require.ErrorIs(t, err, ErrOutOfTurn, "a failed exchange stays failed")
+		require.ErrorIs(t, err, ErrUnexpectedRequest, "a failed exchange stays failed")
 
 		server, _ = s.AcceptNode("L", name)
 		principal, err := exchange(t, own, server)
@@ -194,13 +194,13 @@ func TestKeysSurviveAProviderThatHangs(t *testing.T) {
 				return nil, errors.New("no answer")
 			}),
 		})
-		go keys.follow(t.Context(), func(error) {})
-		require.Zero(t, keys.with(t.Context(), "a").Len())
+		go keys.refreshLoop(t.Context(), func(error) {})
+		require.Zero(t, keys.keysFor(t.Context(), "a").Len())
 		require.Equal(t, providerTimeout, time.Since(began))
 		for _, wait := range []time.Duration{2 * time.Minute, 2 * time.Hour} {
 			time.Sleep(wait)
 			asked := time.Now()
-			require.Equal(t, 1, keys.with(t.Context(), "a").Len(), "without the symmetric key")
+			require.Equal(t, 1, keys.keysFor(t.Context(), "a").Len(), "without the symmetric key")
 			require.Zero(t, time.Since(asked))
 		}
 	})
@@ -285,7 +285,7 @@ func FuzzTokens(f *testing.F) {
 	rfc, _ := rfcExchange(f)
 	cfg := oauthSettings("http://provider")
 	keys := newKeySet(cfg, &http.Client{Transport: roundTrip(func(*http.Request) (*http.Response, error) { return keysAnswer(), nil })})
-	go keys.follow(f.Context(), func(error) {})
+	go keys.refreshLoop(f.Context(), func(error) {})
 	part := base64.RawURLEncoding.EncodeToString
 	checks := []func(t *testing.T, first, second string){
 		func(t *testing.T, token, _ string) {
@@ -295,7 +295,7 @@ func FuzzTokens(f *testing.F) {
 		},
 		func(t *testing.T, first, final string) {
 			x := rfc
-			for _, next := range []step{x.step, s.listeners["L"][config.SCRAM512].start(true)} {
+			for _, next := range []exchangeStep{x.step, s.listeners["L"][config.SCRAM512].start(true)} {
 				_, id, err := next(t.Context(), []byte(first))
 				require.False(t, id.proven)
 				if err == nil {
@@ -318,7 +318,7 @@ func FuzzTokens(f *testing.F) {
 			require.True(t, !id.proven || id.user != "" && id.expires.After(time.Now()))
 		},
 		func(t *testing.T, answer, _ string) {
-			next, err := nextKeys(keys.with(t.Context(), "a"), []byte(answer))
+			next, err := nextKeys(keys.keysFor(t.Context(), "a"), []byte(answer))
 			require.Equal(t, errors.Is(err, errNoKeys), next.Len() == 0)
 		},
 	}

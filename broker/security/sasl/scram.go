@@ -27,9 +27,9 @@ var (
 // scramBytesMax bounds a message, because an unfinished exchange keeps the first one.
 const scramBytesMax = 16 << 10
 
-// scram is the server's side of one exchange. It is our own because the libraries
+// scramExchange is the server's side of one exchange. It is our own because the libraries
 // refuse the repeated nonce of librdkafka before 2.6.1.
-type scram struct {
+type scramExchange struct {
 	// find returns the user's credential, or a decoy and an empty identity.
 	find        func(user string) (access.Credential, identity)
 	serverNonce string
@@ -39,15 +39,15 @@ type scram struct {
 	header, clientNonce, transcript string
 }
 
-func (s *Service) scramServer(m *mechanism) func(bool) step {
+func (s *Service) scramServer(m *mechanism) func(bool) exchangeStep {
 	kind, _ := access.ParseMechanism(m.name)
-	own := ownLogin{user: m.ownUser(), password: m.module.Options["password"]}
-	return func(node bool) step {
-		x := scram{serverNonce: rand.Text(), find: func(user string) (access.Credential, identity) {
+	own := nodeCredential{user: m.ownUser(), password: m.module.Options["password"]}
+	return func(node bool) exchangeStep {
+		x := scramExchange{serverNonce: rand.Text(), find: func(user string) (access.Credential, identity) {
 			users := s.users()
-			c, id := s.find(users, user, kind)
+			c, id := s.findCredential(users, user, kind)
 			if node && own.user != "" {
-				like, _ := s.find(users, own.user, kind)
+				like, _ := s.findCredential(users, own.user, kind)
 				if static := own.credential(like); user == own.user { // computed for every user, so that timing reveals nothing
 					return static, identity{user: user}
 				}
@@ -58,19 +58,19 @@ func (s *Service) scramServer(m *mechanism) func(bool) step {
 	}
 }
 
-func (x *scram) step(_ context.Context, token []byte) ([]byte, identity, error) {
+func (x *scramExchange) step(_ context.Context, token []byte) ([]byte, identity, error) {
 	if len(token) > scramBytesMax {
 		return nil, x.id, errMalformed
 	}
-	next := x.final
+	next := x.handleClientFinal
 	if x.transcript == "" {
-		next = x.first
+		next = x.handleClientFirst
 	}
 	reply, err := next(string(token))
 	return []byte(reply), x.id, err
 }
 
-func (x *scram) first(message string) (string, error) {
+func (x *scramExchange) handleClientFirst(message string) (string, error) {
 	m := clientFirst.FindStringSubmatch(message)
 	if m == nil {
 		return "", errMalformed
@@ -78,9 +78,9 @@ func (x *scram) first(message string) (string, error) {
 	header, actsAs, bare, user, nonce, extensions := m[1], m[2], m[3], m[4], m[5], m[6]
 	switch {
 	case slices.Contains(strings.Split(strings.ToLower(extensions), ","), "tokenauth=true"):
-		return "", openError("delegation tokens are not supported")
+		return "", publicError("delegation tokens are not supported")
 	case actsAs != "" && actsAs != user:
-		return "", errActsAs
+		return "", errAuthzIDMismatch
 	}
 	x.credential, x.id = x.find(unescape(user))
 	reply := fmt.Sprintf("r=%s%s,s=%s,i=%d", nonce, x.serverNonce, encode(x.credential.Salt), x.credential.Iterations)
@@ -88,7 +88,7 @@ func (x *scram) first(message string) (string, error) {
 	return reply, nil
 }
 
-func (x *scram) final(message string) (string, error) {
+func (x *scramExchange) handleClientFinal(message string) (string, error) {
 	m := clientFinal.FindStringSubmatch(message)
 	if m == nil {
 		return "", errMalformed
@@ -109,7 +109,7 @@ func (x *scram) final(message string) (string, error) {
 	stored.Write(proof)
 	switch same := hmac.Equal(stored.Sum(nil), x.credential.StoredKey); {
 	case x.id.user == "":
-		return "", errUnknown
+		return "", errUnknownUser
 	case !same:
 		return "", errPassword
 	}

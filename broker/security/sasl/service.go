@@ -33,7 +33,7 @@ type Service struct {
 	cfg       Config
 	listeners map[string]map[string]*mechanism // by listener and mechanism name
 	source    atomic.Pointer[func() Users]
-	decoys    atomic.Pointer[decoys]
+	decoys    atomic.Pointer[decoyCache]
 	secret    string // seeds the fake credentials of unknown users while the metadata has no seed
 	logins    *prometheus.CounterVec
 	keyReads  *prometheus.CounterVec
@@ -42,7 +42,7 @@ type Service struct {
 	wg   sync.WaitGroup
 
 	mu      sync.Mutex
-	watched map[*watched]struct{}
+	watched map[*watchedConn]struct{}
 }
 
 // mechanism is one SASL mechanism as configured on one listener.
@@ -51,7 +51,7 @@ type mechanism struct {
 	name   string
 	module jaas.Module
 	// start begins an exchange. It is nil if the mechanism only serves the node's own login.
-	start func(node bool) step
+	start func(node bool) exchangeStep
 }
 
 // ownUser returns the SCRAM user that this node logs in as, or "".
@@ -77,16 +77,16 @@ func (id identity) principal() string {
 	return "User:" + id.user
 }
 
-// step takes the client's next token. It keeps no reference to the token, and must
+// exchangeStep takes the client's next token. It keeps no reference to the token, and must
 // not be called again after an error or a proven identity.
-type step func(ctx context.Context, token []byte) (reply []byte, id identity, err error)
+type exchangeStep func(ctx context.Context, token []byte) (reply []byte, id identity, err error)
 
 // Causes of a failed exchange, for the audit log. Clients are not told which applies.
 var (
-	errMalformed = errors.New("malformed SASL message")
-	errUnknown   = errors.New("unknown user")
-	errPassword  = errors.New("wrong password")
-	errActsAs    = errors.New("the authorization id is not the user's name")
+	errMalformed       = errors.New("malformed SASL message")
+	errUnknownUser     = errors.New("unknown user")
+	errPassword        = errors.New("wrong password")
+	errAuthzIDMismatch = errors.New("the authorization id is not the user's name")
 )
 
 // New reads the JAAS settings. Any error is a configuration error. New does not wait for
@@ -96,7 +96,7 @@ func New(cfg Config) (*Service, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, stop: stop, secret: rand.Text(), listeners: map[string]map[string]*mechanism{}, watched: map[*watched]struct{}{}}
+	s := &Service{cfg: cfg, stop: stop, secret: rand.Text(), listeners: map[string]map[string]*mechanism{}, watched: map[*watchedConn]struct{}{}}
 	s.registerMetrics()
 	for listener, l := range cfg.Broker.SASL.Listeners {
 		s.listeners[listener] = map[string]*mechanism{}
@@ -159,7 +159,7 @@ func (s *Service) Close() {
 	s.wg.Wait()
 }
 
-// delay slows down the guessing of passwords.
-func (s *Service) delay(ctx context.Context) {
+// delayFailure slows down the guessing of passwords.
+func (s *Service) delayFailure(ctx context.Context) {
 	chans.Sleep(ctx, s.cfg.Broker.SASL.FailureDelay)
 }

@@ -12,9 +12,9 @@ import (
 
 // Errors of a Session. Each ends the connection, and its text may be sent to the client.
 var (
-	ErrMechanism = errors.New("the SASL mechanism is not enabled")
-	ErrOutOfTurn = errors.New("unexpected request during SASL authentication")
-	ErrRefused   = errors.New("Authentication failed") //nolint:staticcheck // Kafka's words, which operators search for
+	ErrMechanism         = errors.New("the SASL mechanism is not enabled")
+	ErrUnexpectedRequest = errors.New("unexpected request during SASL authentication")
+	ErrRefused           = errors.New("Authentication failed") //nolint:staticcheck // Kafka's words, which operators search for
 )
 
 // State is what a Session expects next.
@@ -38,14 +38,14 @@ type Session struct {
 
 	state     State
 	mechanism *mechanism // chosen by the first handshake
-	next      step
+	next      exchangeStep
 	principal string
 	expires   time.Time // zero: never
 }
 
-// Open returns the session of a new connection, or nil if the listener asks for no
+// OpenSession returns the session of a new connection, or nil if the listener asks for no
 // login. revoke is called if the user is deleted; it must not block.
-func (s *Service) Open(listener, remote string, revoke func()) *Session {
+func (s *Service) OpenSession(listener, remote string, revoke func()) *Session {
 	if s == nil || s.listeners[listener] == nil {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *Session) Handshake(ctx context.Context, name string) error {
 	m := s.service.listeners[s.caller.Listener][name]
 	switch {
 	case s.state != AwaitsHandshake && s.state != LoggedIn:
-		return s.Fail(ctx, ErrOutOfTurn)
+		return s.Fail(ctx, ErrUnexpectedRequest)
 	case m == nil || m.start == nil:
 		return s.Fail(ctx, ErrMechanism)
 	case s.mechanism == nil:
@@ -92,16 +92,16 @@ func (s *Session) Handshake(ctx context.Context, name string) error {
 	s.state, s.next = AwaitsToken, m.start(false)
 	if m != s.mechanism { // as in Kafka, the first token gets the error
 		s.next = func(context.Context, []byte) ([]byte, identity, error) {
-			return nil, identity{}, openError("a re-authentication must keep the mechanism")
+			return nil, identity{}, publicError("a re-authentication must keep the mechanism")
 		}
 	}
 	return nil
 }
 
-// Token takes the client's next token. lifetime is that of a completed login, or 0 for no limit.
-func (s *Session) Token(ctx context.Context, token []byte) (reply []byte, lifetime time.Duration, err error) {
+// HandleToken takes the client's next token. lifetime is that of a completed login, or 0 for no limit.
+func (s *Session) HandleToken(ctx context.Context, token []byte) (reply []byte, lifetime time.Duration, err error) {
 	if s.state != AwaitsToken {
-		return nil, 0, s.Fail(ctx, ErrOutOfTurn)
+		return nil, 0, s.Fail(ctx, ErrUnexpectedRequest)
 	}
 	reply, id, err := s.next(ctx, token)
 	switch {
@@ -109,14 +109,14 @@ func (s *Session) Token(ctx context.Context, token []byte) (reply []byte, lifeti
 	case !id.proven:
 		return reply, 0, nil
 	case s.principal != "" && s.principal != id.principal():
-		err = openError("a re-authentication must keep the principal")
+		err = publicError("a re-authentication must keep the principal")
 	case id.stored != 0 && s.unwatch == nil:
-		s.unwatch, err = s.service.watch(id, s.revoke)
+		s.unwatch, err = s.service.watchUser(id, s.revoke)
 	}
 	s.caller.Principal, s.next = id.principal(), nil
 	s.service.logins.WithLabelValues(s.mechanism.name, resultOf(err)).Inc()
 	if err != nil {
-		return nil, 0, s.forClient(s.Fail(ctx, err))
+		return nil, 0, s.errorForClient(s.Fail(ctx, err))
 	}
 	s.service.cfg.Audit.Login(s.caller, s.mechanism.name, nil)
 	now := time.Now()
@@ -138,13 +138,13 @@ func (s *Session) Fail(ctx context.Context, cause error) error {
 	}
 	s.state = failed
 	s.service.cfg.Audit.Login(s.caller, name, cause)
-	s.service.delay(ctx)
+	s.service.delayFailure(ctx)
 	return cause
 }
 
-// forClient returns the error to send to the client, which hides whether the user exists.
-func (s *Session) forClient(cause error) error {
-	if _, open := errors.AsType[openError](cause); open {
+// errorForClient returns the error to send to the client, which hides whether the user exists.
+func (s *Session) errorForClient(cause error) error {
+	if _, open := errors.AsType[publicError](cause); open {
 		return fmt.Errorf("%w: %w", ErrRefused, cause)
 	}
 	if s.mechanism.name == config.Plain {
@@ -153,7 +153,7 @@ func (s *Session) forClient(cause error) error {
 	return fmt.Errorf("%w during authentication due to invalid credentials with SASL mechanism %s", ErrRefused, s.mechanism.name)
 }
 
-// openError is a cause that the client is told, because it reveals nothing about users.
-type openError string
+// publicError is a cause that the client is told, because it reveals nothing about users.
+type publicError string
 
-func (e openError) Error() string { return string(e) }
+func (e publicError) Error() string { return string(e) }

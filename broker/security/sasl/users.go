@@ -25,15 +25,15 @@ func (s *Service) users() Users {
 	return Users{}
 }
 
-// decoys keeps the fake credentials for unknown users, because deriving them reads every real credential.
-type decoys struct {
-	access.Decoys
+// decoyCache keeps the fake credentials for unknown users, because deriving them reads every real credential.
+type decoyCache struct {
+	access.DecoyCredentials
 	seed  string
 	table access.Table[access.Credential]
 }
 
-// find returns a user's credential, or a decoy and an empty identity.
-func (s *Service) find(users Users, user string, kind access.Mechanism) (access.Credential, identity) {
+// findCredential returns a user's credential, or a decoy and an empty identity.
+func (s *Service) findCredential(users Users, user string, kind access.Mechanism) (access.Credential, identity) {
 	seed := users.DecoySeed
 	if seed == "" && users.Credentials.Len() == 0 {
 		seed = users.ClusterID // the cluster id is public, but there is no user to hide
@@ -41,7 +41,7 @@ func (s *Service) find(users Users, user string, kind access.Mechanism) (access.
 	seed = cmp.Or(seed, s.secret)
 	d := s.decoys.Load()
 	if d == nil || d.seed != seed || d.table != users.Credentials {
-		d = &decoys{access.NewDecoys(seed, users.Credentials), seed, users.Credentials}
+		d = &decoyCache{access.NewDecoyCredentials(seed, users.Credentials), seed, users.Credentials}
 		s.decoys.Store(d)
 	}
 	decoy := d.Credential(user, kind) // computed for every user, so that timing reveals nothing
@@ -51,8 +51,8 @@ func (s *Service) find(users Users, user string, kind access.Mechanism) (access.
 	return decoy, identity{}
 }
 
-// ownLogin is the SCRAM user of this node's static settings.
-type ownLogin struct {
+// nodeCredential is the SCRAM user of this node's static settings.
+type nodeCredential struct {
 	user, password string
 
 	mu   sync.Mutex
@@ -61,7 +61,7 @@ type ownLogin struct {
 
 // credential derives the node's credential with the salt and iterations that clients are
 // shown for that name. Other values would reveal that the user exists.
-func (o *ownLogin) credential(like access.Credential) access.Credential {
+func (o *nodeCredential) credential(like access.Credential) access.Credential {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.last.Iterations != like.Iterations || !bytes.Equal(o.last.Salt, like.Salt) {
@@ -86,21 +86,21 @@ func (s *Service) UsersChanged() {
 	}
 }
 
-// watched is a connection to close if its SCRAM user is deleted.
-type watched struct {
+// watchedConn is a connection to close if its SCRAM user is deleted.
+type watchedConn struct {
 	id     identity
 	revoke func()
 }
 
-// watch calls revoke if the user is deleted, until stop is called. It fails if the user
+// watchUser calls revoke if the user is deleted, until stop is called. It fails if the user
 // was deleted during the exchange.
-func (s *Service) watch(id identity, revoke func()) (stop func(), err error) {
+func (s *Service) watchUser(id identity, revoke func()) (stop func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.users().Credential(id.user, id.stored); !ok {
-		return nil, errUnknown
+		return nil, errUnknownUser
 	}
-	w := &watched{id, revoke}
+	w := &watchedConn{id, revoke}
 	s.watched[w] = struct{}{}
 	return func() {
 		s.mu.Lock()

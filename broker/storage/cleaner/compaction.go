@@ -22,15 +22,15 @@ const forever = time.Duration(math.MaxInt64)
 
 // rewriteThresholdFactor times DirtyRatio is the fraction of dead bytes that justifies rewriting a
 // segment. The garbage left behind stays small compared with what the ratio allows.
-const payShare = 0.2
+const rewriteThresholdFactor = 0.2
 
-// pays is the fraction of dead bytes at which a segment is rewritten. With
+// rewriteThreshold is the fraction of dead bytes at which a segment is rewritten. With
 // max.compaction.lag.ms set, any dead record is enough.
-func (l CompactionLimits) pays() float64 {
+func (l CompactionLimits) rewriteThreshold() float64 {
 	if l.MaxLag < forever {
 		return 0
 	}
-	return l.DirtyRatio * payShare
+	return l.DirtyRatio * rewriteThresholdFactor
 }
 
 // CompactionSegment is one local segment as compaction sees it.
@@ -66,8 +66,8 @@ const (
 	DueHorizon DueReason = "tombstones or markers are older than delete.retention.ms"
 )
 
-// Dirt describes the uncompacted part of a log.
-type Dirt struct {
+// Backlog describes the uncompacted part of a log.
+type Backlog struct {
 	// Bound is the exclusive end of the offsets that may be compacted: the end of a sealed
 	// segment, or the start of the first segment.
 	Bound cluster.Offset
@@ -85,11 +85,11 @@ type Dirt struct {
 }
 
 // Overdue reports whether max.compaction.lag.ms is exceeded.
-func (d Dirt) Overdue(now time.Time) bool { return !d.OverdueAt.IsZero() && now.After(d.OverdueAt) }
+func (d Backlog) Overdue(now time.Time) bool { return !d.OverdueAt.IsZero() && now.After(d.OverdueAt) }
 
-// Before reports whether d's log should be compacted before other's. The log that is
+// MoreUrgentThan reports whether d's log should be compacted before other's. The log that is
 // overdue longer goes first, then the dirtier log.
-func (d Dirt) Before(other Dirt, now time.Time) bool {
+func (d Backlog) MoreUrgentThan(other Backlog, now time.Time) bool {
 	if other.Overdue(now) {
 		return d.Overdue(now) && d.OverdueAt.Before(other.OverdueAt)
 	}
@@ -98,15 +98,15 @@ func (d Dirt) Before(other Dirt, now time.Time) bool {
 
 // MeasureBacklog measures the uncompacted part of a log and decides whether a pass is
 // due.
-func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
-	d := Dirt{Bound: s.bound(l)}
+func MeasureBacklog(s CompactionState, l CompactionLimits) Backlog {
+	d := Backlog{Bound: s.cleanableEnd(l)}
 	oldest := int64(math.MaxInt64)
 	expired := false
 	for _, seg := range s.Segments {
 		if seg.Next > d.Bound || !seg.Sealed {
 			break
 		}
-		if seg.awaitsPass(s.Indexed) && seg.FirstTimestamp > 0 {
+		if seg.mayHoldDeadRecords(s.Indexed) && seg.FirstTimestamp > 0 {
 			oldest = min(oldest, seg.FirstTimestamp)
 		}
 		if seg.Next > s.Indexed {
@@ -116,7 +116,7 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 		d.CleanBytes += seg.Bytes
 		if seg.Known {
 			d.DeadBytes += int64(float64(seg.Bytes) * seg.Counts.DeadShare())
-			expired = expired || seg.expired(s.Now) && seg.removableShare() > l.pays()
+			expired = expired || seg.deleteHorizonPassed(s.Now) && seg.removableShare() > l.rewriteThreshold()
 		}
 	}
 	if all := d.DirtyBytes + d.CleanBytes; all > 0 {
@@ -125,7 +125,7 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	if l.MaxLag < forever && oldest < math.MaxInt64 {
 		d.OverdueAt = time.UnixMilli(oldest).Add(l.MaxLag)
 	}
-	d.Next = s.next(l, d)
+	d.Next = s.nextDeadline(l, d)
 	switch {
 	case d.Ratio > l.DirtyRatio:
 		d.Due = DueDirty
@@ -137,9 +137,9 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	return d
 }
 
-// next returns the next time at which a segment's maximum lag, minimum lag or delete
+// nextDeadline returns the next time at which a segment's maximum lag, minimum lag or delete
 // horizon ends.
-func (s CompactionState) next(l CompactionLimits, d Dirt) (next time.Time) {
+func (s CompactionState) nextDeadline(l CompactionLimits, d Backlog) (next time.Time) {
 	consider := func(at time.Time) {
 		if !at.Before(s.Now.Truncate(time.Millisecond)) && (next.IsZero() || at.Before(next)) {
 			next = at
@@ -157,9 +157,9 @@ func (s CompactionState) next(l CompactionLimits, d Dirt) (next time.Time) {
 	return next
 }
 
-// bound returns the end of the leading segments that may be compacted: sealed,
+// cleanableEnd returns the end of the leading segments that may be compacted: sealed,
 // flushed, below the last stable offset and older than min.compaction.lag.ms.
-func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
+func (s CompactionState) cleanableEnd(l CompactionLimits) cluster.Offset {
 	bound := cluster.Offset(0)
 	if len(s.Segments) > 0 {
 		bound = s.Segments[0].Base
@@ -176,33 +176,33 @@ func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
 
 // mayHoldDeadRecords reports whether the segment may hold dead records. A pass that was cut short
 // leaves them in indexed segments too.
-func (c CompactionSegment) awaitsPass(indexed cluster.Offset) bool {
+func (c CompactionSegment) mayHoldDeadRecords(indexed cluster.Offset) bool {
 	return c.Next > indexed || c.Known && c.Counts.DeadRecords > 0
 }
 
-// expired reports whether tombstones or markers have expired since the segment
+// deleteHorizonPassed reports whether tombstones or markers have expired since the segment
 // was last filtered.
-func (c CompactionSegment) expired(now time.Time) bool {
+func (c CompactionSegment) deleteHorizonPassed(now time.Time) bool {
 	h := c.Counts.Horizon
 	return c.Known && h > 0 && h <= now.UnixMilli() && h >= c.Counts.FilteredAt && c.Counts.Tombstones+c.Counts.Markers > 0
 }
 
 const (
 	// emptyBatchBytes is about the size of a batch without records, or of a marker.
-	huskBytes = 70
+	emptyBatchBytes = 70
 	// emptyBatchRetryInterval is how often a segment is rewritten to drop empty batches and markers.
-	husksEvery = time.Hour
+	emptyBatchRetryInterval = time.Hour
 )
 
-// husks reports whether much of the segment is emptied batches and waiting
+// emptyBatchCleanupDue reports whether much of the segment is emptied batches and waiting
 // markers. The counts cannot show whether those are removable yet, so such a
 // segment is retried only occasionally.
-func (c CompactionSegment) husks(now time.Time, l CompactionLimits) bool {
-	n, every := c.Counts.Emptied, husksEvery
+func (c CompactionSegment) emptyBatchCleanupDue(now time.Time, l CompactionLimits) bool {
+	n, every := c.Counts.Emptied, emptyBatchRetryInterval
 	if c.Counts.Unstamped > 0 && c.Counts.Markers > 0 {
 		n, every = n+c.Counts.Markers, min(every, l.DeleteRetention)
 	}
-	return n > 0 && float64(n*huskBytes) >= l.pays()*float64(c.Bytes) && now.UnixMilli()-c.Counts.FilteredAt >= every.Milliseconds()
+	return n > 0 && float64(n*emptyBatchBytes) >= l.rewriteThreshold()*float64(c.Bytes) && now.UnixMilli()-c.Counts.FilteredAt >= every.Milliseconds()
 }
 
 // removableShare is the share of the records that are dead, tombstones or markers.
@@ -227,7 +227,7 @@ func (c CompactionSegment) CleanThrough(indexed cluster.Offset) cluster.Offset {
 }
 
 // cleanThrough is the lowest CleanThrough of the segments of a run.
-func (s CompactionState) cleanThrough(run Run) cluster.Offset {
+func (s CompactionState) cleanThrough(run SegmentRun) cluster.Offset {
 	clean := s.Indexed
 	for _, seg := range s.Segments {
 		if seg.Base >= run.First && seg.Base < run.Next {
@@ -237,8 +237,8 @@ func (s CompactionState) cleanThrough(run Run) cluster.Offset {
 	return clean
 }
 
-// Run is a run of adjacent segments that one rewrite joins.
-type Run struct {
+// SegmentRun is a run of adjacent segments that one rewrite joins.
+type SegmentRun struct {
 	First, Next cluster.Offset // Next is exclusive
 	// Tombstones bounds the tombstones that may get a delete horizon, or be removed after
 	// it. Once the preceding runs are rewritten, earlier segments hold no record that
@@ -250,49 +250,49 @@ type Run struct {
 
 // mergeSizeRatioMax limits merging: a segment that needs no rewrite joins a rewritten
 // neighbour only if it is at most this many times larger.
-const mergeFactor = 4
+const mergeSizeRatioMax = 4
 
 // rewriteInputFactor is how many times segment.bytes one rewrite reads at most.
-const rawFactor = 8
+const rewriteInputFactor = 8
 
-// group is a range of adjacent segments that may be rewritten as one.
-type group struct {
+// segmentGroup is a range of adjacent segments that may be rewritten as one.
+type segmentGroup struct {
 	first, last int // inclusive
 	needed      bool
 	unknown     bool // its dead records are not counted, so the group is not rewritten
 	raw, live   int64
 }
 
-// Runs plans the rewrites of a compaction pass, in the order to run them. s is the
+// PlanRewrites plans the rewrites of a compaction pass, in the order to run them. s is the
 // state after the key index has reached bound.
-func Runs(s CompactionState, l CompactionLimits, bound cluster.Offset) []Run {
+func PlanRewrites(s CompactionState, l CompactionLimits, bound cluster.Offset) []SegmentRun {
 	n := 0
 	for n < len(s.Segments) && s.Segments[n].Sealed && s.Segments[n].Next <= min(bound, s.Indexed) {
 		n++
 	}
 	segments := s.Segments[:n]
-	needed := need(s, l, segments)
-	var stack []group
+	needed := segmentsToRewrite(s, l, segments)
+	var stack []segmentGroup
 	for i, seg := range segments {
-		g := group{first: i, last: i, needed: needed[i], unknown: !seg.Known, raw: seg.Bytes}
+		g := segmentGroup{first: i, last: i, needed: needed[i], unknown: !seg.Known, raw: seg.Bytes}
 		g.live = int64(math.Round(float64(seg.Bytes) * (1 - seg.Counts.DeadShare())))
-		for len(stack) > 0 && joins(segments, stack[len(stack)-1], g, l) {
+		for len(stack) > 0 && shouldMerge(segments, stack[len(stack)-1], g, l) {
 			before := stack[len(stack)-1]
-			g = group{first: before.first, last: g.last, needed: before.needed || g.needed, raw: before.raw + g.raw, live: before.live + g.live}
+			g = segmentGroup{first: before.first, last: g.last, needed: before.needed || g.needed, raw: before.raw + g.raw, live: before.live + g.live}
 			stack = stack[:len(stack)-1]
 		}
 		stack = append(stack, g)
 	}
-	return runs(s, segments, stack)
+	return groupsToRuns(s, segments, stack)
 }
 
-// runs makes runs of the groups that are to be rewritten.
-func runs(s CompactionState, segments []CompactionSegment, groups []group) []Run {
-	var out []Run
+// groupsToRuns makes runs of the groups that are to be rewritten.
+func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segmentGroup) []SegmentRun {
+	var out []SegmentRun
 	clean := s.Indexed
 	for _, g := range groups {
 		if g.needed || g.last > g.first {
-			out = append(out, Run{First: segments[g.first].Base, Next: segments[g.last].Next, TombstonesBelow: clean, LiveBytes: g.live})
+			out = append(out, SegmentRun{First: segments[g.first].Base, Next: segments[g.last].Next, TombstonesBelow: clean, LiveBytes: g.live})
 			continue // the rewrite removes all of this group's dead records
 		}
 		clean = min(clean, segments[g.first].CleanThrough(s.Indexed))
@@ -300,29 +300,29 @@ func runs(s CompactionState, segments []CompactionSegment, groups []group) []Run
 	return out
 }
 
-// joins reports whether two groups fit one segment (segment.bytes, 31-bit relative
+// shouldMerge reports whether two groups fit one segment (segment.bytes, 31-bit relative
 // offsets) and merging them is worth the copying.
-func joins(segments []CompactionSegment, a, b group, l CompactionLimits) bool {
+func shouldMerge(segments []CompactionSegment, a, b segmentGroup, l CompactionLimits) bool {
 	span := segments[b.last].Next - segments[a.first].Base
-	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rawFactor*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
+	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputFactor*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
 		return false
 	}
 	switch {
 	case a.needed && b.needed:
 		return true
 	case a.needed:
-		return b.live <= mergeFactor*a.live
+		return b.live <= mergeSizeRatioMax*a.live
 	case b.needed:
-		return a.live <= mergeFactor*b.live
+		return a.live <= mergeSizeRatioMax*b.live
 	}
 	small, large := min(a.live, b.live), max(a.live, b.live)
-	return large <= mergeFactor*small && small+large <= l.SegmentBytes/2
+	return large <= mergeSizeRatioMax*small && small+large <= l.SegmentBytes/2
 }
 
-// need marks the segments that are to be rewritten.
-func need(s CompactionState, l CompactionLimits, segments []CompactionSegment) []bool {
+// segmentsToRewrite marks the segments that are to be rewritten.
+func segmentsToRewrite(s CompactionState, l CompactionLimits, segments []CompactionSegment) []bool {
 	needed := make([]bool, len(segments))
-	clear := clearances(s, segments)
+	clear := tombstoneRemovalBounds(s, segments)
 	forcedBelow := -1
 	for i, seg := range segments {
 		if !seg.Known {
@@ -330,13 +330,13 @@ func need(s CompactionState, l CompactionLimits, segments []CompactionSegment) [
 		}
 		c := seg.Counts
 		stamps := c.Unstamped > 0 && c.Tombstones > 0
-		expired := seg.expired(s.Now)
+		expired := seg.deleteHorizonPassed(s.Now)
 		switch {
-		case c.DeadRecords > 0 && c.DeadShare() >= l.pays():
+		case c.DeadRecords > 0 && c.DeadShare() >= l.rewriteThreshold():
 			needed[i] = true
 		case c.Unstamped > 0 && c.FilteredAt == 0:
 			needed[i] = true // the segment has never been compacted
-		case seg.husks(s.Now, l):
+		case seg.emptyBatchCleanupDue(s.Now, l):
 			needed[i] = true
 		case expired, stamps && clear[i] >= seg.Next:
 			needed[i] = true
@@ -352,9 +352,9 @@ func need(s CompactionState, l CompactionLimits, segments []CompactionSegment) [
 	return needed
 }
 
-// clearances returns an offset for each segment. Tombstones below that offset have no
+// tombstoneRemovalBounds returns an offset for each segment. Tombstones below that offset have no
 // older record of their key left in earlier segments.
-func clearances(s CompactionState, segments []CompactionSegment) []cluster.Offset {
+func tombstoneRemovalBounds(s CompactionState, segments []CompactionSegment) []cluster.Offset {
 	out := make([]cluster.Offset, len(segments))
 	clean := s.Indexed
 	for i, seg := range segments {

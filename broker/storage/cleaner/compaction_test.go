@@ -117,7 +117,7 @@ func compactionSegment(t *testing.T, s CompactionState, text string) CompactionS
 }
 
 func describeCompaction(s CompactionState, l CompactionLimits) string {
-	d := Dirtiness(s, l)
+	d := MeasureBacklog(s, l)
 	var b strings.Builder
 	due := string(d.Due)
 	if due == "" {
@@ -126,7 +126,7 @@ func describeCompaction(s CompactionState, l CompactionLimits) string {
 	fmt.Fprintf(&b, "bound %d, dirty %d, clean %d of which dead %d, ratio %.2f: %s\n", d.Bound, d.DirtyBytes, d.CleanBytes, d.DeadBytes, d.Ratio, due)
 	// The counts of a line are those that the index has once it has come to the bound.
 	s.Indexed = max(s.Indexed, d.Bound)
-	for _, r := range Runs(s, l, d.Bound) {
+	for _, r := range PlanRewrites(s, l, d.Bound) {
 		fmt.Fprintf(&b, "rewrite [%d, %d), about %d bytes; tombstones below %d may go\n", r.First, r.Next, r.LiveBytes, r.TombstonesBelow)
 	}
 	return b.String()

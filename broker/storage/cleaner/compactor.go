@@ -54,14 +54,14 @@ type Compactor struct {
 }
 
 // errNoIndexSpace ends a pass that has no room for the key index any more.
-var errNoIndexRoom = errors.New("no room for the key index")
+var errNoIndexSpace = errors.New("no room for the key index")
 
 // spaceCheckIntervalBytes is how many bytes are read between checks of free disk space.
-const roomEvery = 4 << 20
+const spaceCheckIntervalBytes = 4 << 20
 
 // syncIntervalBytes is how many bytes a rewrite writes between syncs. Frequent syncs keep it
 // from delaying the syncs of other logs.
-const syncEvery = 8 << 20
+const syncIntervalBytes = 8 << 20
 
 // Result summarises a compaction pass.
 type Result struct {
@@ -93,18 +93,18 @@ type pass struct {
 }
 
 // MeasureBacklog measures the uncompacted part of a log.
-func (c *Compactor) Examine(src Source, limits CompactionLimits) (Dirt, error) {
+func (c *Compactor) MeasureBacklog(src Source, limits CompactionLimits) (Backlog, error) {
 	release, ok := c.Index.Claim(src.TopicPartition())
 	if !ok {
-		return Dirt{}, ErrInterrupted
+		return Backlog{}, ErrInterrupted
 	}
 	defer release()
-	p, err := c.begin(context.Background(), src, limits)
+	p, err := c.beginPass(context.Background(), src, limits)
 	if err != nil {
-		return Dirt{}, err
+		return Backlog{}, err
 	}
 	s, err := p.state()
-	return Dirtiness(s, limits), err
+	return MeasureBacklog(s, limits), err
 }
 
 // Compact runs a pass where one is due.
@@ -114,7 +114,7 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 		return Result{}, ErrInterrupted
 	}
 	defer release()
-	p, err := c.begin(ctx, src, limits)
+	p, err := c.beginPass(ctx, src, limits)
 	if err != nil {
 		return Result{}, err
 	}
@@ -122,7 +122,7 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 	if err != nil {
 		return p.result, err
 	}
-	d := Dirtiness(s, limits)
+	d := MeasureBacklog(s, limits)
 	if d.Due == "" {
 		return p.result, nil
 	}
@@ -132,8 +132,8 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 	return p.result, err
 }
 
-// begin opens the partition's key index and checks that it matches the log (I10).
-func (c *Compactor) begin(ctx context.Context, src Source, limits CompactionLimits) (*pass, error) {
+// beginPass opens the partition's key index and checks that it matches the log (I10).
+func (c *Compactor) beginPass(ctx context.Context, src Source, limits CompactionLimits) (*pass, error) {
 	p := &pass{c: c, ctx: ctx, src: src, limits: limits, now: c.Now(), buf: make([]byte, 0, c.StepBytes)}
 	var start, end cluster.Offset
 	var fits bool
@@ -154,7 +154,7 @@ func (c *Compactor) begin(ctx context.Context, src Source, limits CompactionLimi
 		}
 		return nil
 	})
-	if err != nil || fits && !index.OfObjects() {
+	if err != nil || fits && !index.IndexesRemoteTier() {
 		return p, err
 	}
 	if at.Offset != cluster.NoOffset {
@@ -163,8 +163,8 @@ func (c *Compactor) begin(ctx context.Context, src Source, limits CompactionLimi
 	return p, index.Reset(start)
 }
 
-// step runs fn with the log that the pass began with.
-func (p *pass) step(fn func(l *locallog.Log) error) error {
+// withLog runs fn with the log that the pass began with.
+func (p *pass) withLog(fn func(l *locallog.Log) error) error {
 	if err := p.ctx.Err(); err != nil {
 		return err
 	}
@@ -177,13 +177,13 @@ func (p *pass) step(fn func(l *locallog.Log) error) error {
 	if err == nil && changes != p.changes {
 		err = ErrInterrupted
 	}
-	return interrupted(err)
+	return wrapInterrupted(err)
 }
 
-// interrupted wraps errors caused by a concurrent change of the log in
+// wrapInterrupted wraps errors caused by a concurrent change of the log in
 // ErrInterrupted.
-func interrupted(err error) error {
-	if errors.Is(err, locallog.ErrOvertaken) || errors.Is(err, locallog.ErrNotLocal) || errors.Is(err, locallog.ErrOffsetOutOfRange) {
+func wrapInterrupted(err error) error {
+	if errors.Is(err, locallog.ErrSourceChanged) || errors.Is(err, locallog.ErrNotLocal) || errors.Is(err, locallog.ErrOffsetOutOfRange) {
 		return fmt.Errorf("%w: %w", ErrInterrupted, err)
 	}
 	return err
@@ -192,7 +192,7 @@ func interrupted(err error) error {
 // state collects the replica's current state for the compaction policy.
 func (p *pass) state() (CompactionState, error) {
 	s := CompactionState{Now: p.now, Decided: p.src.Decided(), Indexed: p.index.Position().Offset}
-	err := p.step(func(l *locallog.Log) error {
+	err := p.withLog(func(l *locallog.Log) error {
 		if p.limits.MinLag > 0 {
 			if err := l.CheckTimes(); err != nil {
 				return err
@@ -206,7 +206,7 @@ func (p *pass) state() (CompactionState, error) {
 			c := CompactionSegment{Base: seg.Base, Next: seg.Next, Bytes: seg.Bytes, MaxTimestamp: seg.MaxTimestamp, Sealed: seg.Sealed}
 			c.Counts, c.Known = p.index.Segment(seg.Base)
 			c.Known = c.Known && c.Counts.Next == seg.Next && c.Counts.Bytes == seg.Bytes
-			if p.limits.MaxLag < forever && seg.Sealed && c.awaitsPass(s.Indexed) {
+			if p.limits.MaxLag < forever && seg.Sealed && c.mayHoldDeadRecords(s.Indexed) {
 				if b, err := l.FindBatch(max(seg.Base, start)); err == nil {
 					c.FirstTimestamp = b.MaxTimestamp
 				}
@@ -224,10 +224,10 @@ func (p *pass) run(bound cluster.Offset) error {
 	if err != nil {
 		return err
 	}
-	if err := p.tidy(s); err != nil {
+	if err := p.reconcileIndex(s); err != nil {
 		return err
 	}
-	if err := p.feed(s, bound); errors.Is(err, errNoIndexRoom) {
+	if err := p.indexSegments(s, bound); errors.Is(err, errNoIndexSpace) {
 		p.result.NoRoom++
 		return nil
 	} else if err != nil {
@@ -236,9 +236,9 @@ func (p *pass) run(bound cluster.Offset) error {
 	if s, err = p.state(); err != nil {
 		return err
 	}
-	txns := p.transactions(s)
+	txns := p.newTxnTracker(s)
 	clear := s.Indexed
-	for _, run := range Runs(s, p.limits, bound) {
+	for _, run := range PlanRewrites(s, p.limits, bound) {
 		run.TombstonesBelow = min(run.TombstonesBelow, clear)
 		done, err := p.tryRewrite(run, bound, txns)
 		if err != nil {
@@ -253,44 +253,44 @@ func (p *pass) run(bound cluster.Offset) error {
 
 // tryRewrite rewrites a run of segments. If disk space is short or the segments have
 // changed, it leaves them to the next pass.
-func (p *pass) tryRewrite(run Run, bound cluster.Offset, txns *transactions) (done bool, err error) {
+func (p *pass) tryRewrite(run SegmentRun, bound cluster.Offset, txns *txnTracker) (done bool, err error) {
 	if p.c.Room != nil && !p.c.Room(run.LiveBytes) {
 		p.result.NoRoom++
 		return false, nil
 	}
 	err = p.rewrite(run, bound, txns)
-	if errors.Is(err, ErrInterrupted) && p.step(func(*locallog.Log) error { return nil }) == nil {
+	if errors.Is(err, ErrInterrupted) && p.withLog(func(*locallog.Log) error { return nil }) == nil {
 		return false, nil // not flushed yet, or trimmed
 	}
 	return err == nil, err
 }
 
-// tidy drops removed segments from the index and recounts unknown ones.
-func (p *pass) tidy(s CompactionState) error {
+// reconcileIndex drops removed segments from the index and recounts unknown ones.
+func (p *pass) reconcileIndex(s CompactionState) error {
 	here := map[cluster.Offset]bool{}
 	for _, seg := range s.Segments {
 		here[seg.Base] = true
 	}
-	if err := p.index.Retain(func(k keyindex.Segment) bool { return here[k.Base] }); err != nil {
+	if err := p.index.RetainSegments(func(k keyindex.Segment) bool { return here[k.Base] }); err != nil {
 		return err
 	}
 	live := int64(0)
 	for _, seg := range s.Segments {
 		if seg.Known || !seg.Sealed || seg.Base >= s.Indexed {
-			live += seg.Counts.Live()
+			live += seg.Counts.LiveRecords()
 			continue
 		}
-		count := p.index.Count(seg.Base, seg.Next, seg.Bytes, p.c.MemoryBytes)
-		if err := p.read(seg.Base, seg.Next, count.Add); err != nil {
+		count := p.index.BeginRecount(seg.Base, seg.Next, seg.Bytes, p.c.MemoryBytes)
+		if err := p.eachBatchWithAborted(seg.Base, seg.Next, count.Add); err != nil {
 			return err
 		}
 		if err := count.Commit(); err != nil {
 			return err
 		}
 		counted, _ := p.index.Segment(seg.Base)
-		live += counted.Live()
+		live += counted.LiveRecords()
 	}
-	if p.index.Bloated(live) {
+	if p.index.NeedsSweep(live) {
 		removed, err := p.index.Sweep(s.Segments[0].Base)
 		if err != nil {
 			return err
@@ -300,8 +300,8 @@ func (p *pass) tidy(s CompactionState) error {
 	return nil
 }
 
-// feed adds the records from the key index's position up to bound to the index.
-func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
+// indexSegments adds the records from the key index's position up to bound to the index.
+func (p *pass) indexSegments(s CompactionState, bound cluster.Offset) error {
 	from := p.index.Position().Offset
 	if from >= bound {
 		return nil
@@ -314,10 +314,10 @@ func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 	feed := p.index.Feed(p.c.MemoryBytes)
 	looked := p.result.BytesRead
 	add := func(b recordbatch.Batch, aborted bool) error {
-		if p.result.BytesRead-looked >= roomEvery {
+		if p.result.BytesRead-looked >= spaceCheckIntervalBytes {
 			looked = p.result.BytesRead
 			if !room() {
-				return errNoIndexRoom
+				return errNoIndexSpace
 			}
 		}
 		return feed.Add(b, aborted)
@@ -326,13 +326,13 @@ func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 		if seg.Next <= from || seg.Next > bound {
 			continue
 		}
-		feed.Segment(seg.Base, seg.Next, seg.Bytes)
-		if err := p.read(max(from, seg.Base), seg.Next, add); err != nil {
+		feed.BeginSegment(seg.Base, seg.Next, seg.Bytes)
+		if err := p.eachBatchWithAborted(max(from, seg.Base), seg.Next, add); err != nil {
 			return err
 		}
 	}
 	at := keyindex.Position{Offset: bound, LeaderEpoch: cluster.NoLeaderEpoch}
-	err := p.step(func(l *locallog.Log) error {
+	err := p.withLog(func(l *locallog.Log) error {
 		if epoch, ok := l.EpochAt(bound - 1); ok {
 			at.LeaderEpoch = epoch
 		}
@@ -347,11 +347,11 @@ func (p *pass) feed(s CompactionState, bound cluster.Offset) error {
 	return err
 }
 
-// read calls fn with each batch in [from, to) of one segment, and with whether the
+// eachBatchWithAborted calls fn with each batch in [from, to) of one segment, and with whether the
 // batch's transaction was aborted.
-func (p *pass) read(from, to cluster.Offset, fn func(b recordbatch.Batch, aborted bool) error) error {
+func (p *pass) eachBatchWithAborted(from, to cluster.Offset, fn func(b recordbatch.Batch, aborted bool) error) error {
 	var aborted abortedTxns
-	err := p.step(func(l *locallog.Log) error {
+	err := p.withLog(func(l *locallog.Log) error {
 		from = max(from, l.StartOffset())
 		txns, err := l.CheckedAbortedTxns(from, to)
 		aborted = newAbortedTxns(txns)
@@ -360,17 +360,17 @@ func (p *pass) read(from, to cluster.Offset, fn func(b recordbatch.Batch, aborte
 	if err != nil {
 		return err
 	}
-	return p.batches(from, to, func(b recordbatch.Batch) error { return fn(b, aborted.has(b)) })
+	return p.eachBatch(from, to, func(b recordbatch.Batch) error { return fn(b, aborted.containsBatch(b)) })
 }
 
-// batches verifies each batch that overlaps or follows from and lies below to, and
+// eachBatch verifies each batch that overlaps or follows from and lies below to, and
 // passes it to fn.
-func (p *pass) batches(from, to cluster.Offset, fn func(b recordbatch.Batch) error) error {
+func (p *pass) eachBatch(from, to cluster.Offset, fn func(b recordbatch.Batch) error) error {
 	for from < to {
 		next := to
-		err := p.step(func(l *locallog.Log) (err error) {
+		err := p.withLog(func(l *locallog.Log) (err error) {
 			from = max(from, l.StartOffset()) // earlier records may have been trimmed
-			next, err = p.load(l, from, to)
+			next, err = p.loadBatches(l, from, to)
 			return err
 		})
 		if err != nil {
@@ -397,8 +397,8 @@ func (p *pass) batches(from, to cluster.Offset, fn func(b recordbatch.Batch) err
 	return nil
 }
 
-// load reads some batches into the pass's buffer; next is where to go on.
-func (p *pass) load(l *locallog.Log, from, to cluster.Offset) (next cluster.Offset, err error) {
+// loadBatches reads some batches into the pass's buffer; next is where to go on.
+func (p *pass) loadBatches(l *locallog.Log, from, to cluster.Offset) (next cluster.Offset, err error) {
 	p.buf = p.buf[:0]
 	if from >= to {
 		return to, nil

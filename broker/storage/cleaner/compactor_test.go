@@ -100,7 +100,7 @@ func TestTombstonesWaitForWhatHadNoRoom(t *testing.T) {
 			commits := 0
 			b.onCommit = func() error {
 				if commits++; refuse && commits == 1 {
-					return fmt.Errorf("%w, says the test", locallog.ErrOvertaken)
+					return fmt.Errorf("%w, says the test", locallog.ErrSourceChanged)
 				}
 				return nil
 			}
@@ -649,7 +649,7 @@ func TestKeysThatLeftTheLog(t *testing.T) {
 	b.log.SetSettings(b.cfg.Settings)
 	b.c.MemoryBytes = 16 << 20
 	var pairs []string
-	const sweepMin = 10_000 // see keyindex.Partition.Bloated
+	const sweepMin = 10_000 // see keyindex.Partition.NeedsSweep
 	for i := range sweepMin + 100 {
 		pairs = append(pairs, fmt.Sprint("key-", i), "value")
 	}

@@ -22,7 +22,7 @@ func TestDeletedKeyStaysDeletedAfterAnAbortedRewrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause   error
 		restart bool
-	}{"overtaken": {locallog.ErrOvertaken, false}, "stopped": {errors.New("stop"), true}} {
+	}{"overtaken": {locallog.ErrSourceChanged, false}, "stopped": {errors.New("stop"), true}} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, disktest.NewCrash(1))
 			defer func() { b.close(false) }()

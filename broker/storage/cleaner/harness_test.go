@@ -107,9 +107,9 @@ func (b *bench) Decided() cluster.Offset {
 
 // stable is the last stable offset, everything appended being committed.
 func (b *bench) stable() cluster.Offset {
-	var u producerstate.Unstable
-	b.log.Producers().CopyUnstable(&u)
-	return u.StableAt(b.log.EndOffset())
+	var u producerstate.UnstableTxns
+	b.log.Producers().CopyUnstableTxns(&u)
+	return u.LastStableOffset(b.log.EndOffset())
 }
 
 // aborted is what read_committed fetches of [from, to) are told, in the order of the markers.

@@ -6,9 +6,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Limits are a topic's effective retention settings. A negative value is no
+// RetentionLimits are a topic's effective retention settings. A negative value is no
 // limit; local limits are resolved (-2 already replaced by the total limit).
-type Limits struct {
+type RetentionLimits struct {
 	Delete     bool // cleanup.policy contains delete
 	Age        time.Duration
 	Bytes      int64
@@ -26,8 +26,8 @@ type Segment struct {
 	Sealed       bool
 }
 
-// State is a snapshot of a replica's log for planning a retention pass.
-type State struct {
+// RetentionState is a snapshot of a replica's log for planning a retention pass.
+type RetentionState struct {
 	Now           time.Time
 	Leading       bool
 	Tiered        bool
@@ -45,14 +45,14 @@ type Reason string
 
 // The reasons for removing a local segment.
 const (
-	ReasonLogStart     Reason = "below the log start offset"
-	ReasonAge          Reason = "older than retention.ms"
-	ReasonBytes        Reason = "beyond retention.bytes"
-	ReasonLocalAge     Reason = "in the remote tier and older than local.retention.ms"
-	ReasonLocalBytes   Reason = "in the remote tier and beyond local.retention.bytes"
-	ReasonDiskPressure Reason = "in the remote tier and free disk space is below disk.reserved.bytes"
-	ReasonRoom         Reason = "in the remote tier and a rewrite needs the room"
-	ReasonFloor        Reason = "compacted in the remote tier"
+	ReasonLogStart          Reason = "below the log start offset"
+	ReasonAge               Reason = "older than retention.ms"
+	ReasonBytes             Reason = "beyond retention.bytes"
+	ReasonLocalAge          Reason = "in the remote tier and older than local.retention.ms"
+	ReasonLocalBytes        Reason = "in the remote tier and beyond local.retention.bytes"
+	ReasonDiskPressure      Reason = "in the remote tier and free disk space is below disk.reserved.bytes"
+	ReasonRewriteSpace      Reason = "in the remote tier and a rewrite needs the room"
+	ReasonCompactedRemotely Reason = "compacted in the remote tier"
 )
 
 // Removal is a segment to remove, with the reason.
@@ -61,9 +61,9 @@ type Removal struct {
 	Reason  Reason
 }
 
-// Plan lists the actions of a pass, in order: seal the active segment, move
+// RetentionPlan lists the actions of a pass, in order: seal the active segment, move
 // LogStartOffset, remove sealed segments that end at or below TrimBelow.
-type Plan struct {
+type RetentionPlan struct {
 	Roll      bool
 	LogStart  cluster.Offset // equals RetentionState.LogStart if unchanged
 	TrimBelow cluster.Offset // exclusive; NoOffset if nothing is removed
@@ -75,10 +75,10 @@ type Plan struct {
 	Next time.Time
 }
 
-// Pass plans one retention pass.
-func Pass(s State, limits Limits) Plan {
-	plan := Plan{LogStart: s.LogStart, TrimBelow: cluster.NoOffset}
-	ages, future := ages(s)
+// PlanRetention plans one retention pass.
+func PlanRetention(s RetentionState, limits RetentionLimits) RetentionPlan {
+	plan := RetentionPlan{LogStart: s.LogStart, TrimBelow: cluster.NoOffset}
+	ages, future := segmentAges(s)
 	plan.FutureStamped = future
 	var bytes int64
 	for _, segment := range s.Segments {
@@ -88,7 +88,7 @@ func Pass(s State, limits Limits) Plan {
 		if segment.Next == segment.Base {
 			break // the active segment, empty
 		}
-		reason, moves := s.reason(plan.LogStart, segment, ages[i], bytes, limits)
+		reason, moves := s.removalReason(plan.LogStart, segment, ages[i], bytes, limits)
 		if reason == "" {
 			for _, limit := range []time.Duration{limits.Age, limits.LocalAge} {
 				if at := s.Now.Add(limit - ages[i]); limit >= max(ages[i], 0) && (plan.Next.IsZero() || at.Before(plan.Next)) {
@@ -112,9 +112,9 @@ func Pass(s State, limits Limits) Plan {
 	return plan
 }
 
-// reason returns why the oldest remaining segment is removed, "" if it stays, and
+// removalReason returns why the oldest remaining segment is removed, "" if it stays, and
 // whether LogStartOffset moves with it. bytes is the size of the remaining log.
-func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duration, bytes int64, limits Limits) (Reason, bool) {
+func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, age time.Duration, bytes int64, limits RetentionLimits) (Reason, bool) {
 	if segment.Next <= logStart {
 		return ReasonLogStart, false
 	}
@@ -144,9 +144,9 @@ func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duratio
 	return "", false
 }
 
-// ages returns the age of each segment (R6) and how many carry a timestamp of
+// segmentAges returns the age of each segment (R6) and how many carry a timestamp of
 // the future.
-func ages(s State) ([]time.Duration, int) {
+func segmentAges(s RetentionState) ([]time.Duration, int) {
 	ages := make([]time.Duration, len(s.Segments))
 	now, future := s.Now.UnixMilli(), 0
 	later := now // the time by which everything after this segment was written

@@ -18,8 +18,8 @@ import (
 func TestRetentionRules(t *testing.T) {
 	datadriven.Walk(t, "testdata/retention", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			state := State{Now: time.UnixMilli(1_000_000_000_000), Leading: true}
-			limits := Limits{Delete: true, Age: -1, Bytes: -1, LocalAge: -1, LocalBytes: -1}
+			state := RetentionState{Now: time.UnixMilli(1_000_000_000_000), Leading: true}
+			limits := RetentionLimits{Delete: true, Age: -1, Bytes: -1, LocalAge: -1, LocalBytes: -1}
 			scanArgs(t, d, &state, &limits)
 			for _, line := range strings.Split(strings.TrimSpace(d.Input), "\n") {
 				state.Segments = append(state.Segments, parseSegment(t, state.Now, line))
@@ -27,15 +27,15 @@ func TestRetentionRules(t *testing.T) {
 			if !d.HasArg("hw") {
 				state.HighWatermark = state.Segments[len(state.Segments)-1].Next
 			}
-			plan := Pass(state, limits)
-			again := Pass(apply(state, plan), limits)
+			plan := PlanRetention(state, limits)
+			again := PlanRetention(apply(state, plan), limits)
 			require.Empty(t, again.Removals, "a second pass with the same clock must remove nothing")
 			return describe(plan)
 		})
 	})
 }
 
-func scanArgs(t *testing.T, d *datadriven.TestData, state *State, limits *Limits) {
+func scanArgs(t *testing.T, d *datadriven.TestData, state *RetentionState, limits *RetentionLimits) {
 	for _, arg := range d.CmdArgs {
 		value := ""
 		if len(arg.Vals) > 0 {
@@ -95,7 +95,7 @@ func parseSegment(t *testing.T, now time.Time, line string) Segment {
 	return segment
 }
 
-func apply(s State, p Plan) State {
+func apply(s RetentionState, p RetentionPlan) RetentionState {
 	s.LogStart = p.LogStart
 	var left []Segment
 	for _, segment := range s.Segments {
@@ -110,7 +110,7 @@ func apply(s State, p Plan) State {
 	return s
 }
 
-func describe(p Plan) string {
+func describe(p RetentionPlan) string {
 	var b strings.Builder
 	for _, r := range p.Removals {
 		fmt.Fprintf(&b, "%d-%d: %s\n", r.Segment.Base, r.Segment.Next, r.Reason)
@@ -131,7 +131,7 @@ func TestPassNeverBreaksBounds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		s, limits := randomState(rng)
-		plan := Pass(s, limits)
+		plan := PlanRetention(s, limits)
 		require.GreaterOrEqual(t, plan.LogStart, s.LogStart)
 		for i, r := range plan.Removals {
 			require.Equal(t, s.Segments[i].Base, r.Segment.Base)
@@ -142,17 +142,17 @@ func TestPassNeverBreaksBounds(t *testing.T) {
 			require.LessOrEqual(t, plan.LogStart, s.HighWatermark)
 			require.True(t, !s.Tiered || s.LogStart >= s.RemoteEnd)
 		}
-		require.Empty(t, Pass(apply(s, plan), limits).Removals)
+		require.Empty(t, PlanRetention(apply(s, plan), limits).Removals)
 	}
 }
 
-func randomState(rng *rand.Rand) (State, Limits) {
+func randomState(rng *rand.Rand) (RetentionState, RetentionLimits) {
 	limit := func() int64 { return rng.Int64N(120) - 20 }
-	limits := Limits{
+	limits := RetentionLimits{
 		Delete: rng.IntN(4) > 0, Age: time.Duration(limit()) * time.Second, Bytes: limit(),
 		LocalAge: time.Duration(limit()) * time.Second, LocalBytes: limit(),
 	}
-	s := State{Now: time.UnixMilli(1_000_000_000_000), Leading: rng.IntN(5) > 0, Tiered: rng.IntN(2) == 0, DiskPressure: rng.IntN(8) == 0}
+	s := RetentionState{Now: time.UnixMilli(1_000_000_000_000), Leading: rng.IntN(5) > 0, Tiered: rng.IntN(2) == 0, DiskPressure: rng.IntN(8) == 0}
 	base := cluster.Offset(rng.IntN(50))
 	for i := range rng.IntN(6) + 1 {
 		_ = i
@@ -169,10 +169,10 @@ func randomState(rng *rand.Rand) (State, Limits) {
 }
 
 func TestFollowerRemovesAnActiveSegmentThatItsLeaderExpired(t *testing.T) {
-	s := State{LogStart: 9, HighWatermark: 10, Segments: []Segment{{Next: 10, Bytes: 100}}}
-	require.Empty(t, Pass(s, Limits{Delete: true}).Removals)
+	s := RetentionState{LogStart: 9, HighWatermark: 10, Segments: []Segment{{Next: 10, Bytes: 100}}}
+	require.Empty(t, PlanRetention(s, RetentionLimits{Delete: true}).Removals)
 	s.LogStart = 10
-	plan := Pass(s, Limits{Delete: true})
+	plan := PlanRetention(s, RetentionLimits{Delete: true})
 	require.True(t, plan.Roll)
 	require.EqualValues(t, 10, plan.TrimBelow)
 }

@@ -16,42 +16,42 @@ import (
 // rewriter writes the compacted replacement of a run of adjacent segments.
 type rewriter struct {
 	*pass
-	run   Run
+	run   SegmentRun
 	bound cluster.Offset // where the pass ends; the batch that ends there is kept even if empty
 	rw    *locallog.Rewrite
 
 	dead      *keyindex.DeadCursor
 	producers map[cluster.ProducerID]producerstate.Entry
 	aborted   abortedTxns
-	txns      *transactions
-	forget    *keyindex.Forgetting
+	txns      *txnTracker
+	forget    *keyindex.KeyRemoval
 	decoder   recordbatch.Decoder
 
 	// Buffered output: batches, their filter results, and the aborted transactions
 	// whose markers are among them.
 	out     []byte
-	pending []recordbatch.Filtered
+	pending []recordbatch.FilterResult
 	aborts  []producerstate.AbortedTxn
 
-	tallies  []*keyindex.Tally // one for each new segment
-	removed  cluster.Offset    // one past the highest tombstone or marker that is left out
-	dropped  int64             // number of records removed
+	tallies  []*keyindex.SegmentCounter // one for each new segment
+	removed  cluster.Offset             // one past the highest tombstone or marker that is left out
+	dropped  int64                      // number of records removed
 	changed  bool
 	unsynced int
 }
 
 // rewrite rewrites one run of segments and installs the result.
-func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error {
-	if err := txns.reach(run.First); err != nil {
+func (p *pass) rewrite(run SegmentRun, bound cluster.Offset, txns *txnTracker) error {
+	if err := txns.advanceTo(run.First); err != nil {
 		return err
 	}
-	r := &rewriter{pass: p, run: run, bound: bound, txns: txns, forget: p.index.Forgetting()}
+	r := &rewriter{pass: p, run: run, bound: bound, txns: txns, forget: p.index.BeginKeyRemoval()}
 	var err error
 	if r.producers, err = p.src.LastOfProducers(); err != nil {
 		return err
 	}
 	var before []locallog.SegmentInfo
-	err = p.step(func(l *locallog.Log) error {
+	err = p.withLog(func(l *locallog.Log) error {
 		txns, err := l.CheckedAbortedTxns(max(run.First, l.StartOffset()), run.Next)
 		if err != nil {
 			return err
@@ -69,14 +69,14 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 		return err
 	}
 	if err == nil {
-		err = r.fill()
+		err = r.copyLiveRecords()
 	}
 	if txns.at = run.Next; err != nil {
-		txns.begin() // the tracker missed some batches of these segments
+		txns.rewind() // the tracker missed some batches of these segments
 	}
 	if err == nil && (r.changed || len(before) > 1) {
-		if err = interrupted(p.src.Install(r.rw, r.removed)); err == nil {
-			return r.committed(before)
+		if err = wrapInterrupted(p.src.Install(r.rw, r.removed)); err == nil {
+			return r.storeNewCounts(before)
 		}
 	}
 	abort := func(*locallog.Log) error { return r.rw.Abort() }
@@ -86,35 +86,35 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 	if err != nil {
 		return err
 	}
-	return r.unchanged()
+	return r.markFiltered()
 }
 
-// fill copies the run's surviving records.
-func (r *rewriter) fill() error {
+// copyLiveRecords copies the run's surviving records.
+func (r *rewriter) copyLiveRecords() error {
 	r.dead = r.index.DeadCursor(r.run.First, r.run.Next)
 	defer r.dead.Close()
-	r.tallies = []*keyindex.Tally{keyindex.NewTally(r.run.First)}
-	if err := r.batches(r.run.First, r.run.Next, r.take); err != nil {
+	r.tallies = []*keyindex.SegmentCounter{keyindex.NewSegmentCounter(r.run.First)}
+	if err := r.eachBatch(r.run.First, r.run.Next, r.filterBatch); err != nil {
 		return err
 	}
 	return r.flush()
 }
 
-// take appends a batch's surviving records to out.
-func (r *rewriter) take(b recordbatch.Batch) error {
+// filterBatch appends a batch's surviving records to out.
+func (r *rewriter) filterBatch(b recordbatch.Batch) error {
 	background.Yield()
 	at := len(r.out)
-	var f recordbatch.Filtered
+	var f recordbatch.FilterResult
 	var err error
 	if b.IsControl() {
-		f, err = r.takeControl(b)
+		f, err = r.filterControlBatch(b)
 	} else {
-		f, err = r.takeData(b)
+		f, err = r.filterDataBatch(b)
 	}
 	if err != nil {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
-	if len(r.out) == at && r.staysEmpty(b) {
+	if len(r.out) == at && r.keepsEmptyBatch(b) {
 		r.out = b.AppendEmptied(r.out)
 	}
 	r.dropped += int64(f.Dropped)
@@ -128,15 +128,15 @@ func (r *rewriter) take(b recordbatch.Batch) error {
 	return r.flush()
 }
 
-func (r *rewriter) takeData(b recordbatch.Batch) (f recordbatch.Filtered, err error) {
+func (r *rewriter) filterDataBatch(b recordbatch.Batch) (f recordbatch.FilterResult, err error) {
 	if b.IsTransactional() {
-		r.txns.see(b.ProducerID(), false)
+		r.txns.observeBatch(b.ProducerID(), false)
 	}
 	filter := recordbatch.Filter{}
 	if b.NextOffset() <= r.run.TombstonesBelow {
-		filter.DeleteHorizon = r.horizon()
+		filter.DeleteHorizon = r.deleteHorizon()
 	}
-	expired := r.expired(b)
+	expired := r.deleteHorizonPassed(b)
 	var failed error
 	filter.Keep = func(k recordbatch.KeyedRecord) bool {
 		dead, err := r.dead.Has(k.Offset)
@@ -148,7 +148,7 @@ func (r *rewriter) takeData(b recordbatch.Batch) (f recordbatch.Filtered, err er
 		}
 		if k.Tombstone && expired && k.Offset < r.run.TombstonesBelow {
 			r.removed = max(r.removed, k.Offset+1)
-			if err := r.forget.Key(k.Key); err != nil {
+			if err := r.forget.AddKey(k.Key); err != nil {
 				failed = err
 			}
 			return false
@@ -161,18 +161,18 @@ func (r *rewriter) takeData(b recordbatch.Batch) (f recordbatch.Filtered, err er
 
 // filterControlBatch keeps a marker until its transaction's batches are all removed and the
 // marker's delete horizon has passed.
-func (r *rewriter) takeControl(b recordbatch.Batch) (f recordbatch.Filtered, err error) {
-	needed := r.txns.see(b.ProducerID(), true)
+func (r *rewriter) filterControlBatch(b recordbatch.Batch) (f recordbatch.FilterResult, err error) {
+	needed := r.txns.observeBatch(b.ProducerID(), true)
 	if b.RecordCount() == 0 {
 		return f, nil
 	}
-	if !needed && r.expired(b) {
+	if !needed && r.deleteHorizonPassed(b) {
 		r.removed = max(r.removed, b.NextOffset())
-		return recordbatch.Filtered{Dropped: int(b.RecordCount())}, nil
+		return recordbatch.FilterResult{Dropped: int(b.RecordCount())}, nil
 	}
 	filter := recordbatch.Filter{Keep: func(recordbatch.KeyedRecord) bool { return true }}
 	if !needed {
-		filter.DeleteHorizon = r.horizon()
+		filter.DeleteHorizon = r.deleteHorizon()
 	} else if t, ok := r.aborted.endedAt(b.ProducerID(), b.BaseOffset()); ok {
 		r.aborts = append(r.aborts, t)
 	}
@@ -180,22 +180,22 @@ func (r *rewriter) takeControl(b recordbatch.Batch) (f recordbatch.Filtered, err
 	return f, err
 }
 
-// horizon returns the delete horizon to stamp on batches in this pass.
-func (r *rewriter) horizon() int64 {
+// deleteHorizon returns the delete horizon to stamp on batches in this pass.
+func (r *rewriter) deleteHorizon() int64 {
 	if r.limits.DeleteRetention >= forever {
 		return 0
 	}
 	return max(1, r.now.Add(r.limits.DeleteRetention).UnixMilli())
 }
 
-func (r *rewriter) expired(b recordbatch.Batch) bool {
+func (r *rewriter) deleteHorizonPassed(b recordbatch.Batch) bool {
 	return b.HasDeleteHorizon() && b.FirstTimestamp() <= r.now.UnixMilli()
 }
 
 // keepsEmptyBatch reports whether a batch must be kept although all its records are
 // removed. A producer's last batch preserves the sequence and epoch. The last batch of
 // the compacted range preserves the end offset.
-func (r *rewriter) staysEmpty(b recordbatch.Batch) bool {
+func (r *rewriter) keepsEmptyBatch(b recordbatch.Batch) bool {
 	if b.NextOffset() == r.bound {
 		return true
 	}
@@ -214,7 +214,7 @@ func (r *rewriter) flush() error {
 	if len(r.out) == 0 {
 		return nil
 	}
-	files := r.rw.Files()
+	files := r.rw.SegmentCount()
 	if err := r.rw.Append(r.out); err != nil {
 		return err
 	}
@@ -227,8 +227,8 @@ func (r *rewriter) flush() error {
 		if err != nil {
 			return err
 		}
-		if i == 0 && r.rw.Files() > files {
-			r.tallies = append(r.tallies, keyindex.NewTally(b.BaseOffset()))
+		if i == 0 && r.rw.SegmentCount() > files {
+			r.tallies = append(r.tallies, keyindex.NewSegmentCounter(b.BaseOffset()))
 		}
 		r.tallies[len(r.tallies)-1].Add(b, f)
 		rest = more
@@ -236,20 +236,20 @@ func (r *rewriter) flush() error {
 	bytes := len(r.out)
 	r.result.BytesWritten += int64(bytes)
 	r.out, r.pending, r.aborts = r.out[:0], r.pending[:0], r.aborts[:0]
-	if r.unsynced += bytes; r.unsynced >= syncEvery {
+	if r.unsynced += bytes; r.unsynced >= syncIntervalBytes {
 		r.unsynced = 0
-		if err := r.rw.SyncSome(); err != nil {
+		if err := r.rw.SyncOutput(); err != nil {
 			return err
 		}
 	}
 	return r.c.Pace(r.ctx, bytes)
 }
 
-// committed stores the new segments' counts in the index.
-func (r *rewriter) committed(before []locallog.SegmentInfo) error {
+// storeNewCounts stores the new segments' counts in the index.
+func (r *rewriter) storeNewCounts(before []locallog.SegmentInfo) error {
 	var segments []keyindex.Segment
 	for _, info := range r.rw.Segments() {
-		i := slices.IndexFunc(r.tallies, func(t *keyindex.Tally) bool { return t.Base() == info.Base })
+		i := slices.IndexFunc(r.tallies, func(t *keyindex.SegmentCounter) bool { return t.Base() == info.Base })
 		if i < 0 {
 			continue // the next pass recounts this segment
 		}
@@ -265,19 +265,19 @@ func (r *rewriter) committed(before []locallog.SegmentInfo) error {
 	r.result.RecordsRemoved += r.dropped
 	r.result.SegmentsBefore += len(before)
 	r.result.SegmentsAfter += len(segments)
-	if err := r.index.Replaced(r.run.First, r.run.Next, segments); err != nil {
+	if err := r.index.ReplaceSegments(r.run.First, r.run.Next, segments); err != nil {
 		return err
 	}
 	return r.forget.Commit()
 }
 
-// unchanged records in the key index that filtering removed nothing from the segment.
-func (r *rewriter) unchanged() error {
+// markFiltered records in the key index that filtering removed nothing from the segment.
+func (r *rewriter) markFiltered() error {
 	s, ok := r.index.Segment(r.run.First)
 	if !ok {
 		return nil
 	}
 	s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.now.UnixMilli()
 	s.DeadRecords, s.DeadBytes = 0, 0
-	return r.index.Replaced(r.run.First, r.run.Next, []keyindex.Segment{s})
+	return r.index.ReplaceSegments(r.run.First, r.run.Next, []keyindex.Segment{s})
 }

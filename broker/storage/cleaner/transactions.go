@@ -24,8 +24,8 @@ func newAbortedTxns(txns []producerstate.AbortedTxn) abortedTxns {
 	return a
 }
 
-// has reports whether a data batch belongs to an aborted transaction.
-func (a abortedTxns) has(b recordbatch.Batch) bool {
+// containsBatch reports whether a data batch belongs to an aborted transaction.
+func (a abortedTxns) containsBatch(b recordbatch.Batch) bool {
 	if len(a) == 0 || !b.IsTransactional() || b.IsControl() {
 		return false
 	}
@@ -48,10 +48,10 @@ func (a abortedTxns) endingFrom(id cluster.ProducerID, o cluster.Offset) (produc
 	return producerstate.AbortedTxn{}, false
 }
 
-// transactions scans the log in order and tracks the producers that have transactional
+// txnTracker scans the log in order and tracks the producers that have transactional
 // batches and no marker yet. A marker may be removed only after all batches of its
 // transaction.
-type transactions struct {
+type txnTracker struct {
 	pass  *pass
 	need  bool           // whether any segment has markers
 	first cluster.Offset // base offset of the first segment
@@ -59,14 +59,14 @@ type transactions struct {
 	at    cluster.Offset
 }
 
-func (p *pass) transactions(s CompactionState) *transactions {
-	t := &transactions{pass: p, need: needsTransactions(s), first: s.Segments[0].Base}
-	t.begin()
+func (p *pass) newTxnTracker(s CompactionState) *txnTracker {
+	t := &txnTracker{pass: p, need: needsTransactions(s), first: s.Segments[0].Base}
+	t.rewind()
 	return t
 }
 
-// begin goes back to the start of the log.
-func (t *transactions) begin() { t.open, t.at = map[cluster.ProducerID]struct{}{}, t.first }
+// rewind goes back to the start of the log.
+func (t *txnTracker) rewind() { t.open, t.at = map[cluster.ProducerID]struct{}{}, t.first }
 
 func needsTransactions(s CompactionState) bool {
 	for _, seg := range s.Segments {
@@ -78,22 +78,22 @@ func needsTransactions(s CompactionState) bool {
 }
 
 // headersPerStep is how many headers are looked at in one step.
-const headersStep = 1 << 14
+const headersPerStep = 1 << 14
 
-// reach moves the tracker to an offset by reading the batch headers of segments that
+// advanceTo moves the tracker to an offset by reading the batch headers of segments that
 // are not rewritten.
-func (t *transactions) reach(to cluster.Offset) error {
+func (t *txnTracker) advanceTo(to cluster.Offset) error {
 	for t.need && t.at < to {
 		s, known := t.pass.index.Segment(t.at)
 		if known && !s.Transactions && s.Next <= to {
 			t.at = s.Next
 			continue
 		}
-		err := t.pass.step(func(l *locallog.Log) (err error) {
-			left := headersStep
+		err := t.pass.withLog(func(l *locallog.Log) (err error) {
+			left := headersPerStep
 			// Batches below the log start count too: a recovery would read them.
 			t.at, err = l.Headers(t.at, to, func(h segment.Header) bool {
-				t.see(h.ProducerID, h.Control)
+				t.observeBatch(h.ProducerID, h.Control)
 				left--
 				return left > 0
 			})
@@ -107,8 +107,8 @@ func (t *transactions) reach(to cluster.Offset) error {
 	return nil
 }
 
-// see tracks a transactional batch or marker. It ignores NoProducerID.
-func (t *transactions) see(id cluster.ProducerID, control bool) (hadData bool) {
+// observeBatch tracks a transactional batch or marker. It ignores NoProducerID.
+func (t *txnTracker) observeBatch(id cluster.ProducerID, control bool) (hadData bool) {
 	if id == cluster.NoProducerID {
 		return false
 	}

@@ -169,13 +169,13 @@ func (h *history) checkTimestamps() {
 	for _, r := range left {
 		newest = max(newest, r.Timestamp)
 	}
-	first := func(fits func(r record) bool) (locallog.Found, bool) {
+	first := func(fits func(r record) bool) (locallog.TimestampMatch, bool) {
 		for _, r := range left {
 			if fits(r) {
-				return locallog.Found{Offset: r.Offset, Timestamp: r.Timestamp, LeaderEpoch: 1}, true
+				return locallog.TimestampMatch{Offset: r.Offset, Timestamp: r.Timestamp, LeaderEpoch: 1}, true
 			}
 		}
-		return locallog.Found{}, false
+		return locallog.TimestampMatch{}, false
 	}
 	want, any := first(func(r record) bool { return r.Timestamp == newest })
 	got, ok, err := h.log.MaxTimestamp(h.log.EndOffset())
@@ -285,7 +285,7 @@ func (h *history) checkCounts() {
 			Transactions: known.Transactions,
 		}
 		dead := map[cluster.Offset]bool{}
-		for o, err := range index.Dead(info.Base, info.Base+1) {
+		for o, err := range index.DeadOffsets(info.Base, info.Base+1) {
 			require.NoError(h.t, err)
 			dead[o] = true
 		}

@@ -66,7 +66,7 @@ func TestManyKeys(t *testing.T) {
 			began := time.Now()
 			r := b.compact(limits)
 			spent += time.Since(began)
-			_, err := b.log.RunDeferred(b.now)
+			_, err := b.log.DeleteExpiredFiles(b.now)
 			require.NoError(t, err)
 			result.BytesRead += r.BytesRead
 			result.BytesWritten += r.BytesWritten

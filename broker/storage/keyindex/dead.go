@@ -10,18 +10,18 @@ import (
 	"strandline/metadata/store"
 )
 
-// Dead yields, in ascending order, the offsets of removable records in the segments
+// DeadOffsets yields, in ascending order, the offsets of removable records in the segments
 // with a base offset in [from, to). While it runs it holds the database open, and
 // keeps in memory only the lists that span the current offset.
-func (p *Partition) Dead(from, to cluster.Offset) iter.Seq2[cluster.Offset, error] {
+func (p *Partition) DeadOffsets(from, to cluster.Offset) iter.Seq2[cluster.Offset, error] {
 	return func(yield func(cluster.Offset, error) bool) {
-		next, stop := iter.Pull2(p.db.Scan(store.KeyIndexDead(p.meta.id, from, to)))
+		next, stop := iter.Pull2(p.db.Scan(store.KeyIndexDeadRange(p.meta.id, from, to)))
 		defer stop()
-		var open runs
+		var open deadListHeap
 		for e, err, more := next(); more || len(open) > 0; {
 			// The scan orders the lists by segment base offset, then by their first offset.
-			for more && err == nil && (len(open) == 0 || store.KeyIndexDeadFirst(e.Key) <= open[0].offset) {
-				heap.Push(&open, &run{store.KeyIndexDeadFirst(e.Key), append([]byte(nil), e.Value...)})
+			for more && err == nil && (len(open) == 0 || store.KeyIndexFirstDeadOffset(e.Key) <= open[0].offset) {
+				heap.Push(&open, &deadList{store.KeyIndexFirstDeadOffset(e.Key), append([]byte(nil), e.Value...)})
 				e, err, more = next()
 			}
 			if err != nil {
@@ -57,7 +57,7 @@ type DeadCursor struct {
 // DeadCursor returns a cursor over DeadOffsets(from, to). The caller closes it.
 func (p *Partition) DeadCursor(from, to cluster.Offset) *DeadCursor {
 	d := &DeadCursor{at: cluster.NoOffset, more: true}
-	d.next, d.stop = iter.Pull2(p.Dead(from, to))
+	d.next, d.stop = iter.Pull2(p.DeadOffsets(from, to))
 	return d
 }
 
@@ -72,13 +72,13 @@ func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
 // Close releases the database.
 func (d *DeadCursor) Close() { d.stop() }
 
-// run iterates over one encoded list of the offsets of removable records.
-type run struct {
+// deadList iterates over one encoded list of the offsets of removable records.
+type deadList struct {
 	offset cluster.Offset
 	rest   []byte
 }
 
-func (r *run) next() (ended bool, err error) {
+func (r *deadList) next() (ended bool, err error) {
 	if len(r.rest) == 0 {
 		return true, nil
 	}
@@ -91,14 +91,14 @@ func (r *run) next() (ended bool, err error) {
 	return false, nil
 }
 
-// runs is a min-heap of lists, ordered by their current offset.
-type runs []*run
+// deadListHeap is a min-heap of lists, ordered by their current offset.
+type deadListHeap []*deadList
 
-func (r runs) Len() int           { return len(r) }
-func (r runs) Less(i, j int) bool { return r[i].offset < r[j].offset }
-func (r runs) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
-func (r *runs) Push(x any)        { *r = append(*r, x.(*run)) }
-func (r *runs) Pop() any {
+func (r deadListHeap) Len() int           { return len(r) }
+func (r deadListHeap) Less(i, j int) bool { return r[i].offset < r[j].offset }
+func (r deadListHeap) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
+func (r *deadListHeap) Push(x any)        { *r = append(*r, x.(*deadList)) }
+func (r *deadListHeap) Pop() any {
 	old := *r
 	last := old[len(old)-1]
 	*r = old[:len(old)-1]

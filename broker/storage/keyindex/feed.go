@@ -52,19 +52,19 @@ func (p *Partition) Feed(memoryBytes int64) *Feed {
 	slots := max(memoryBytes/tableShare/slotBytes, 1)
 	slots = 1 << (bits.Len64(uint64(slots)) - 1)
 	return &Feed{
-		p: p, table: newTable(int(max(slots*tableFull/4, keysMin))), deadMax: int(max(memoryBytes/deadShare/8, 2*keysMin)),
+		p: p, table: newTable(int(max(slots*tableLoadQuarters/4, keysMin))), deadMax: int(max(memoryBytes/deadShare/8, 2*keysMin)),
 		position: p.meta.position, changed: map[cluster.Offset]struct{}{},
 	}
 }
 
-// Segment sets the segment to which the next batches belong. A partly indexed segment
+// BeginSegment sets the segment to which the next batches belong. A partly indexed segment
 // is resumed.
-func (f *Feed) Segment(base, next cluster.Offset, bytes int64) {
+func (f *Feed) BeginSegment(base, next cluster.Offset, bytes int64) {
 	s, ok := f.p.Segment(base)
 	if !ok || s.Next != next || s.Bytes != bytes {
-		f.p.put(Segment{Base: base, Next: next, Bytes: bytes})
+		f.p.putSegment(Segment{Base: base, Next: next, Bytes: bytes})
 	}
-	f.at, _ = f.p.find(base)
+	f.at, _ = f.p.findSegment(base)
 	f.changed[base] = struct{}{}
 }
 
@@ -74,11 +74,11 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if b.NextOffset() <= f.position.Offset {
 		return nil
 	}
-	if err := f.makeRoom(int(b.RecordCount())); err != nil {
+	if err := f.mergeIfFull(int(b.RecordCount())); err != nil {
 		return err
 	}
 	s := &f.p.segments[f.at]
-	records, err := f.p.tally(s, &f.decoder, b, aborted, f.put, func(l latest) { f.dead = append(f.dead, l.offset) })
+	records, err := f.p.countBatch(s, &f.decoder, b, aborted, f.put, func(l latestRecord) { f.dead = append(f.dead, l.offset) })
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 }
 
 // mergeIfFull merges the table into the database unless so many more records fit.
-func (f *Feed) makeRoom(records int) error {
+func (f *Feed) mergeIfFull(records int) error {
 	if f.table.used > 0 && !f.table.roomFor(records) || len(f.dead) >= f.deadMax {
 		return f.merge()
 	}
@@ -96,15 +96,15 @@ func (f *Feed) makeRoom(records int) error {
 }
 
 // put adds the latest record of a key into the table.
-func (f *Feed) put(h hash, l latest) {
+func (f *Feed) put(h hash, l latestRecord) {
 	if old, replaced := f.table.put(newSlot(h, l)); replaced {
-		f.kill(old.latest(), l.offset)
+		f.markSuperseded(old.latest(), l.offset)
 	}
 }
 
-// tally adds a batch's records to the counts in s. It passes aborted and keyless
+// countBatch adds a batch's records to the counts in s. It passes aborted and keyless
 // records to dead, and all other records to keyed.
-func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batch, aborted bool, keyed func(h hash, l latest), dead func(l latest)) (records int64, err error) {
+func (p *Partition) countBatch(s *Segment, d *recordbatch.Decoder, b recordbatch.Batch, aborted bool, keyed func(h hash, l latestRecord), dead func(l latestRecord)) (records int64, err error) {
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
 		s.Emptied++
@@ -112,7 +112,7 @@ func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batc
 	}
 	if b.IsControl() {
 		s.Markers += int64(b.RecordCount())
-		s.stamp(b, true)
+		s.recordDeleteHorizon(b, true)
 		return 0, nil
 	}
 	tombstones := false
@@ -131,7 +131,7 @@ func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batc
 		}
 		s.Records++
 		s.RecordBytes += int64(r.Bytes)
-		l := latest{r.Offset, int64(r.Bytes), r.Tombstone}
+		l := latestRecord{r.Offset, int64(r.Bytes), r.Tombstone}
 		if aborted || r.Key == nil {
 			s.DeadRecords++
 			s.DeadBytes += l.bytes
@@ -144,12 +144,12 @@ func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batc
 		}
 		keyed(p.meta.secret.sum(r.Key), l)
 	}
-	s.stamp(b, tombstones)
+	s.recordDeleteHorizon(b, tombstones)
 	return records, nil
 }
 
-// stamp updates the counts with the delete horizon of a batch with tombstones or a marker.
-func (s *Segment) stamp(b recordbatch.Batch, removable bool) {
+// recordDeleteHorizon updates the counts with the delete horizon of a batch with tombstones or a marker.
+func (s *Segment) recordDeleteHorizon(b recordbatch.Batch, removable bool) {
 	switch {
 	case !removable:
 	case !b.HasDeleteHorizon():
@@ -159,22 +159,22 @@ func (s *Segment) stamp(b recordbatch.Batch, removable bool) {
 	}
 }
 
-// kill marks a record as dead because a record at or after from has the same key.
-func (f *Feed) kill(l latest, from cluster.Offset) {
-	i := f.p.holding(l.offset)
+// markSuperseded marks a record as dead because a record at or after from has the same key.
+func (f *Feed) markSuperseded(l latestRecord, from cluster.Offset) {
+	i := f.p.segmentContaining(l.offset)
 	if i < 0 {
 		return // the record has already left the log
 	}
 	s := &f.p.segments[i]
-	s.kill(l)
+	s.countDead(l)
 	if s.isObject() {
-		s.Object.superseded(l, from)
+		s.Object.recordSuperseded(l, from)
 	}
 	f.changed[s.Base] = struct{}{}
 	f.dead = append(f.dead, l.offset)
 }
 
-func (s *Segment) kill(l latest) {
+func (s *Segment) countDead(l latestRecord) {
 	s.DeadRecords++
 	s.DeadBytes += l.bytes
 	if l.tombstone {
@@ -195,22 +195,22 @@ func (f *Feed) Commit(at Position) (FeedStats, error) {
 // bulkKeys is the default of Config.BulkKeys.
 const bulkKeys = 1 << 15
 
-// target receives the database writes of one merge into the key index.
-type target interface {
-	// Table starts a run of writes in key order.
-	Table()
+// mergeWriter receives the database writes of one merge into the key index.
+type mergeWriter interface {
+	// NextTable starts a run of writes in key order.
+	NextTable()
 	Set(key, value []byte)
 	// Commit applies all writes atomically.
 	Commit() error
 	Close() error
 }
 
-// batch is a mergeWriter that buffers its writes in memory.
-type batch struct{ *store.WriteBatch }
+// batchWriter is a mergeWriter that buffers its writes in memory.
+type batchWriter struct{ *store.WriteBatch }
 
-func (batch) Table() {}
+func (batchWriter) NextTable() {}
 
-func (b batch) Commit() error { return b.WriteBatch.Commit(store.NoSync) }
+func (b batchWriter) Commit() error { return b.WriteBatch.Commit(store.NoSync) }
 
 // merge writes the table's keys to the database, atomically with the resulting dead
 // offsets, counts and position (K1).
@@ -219,19 +219,19 @@ func (f *Feed) merge() error {
 	keys := f.table.sorted()
 	f.stats.Merges++
 	f.stats.KeysMax = max(f.stats.KeysMax, len(keys))
-	var to target
+	var to mergeWriter
 	if len(keys) < p.index.cfg.BulkKeys {
-		to = batch{p.db.NewWriteBatch()}
+		to = batchWriter{p.db.NewWriteBatch()}
 	} else {
-		to = p.db.NewBulk()
+		to = p.db.NewBulkWriter()
 	}
 	defer func() { _ = to.Close() }()
-	fresh, err := f.move(to, keys)
+	fresh, err := f.updateKeys(to, keys)
 	if err != nil {
 		return err
 	}
-	p.bury(to, f.dead)
-	to.Table()
+	p.writeDeadLists(to, f.dead)
+	to.NextTable()
 	for _, base := range slices.Sorted(maps.Keys(f.changed)) {
 		if s, ok := p.Segment(base); ok {
 			to.Set(store.KeyIndexSegmentKey(p.meta.id, base), s.encode())
@@ -239,7 +239,7 @@ func (f *Feed) merge() error {
 	}
 	m := p.meta
 	m.position, m.keys = f.position, m.keys+fresh
-	to.Table()
+	to.NextTable()
 	to.Set(store.KeyIndexMetaKey(p.tp), m.encode())
 	if err := to.Commit(); err != nil {
 		return err
@@ -254,15 +254,15 @@ func (f *Feed) merge() error {
 	return nil
 }
 
-// move stores each sorted key's latest record, and marks its previous record dead.
-func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
+// updateKeys stores each sorted key's latest record, and marks its previous record dead.
+func (f *Feed) updateKeys(to mergeWriter, keys []slot) (fresh int64, err error) {
 	id := f.p.meta.id
 	seeker, err := f.p.db.NewSeeker(store.KeyIndexEntries(id))
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, seeker.Close()) }()
-	to.Table()
+	to.NextTable()
 	var key, value, text []byte
 	for i, s := range keys {
 		if i%yieldEvery == 0 {
@@ -279,7 +279,7 @@ func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
 			if err != nil {
 				return 0, err
 			}
-			f.kill(l, f.p.meta.position.Offset) // the table has only the key's last offset
+			f.markSuperseded(l, f.p.meta.position.Offset) // the table has only the key's last offset
 		} else {
 			fresh++
 		}
@@ -290,19 +290,19 @@ func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
 }
 
 // deadListOffsetsMax is the most offsets in one stored list of dead records.
-const deadRunMax = 4096
+const deadListOffsetsMax = 4096
 
-// bury adds the offsets, given in any order, to their segments' lists of dead records.
-func (p *Partition) bury(to target, dead []cluster.Offset) {
-	to.Table()
+// writeDeadLists adds the offsets, given in any order, to their segments' lists of dead records.
+func (p *Partition) writeDeadLists(to mergeWriter, dead []cluster.Offset) {
+	to.NextTable()
 	sortOffsets(dead)
 	var value []byte
 	for len(dead) > 0 {
-		i := p.holding(dead[0])
+		i := p.segmentContaining(dead[0])
 		s := p.segments[i]
 		n := 1
 		value = value[:0]
-		for ; n < len(dead) && n < deadRunMax && dead[n] < s.Next; n++ {
+		for ; n < len(dead) && n < deadListOffsetsMax && dead[n] < s.Next; n++ {
 			value = binary.AppendUvarint(value, uint64(dead[n]-dead[n-1]))
 		}
 		to.Set(store.KeyIndexDeadKey(p.meta.id, s.Base, dead[0]), value)

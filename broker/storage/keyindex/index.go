@@ -64,7 +64,7 @@ func Open(cfg Config) (*Index, error) {
 	db, err := x.open()
 	if err != nil {
 		cfg.Logger.Warn("key index cannot be opened: it is made anew from the logs", "dir", cfg.Dir, "err", err)
-		if db, err = x.begin(); err != nil {
+		if db, err = x.recreateDB(); err != nil {
 			return nil, err
 		}
 	}
@@ -79,8 +79,8 @@ func (x *Index) open() (*store.DB, error) {
 	})
 }
 
-// begin replaces any existing database with an empty one.
-func (x *Index) begin() (*store.DB, error) {
+// recreateDB replaces any existing database with an empty one.
+func (x *Index) recreateDB() (*store.DB, error) {
 	if err := x.cfg.FS.RemoveAll(x.cfg.Dir); err != nil {
 		return nil, fmt.Errorf("key index: %w", err)
 	}
@@ -91,15 +91,15 @@ func (x *Index) begin() (*store.DB, error) {
 	return db, nil
 }
 
-func (x *Index) live() *store.DB {
+func (x *Index) currentDB() *store.DB {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.mu.db
 }
 
-// Failed replaces the database if err indicates corruption, and reports whether
+// ResetIfCorrupt replaces the database if err indicates corruption, and reports whether
 // it did. Every Partition of the old database then returns store.ErrClosed.
-func (x *Index) Failed(err error) bool {
+func (x *Index) ResetIfCorrupt(err error) bool {
 	var corrupt *store.CorruptError
 	if !errors.As(err, &corrupt) && !errors.Is(err, ErrCorrupt) {
 		return false
@@ -113,7 +113,7 @@ func (x *Index) Failed(err error) bool {
 	if err := x.mu.db.Close(); err != nil {
 		x.cfg.Logger.Warn("key index did not close", "err", err)
 	}
-	db, err := x.begin()
+	db, err := x.recreateDB()
 	if err != nil {
 		x.cfg.Logger.Error("key index cannot be made anew: nothing is compacted until the next start", "err", err)
 		return false
@@ -131,12 +131,12 @@ func (x *Index) Close() error {
 }
 
 // DiskBytes is the size of the database.
-func (x *Index) DiskBytes() int64 { return x.live().Stats().DiskBytes }
+func (x *Index) DiskBytes() int64 { return x.currentDB().Stats().DiskBytes }
 
 // Partitions lists the partitions that have a key index.
 func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
 	var out []cluster.TopicPartition
-	for e, err := range x.live().Scan(store.KeyIndexMetas()) {
+	for e, err := range x.currentDB().Scan(store.KeyIndexMetas()) {
 		if err != nil {
 			return nil, err
 		}
@@ -160,13 +160,13 @@ func (x *Index) Drop(tp cluster.TopicPartition) error {
 	}
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	dropID(b, p.meta.id)
+	deleteIndexEntries(b, p.meta.id)
 	b.Delete(store.KeyIndexMetaKey(tp))
 	return b.Commit(store.NoSync)
 }
 
-func dropID(b *store.WriteBatch, id uint32) {
-	for _, r := range store.KeyIndex(id) {
+func deleteIndexEntries(b *store.WriteBatch, id uint32) {
+	for _, r := range store.KeyIndexRanges(id) {
 		b.DeleteRange(r)
 	}
 }
@@ -248,7 +248,7 @@ func (x *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 }
 
 func (x *Index) load(tp cluster.TopicPartition) (*Partition, error) {
-	p := &Partition{index: x, db: x.live(), tp: tp, meta: meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}}
+	p := &Partition{index: x, db: x.currentDB(), tp: tp, meta: meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}}
 	value, ok, err := p.db.Get(store.KeyIndexMetaKey(tp))
 	if err == nil && ok {
 		p.meta, err = decodeMeta(value)
@@ -275,7 +275,7 @@ func (p *Partition) Reset(at cluster.Offset) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
 	if p.meta.id != 0 {
-		dropID(b, p.meta.id)
+		deleteIndexEntries(b, p.meta.id)
 	}
 	m := meta{
 		id: id, secret: hashKey{binary.BigEndian.Uint64(secret[:]), binary.BigEndian.Uint64(secret[8:])},
@@ -312,20 +312,20 @@ func (x *Index) nextID(db *store.DB) (uint32, error) {
 
 // Segment returns the counts of the segment with that base offset.
 func (p *Partition) Segment(base cluster.Offset) (Segment, bool) {
-	i, ok := p.find(base)
+	i, ok := p.findSegment(base)
 	if !ok {
 		return Segment{}, false
 	}
 	return p.segments[i], true
 }
 
-func (p *Partition) find(base cluster.Offset) (int, bool) {
+func (p *Partition) findSegment(base cluster.Offset) (int, bool) {
 	return slices.BinarySearchFunc(p.segments, base, func(s Segment, o cluster.Offset) int { return cmp.Compare(s.Base, o) })
 }
 
-// holding returns the index in p.segments of the segment that holds o, or -1.
-func (p *Partition) holding(o cluster.Offset) int {
-	i, ok := p.find(o)
+// segmentContaining returns the index in p.segments of the segment that holds o, or -1.
+func (p *Partition) segmentContaining(o cluster.Offset) int {
+	i, ok := p.findSegment(o)
 	if !ok {
 		i--
 	}
@@ -335,9 +335,9 @@ func (p *Partition) holding(o cluster.Offset) int {
 	return i
 }
 
-// put stores a segment's counts in memory only.
-func (p *Partition) put(s Segment) {
-	i, ok := p.find(s.Base)
+// putSegment stores a segment's counts in memory only.
+func (p *Partition) putSegment(s Segment) {
+	i, ok := p.findSegment(s.Base)
 	if ok {
 		p.segments[i] = s
 		return
@@ -345,8 +345,8 @@ func (p *Partition) put(s Segment) {
 	p.segments = slices.Insert(p.segments, i, s)
 }
 
-// Retain removes from the index the segments for which keep returns false.
-func (p *Partition) Retain(keep func(s Segment) bool) error {
+// RetainSegments removes from the index the segments for which keep returns false.
+func (p *Partition) RetainSegments(keep func(s Segment) bool) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
 	var kept []Segment
@@ -356,7 +356,7 @@ func (p *Partition) Retain(keep func(s Segment) bool) error {
 			continue
 		}
 		b.Delete(store.KeyIndexSegmentKey(p.meta.id, s.Base))
-		b.DeleteRange(store.KeyIndexDead(p.meta.id, s.Base, s.Base+1))
+		b.DeleteRange(store.KeyIndexDeadRange(p.meta.id, s.Base, s.Base+1))
 	}
 	if len(kept) == len(p.segments) {
 		return nil
@@ -369,10 +369,10 @@ func (p *Partition) Retain(keep func(s Segment) bool) error {
 }
 
 // staleKeysAllowed is how many surplus keys an index may always hold without a Sweep.
-const sweepMin = 10_000
+const staleKeysAllowed = 10_000
 
-// Bloated reports whether the index holds far more keys than there are live records.
-func (p *Partition) Bloated(live int64) bool { return p.Keys() > 2*live+sweepMin }
+// NeedsSweep reports whether the index holds far more keys than there are live records.
+func (p *Partition) NeedsSweep(live int64) bool { return p.Keys() > 2*live+staleKeysAllowed }
 
 // sweepBatchBytes bounds a batch of Sweep.
 const sweepBatchBytes = 1 << 20

@@ -101,7 +101,7 @@ func (w *twin) check(t *testing.T, p *Partition) {
 		}
 		slices.Sort(want)
 		var got []cluster.Offset
-		for o, err := range p.Dead(s[0], s[0]+1) {
+		for o, err := range p.DeadOffsets(s[0], s[0]+1) {
 			require.NoError(t, err)
 			got = append(got, o)
 		}
@@ -181,7 +181,7 @@ func TestAgainstATwin(t *testing.T) {
 		before := p.Segments()
 		for _, s := range w.segments {
 			known, _ := p.Segment(s[0])
-			c := p.Count(s[0], s[1], known.Bytes, 1)
+			c := p.BeginRecount(s[0], s[1], known.Bytes, 1)
 			for _, b := range w.batches {
 				if b.BaseOffset() >= s[0] && b.BaseOffset() < s[1] {
 					require.NoError(t, c.Add(b, w.aborted[b.BaseOffset()]))
@@ -204,7 +204,7 @@ func feedAll(t *testing.T, p *Partition, w *twin) {
 		if s[1] <= from {
 			continue
 		}
-		feed.Segment(s[0], s[1], int64(s[1]-s[0]))
+		feed.BeginSegment(s[0], s[1], int64(s[1]-s[0]))
 		for _, b := range w.batches {
 			if b.BaseOffset() >= s[0] && b.BaseOffset() < s[1] {
 				require.NoError(t, feed.Add(b, w.aborted[b.BaseOffset()]))
@@ -226,13 +226,13 @@ func TestSegmentsThatEndInAHole(t *testing.T) {
 	w.batch(rand.New(rand.NewPCG(1, 1)), 10)
 	end := w.next
 	feed := p.Feed(1)
-	feed.Segment(0, end+5, 100)
+	feed.BeginSegment(0, end+5, 100)
 	require.NoError(t, feed.Add(w.batches[0], false))
 	_, err := feed.Commit(Position{end + 5, 9})
 	require.NoError(t, err)
 	require.Equal(t, Position{end + 5, 9}, p.Position())
 	feed = p.Feed(1)
-	feed.Segment(end+5, end+9, 100)
+	feed.BeginSegment(end+5, end+9, 100)
 	_, err = feed.Commit(Position{end + 5, 3})
 	require.NoError(t, err)
 	require.Equal(t, Position{end + 5, 9}, p.Position(), "never back")
@@ -248,7 +248,7 @@ func TestCountKeepsToThePosition(t *testing.T) {
 	}
 	end := w.next
 	feed := p.Feed(1)
-	feed.Segment(0, end, 100)
+	feed.BeginSegment(0, end, 100)
 	for _, b := range w.batches[:3] {
 		require.NoError(t, feed.Add(b, w.aborted[b.BaseOffset()]))
 	}
@@ -256,7 +256,7 @@ func TestCountKeepsToThePosition(t *testing.T) {
 	require.NoError(t, err)
 	before, ok := p.Segment(0)
 	require.True(t, ok)
-	count := p.Count(0, end, 100, 1)
+	count := p.BeginRecount(0, end, 100, 1)
 	for _, b := range w.batches {
 		require.NoError(t, count.Add(b, w.aborted[b.BaseOffset()]))
 	}
@@ -281,16 +281,16 @@ func TestReplacedAndForgotten(t *testing.T) {
 	feedAll(t, p, w)
 	first, next := w.segments[1][0], w.segments[2][1]
 	by := Segment{Base: first, Next: next, Bytes: 77, Records: 5, CleanedThrough: w.next, FilteredAt: 9, Transactions: true}
-	require.NoError(t, p.Replaced(first, next, []Segment{by}))
+	require.NoError(t, p.ReplaceSegments(first, next, []Segment{by}))
 	check := func(p *Partition) {
 		require.Equal(t, []cluster.Offset{0, first, w.segments[3][0]}, []cluster.Offset{p.Segments()[0].Base, p.Segments()[1].Base, p.Segments()[2].Base})
 		got, ok := p.Segment(first)
 		require.True(t, ok)
 		require.Equal(t, by, got)
-		for range p.Dead(first, next) {
+		for range p.DeadOffsets(first, next) {
 			t.Fatal("its lists are gone")
 		}
-		for range p.Dead(0, 1) {
+		for range p.DeadOffsets(0, 1) {
 			return // the others are there
 		}
 		t.Fatal("lists of others are gone")
@@ -301,12 +301,12 @@ func TestReplacedAndForgotten(t *testing.T) {
 	check(again)
 
 	keys := p.Keys()
-	f := p.Forgetting()
-	require.NoError(t, f.Key([]byte("key-1")))
-	require.NoError(t, f.Key([]byte("key-2")))
+	f := p.BeginKeyRemoval()
+	require.NoError(t, f.AddKey([]byte("key-1")))
+	require.NoError(t, f.AddKey([]byte("key-2")))
 	require.NoError(t, f.Commit())
 	require.Equal(t, keys-2, p.Keys())
-	require.NoError(t, p.Retain(func(s Segment) bool { return s.Base >= first }))
+	require.NoError(t, p.RetainSegments(func(s Segment) bool { return s.Base >= first }))
 	require.Len(t, p.Segments(), 2)
 	removed, err := p.Sweep(w.segments[3][0])
 	require.NoError(t, err)
@@ -350,7 +350,7 @@ func TestPartitionsAreApart(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []cluster.TopicPartition{other}, all)
 	w.check(t, q)
-	for _, r := range store.KeyIndex(p.meta.id) {
+	for _, r := range store.KeyIndexRanges(p.meta.id) {
 		for e := range p.db.Scan(r) {
 			t.Fatalf("key %x is left", e.Key)
 		}
@@ -368,14 +368,14 @@ func TestDamagedDatabase(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	x := testIndex(t, fs)
 	p := fresh(t, x)
-	require.False(t, x.Failed(store.ErrClosed))
-	b := x.live().NewWriteBatch()
+	require.False(t, x.ResetIfCorrupt(store.ErrClosed))
+	b := x.currentDB().NewWriteBatch()
 	b.Set(store.KeyIndexMetaKey(tp), []byte("rubbish"))
 	require.NoError(t, b.Commit(store.NoSync))
 	require.NoError(t, b.Close())
 	_, err := x.Open(tp)
 	require.ErrorIs(t, err, ErrCorrupt)
-	require.True(t, x.Failed(err))
+	require.True(t, x.ResetIfCorrupt(err))
 	require.ErrorIs(t, p.Reset(0), store.ErrClosed)
 	again, err := x.Open(tp)
 	require.NoError(t, err)
@@ -401,30 +401,30 @@ func TestDamagedDatabase(t *testing.T) {
 func TestTableGrowsPastItsSize(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	tab := newTable(100)
-	put := func(h hash, l latest) (latest, bool) {
+	put := func(h hash, l latestRecord) (latestRecord, bool) {
 		old, replaced := tab.put(newSlot(h, l))
 		return old.latest(), replaced
 	}
-	want := map[hash]latest{}
+	want := map[hash]latestRecord{}
 	for i := range 5000 {
 		h := hash{rng.Uint64(), rng.Uint64()}
 		if i%50 == 0 {
 			h.hi = math.MaxUint64 - h.hi>>60 // of the last slots' places, more than there are
 		}
-		want[h] = latest{cluster.Offset(i), 1, false}
+		want[h] = latestRecord{cluster.Offset(i), 1, false}
 		_, replaced := put(h, want[h])
 		require.False(t, replaced)
 	}
 	for h, l := range want {
-		old, replaced := put(h, latest{9999, 5, true})
+		old, replaced := put(h, latestRecord{9999, 5, true})
 		require.True(t, replaced)
 		require.Equal(t, l, old)
-		want[h] = latest{9999, 5, true}
+		want[h] = latestRecord{9999, 5, true}
 		break
 	}
 	got := tab.sorted()
 	require.True(t, slices.IsSortedFunc(got, func(a, b slot) int { return a.hash.compare(b.hash) }))
-	all := map[hash]latest{}
+	all := map[hash]latestRecord{}
 	for _, s := range got {
 		all[s.hash] = s.latest()
 	}
@@ -432,13 +432,13 @@ func TestTableGrowsPastItsSize(t *testing.T) {
 	require.Equal(t, want, all)
 	tab.clear()
 	require.Empty(t, tab.sorted())
-	require.Len(t, tab.slots, tableSlots+slotsSpare, "it had more than it is meant for")
+	require.Len(t, tab.slots, initialTableSlots+slotsSpare, "it had more than it is meant for")
 }
 
 func TestSortOffsets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, within := range []int64{1, 100, 1 << 20, math.MaxInt64} {
-		for _, n := range []int{0, 1, sortAtOnce, sortAtOnce + 1, 100_000} {
+		for _, n := range []int{0, 1, directSortMax, directSortMax + 1, 100_000} {
 			a := make([]cluster.Offset, n)
 			for i := range a {
 				a[i] = cluster.Offset(rng.Int64N(within))
@@ -476,7 +476,7 @@ func TestCodecs(t *testing.T) {
 	back, err := decodeMeta(m.encode())
 	require.NoError(t, err)
 	require.Equal(t, m, back)
-	l := latest{1 << 50, 1 << 30, true}
+	l := latestRecord{1 << 50, 1 << 30, true}
 	value, err := decodeLatest(l.append(nil))
 	require.NoError(t, err)
 	require.Equal(t, l, value)
@@ -494,13 +494,13 @@ func TestCodecs(t *testing.T) {
 // BeginKeyRemoval never do.
 func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
 	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
-	const keys = 3*forgetMax + 10
+	const keys = 3*removalKeysMax + 10
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	for i := range keys {
 		builder.Add(0, fmt.Append(nil, i), nil)
 	}
 	feed := p.Feed(64 << 20)
-	feed.Segment(0, keys, 1)
+	feed.BeginSegment(0, keys, 1)
 	require.NoError(t, feed.Add(builder.Build(), false))
 	_, err := feed.Commit(Position{})
 	require.NoError(t, err)
@@ -513,23 +513,23 @@ func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
 		}
 		return n
 	}
-	collect := func(from, to int) *Forgetting {
-		f := p.Forgetting()
+	collect := func(from, to int) *KeyRemoval {
+		f := p.BeginKeyRemoval()
 		for i := from; i < to; i++ {
-			if err := f.Key(fmt.Append(nil, i)); err != nil {
+			if err := f.AddKey(fmt.Append(nil, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		require.LessOrEqual(t, cap(f.hashes), 2*forgetMax)
+		require.LessOrEqual(t, cap(f.hashes), 2*removalKeysMax)
 		return f
 	}
-	collect(0, 2*forgetMax)
-	f := collect(2*forgetMax, keys)
+	collect(0, 2*removalKeysMax)
+	f := collect(2*removalKeysMax, keys)
 	require.Equal(t, keys, count(store.KeyIndexEntries(p.meta.id)))
 	require.NoError(t, f.Commit())
-	require.Equal(t, 2*forgetMax, count(store.KeyIndexEntries(p.meta.id)))
-	require.EqualValues(t, 2*forgetMax, p.Keys())
-	require.Zero(t, count(store.KeyIndexParked(p.meta.id)))
+	require.Equal(t, 2*removalKeysMax, count(store.KeyIndexEntries(p.meta.id)))
+	require.EqualValues(t, 2*removalKeysMax, p.Keys())
+	require.Zero(t, count(store.KeyIndexPendingDeleteRange(p.meta.id)))
 }
 
 func TestIndexOfVersion0IsRebuilt(t *testing.T) {
@@ -537,7 +537,7 @@ func TestIndexOfVersion0IsRebuilt(t *testing.T) {
 	old := fresh(t, x).meta
 	value := old.encode()
 	value[0] = 0
-	b := x.live().NewWriteBatch()
+	b := x.currentDB().NewWriteBatch()
 	b.Set(store.KeyIndexMetaKey(tp), value)
 	require.NoError(t, b.Commit(store.NoSync))
 	require.NoError(t, b.Close())

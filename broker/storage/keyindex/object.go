@@ -26,7 +26,7 @@ type Object struct {
 
 // IndexesRemoteTier reports whether the index was fed from the tier. Such an index says
 // nothing about the local log, whose segments may still hold what the tier has dropped.
-func (p *Partition) OfObjects() bool {
+func (p *Partition) IndexesRemoteTier() bool {
 	return slices.ContainsFunc(p.segments, Segment.isObject)
 }
 
@@ -75,8 +75,8 @@ func (s *Segment) Count(e Entry) {
 	}
 }
 
-// superseded notes that a record of an object was made dead at or after an offset.
-func (o *Object) superseded(l latest, from cluster.Offset) {
+// recordSuperseded notes that a record of an object was made dead at or after an offset.
+func (o *Object) recordSuperseded(l latestRecord, from cluster.Offset) {
 	if o.SupersededFrom == 0 || from < o.SupersededFrom {
 		o.SupersededFrom = from
 	}
@@ -85,13 +85,13 @@ func (o *Object) superseded(l latest, from cluster.Offset) {
 	}
 }
 
-// Object sets the remote object to which the next entries belong. A partly indexed
+// BeginObject sets the remote object to which the next entries belong. A partly indexed
 // object is resumed.
-func (f *Feed) Object(id cluster.SegmentID, base, next cluster.Offset, bytes int64) {
+func (f *Feed) BeginObject(id cluster.SegmentID, base, next cluster.Offset, bytes int64) {
 	if s, ok := f.p.Segment(base); !ok || s.Object.ID != id {
-		f.p.put(Segment{Base: base, Next: next, Bytes: bytes, Object: Object{ID: id}})
+		f.p.putSegment(Segment{Base: base, Next: next, Bytes: bytes, Object: Object{ID: id}})
 	}
-	f.Segment(base, next, bytes)
+	f.BeginSegment(base, next, bytes)
 }
 
 // AddEntry indexes an entry of an object. Entries below the position are ignored.
@@ -99,7 +99,7 @@ func (f *Feed) AddEntry(e Entry) error {
 	if e.Offset < f.position.Offset {
 		return nil
 	}
-	if err := f.makeRoom(1); err != nil {
+	if err := f.mergeIfFull(1); err != nil {
 		return err
 	}
 	if f.stats.Records++; f.stats.Records%yieldEvery == 0 {
@@ -108,7 +108,7 @@ func (f *Feed) AddEntry(e Entry) error {
 	f.p.segments[f.at].Count(e)
 	switch e.Kind {
 	case Value, Tombstone:
-		f.put(f.p.meta.secret.sum(e.Key), latest{e.Offset, int64(e.Bytes), e.Kind == Tombstone})
+		f.put(f.p.meta.secret.sum(e.Key), latestRecord{e.Offset, int64(e.Bytes), e.Kind == Tombstone})
 	case Void:
 		f.dead = append(f.dead, e.Offset)
 	}

@@ -25,7 +25,7 @@ func TestFeedOfObjectsGoesOnWhereItEnded(t *testing.T) {
 	x, p := openEmpty(t)
 	feed := func(f *Feed, object byte, n int) {
 		base := cluster.Offset(object-1) * 200
-		f.Object(cluster.SegmentID{object}, base, base+200, 1000)
+		f.BeginObject(cluster.SegmentID{object}, base, base+200, 1000)
 		for i := range n {
 			e := Entry{Offset: base + cluster.Offset(i), Kind: Value, Key: fmt.Append(nil, int(object-1)*150+i), Bytes: 10}
 			if i >= 190 {
@@ -45,7 +45,7 @@ func TestFeedOfObjectsGoesOnWhereItEnded(t *testing.T) {
 	_, err = f.Commit(Position{Offset: 400})
 	require.NoError(t, err)
 
-	require.True(t, p.OfObjects())
+	require.True(t, p.IndexesRemoteTier())
 	require.Equal(t, []Segment{
 		{
 			Next: 200, Bytes: 1000, Records: 200, RecordBytes: 2000, DeadRecords: 50, DeadBytes: 500,

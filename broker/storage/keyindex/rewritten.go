@@ -11,16 +11,18 @@ import (
 	"strandline/metadata/store"
 )
 
-// Tally counts the records of a segment that compaction is writing. All of them are
+// SegmentCounter counts the records of a segment that compaction is writing. All of them are
 // live.
-type Tally struct{ segment Segment }
+type SegmentCounter struct{ segment Segment }
 
 // NewSegmentCounter begins to count a segment. The caller sets Bytes, Next, CleanedThrough
 // and FilteredAt on the result of Segment.
-func NewTally(base cluster.Offset) *Tally { return &Tally{segment: Segment{Base: base}} }
+func NewSegmentCounter(base cluster.Offset) *SegmentCounter {
+	return &SegmentCounter{segment: Segment{Base: base}}
+}
 
 // Add counts a batch with its filter result.
-func (t *Tally) Add(b recordbatch.Batch, f recordbatch.Filtered) {
+func (t *SegmentCounter) Add(b recordbatch.Batch, f recordbatch.FilterResult) {
 	s := &t.segment
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
@@ -29,36 +31,36 @@ func (t *Tally) Add(b recordbatch.Batch, f recordbatch.Filtered) {
 	}
 	if b.IsControl() {
 		s.Markers += int64(b.RecordCount())
-		s.stamp(b, true)
+		s.recordDeleteHorizon(b, true)
 		return
 	}
 	s.Records += int64(f.Kept)
 	s.RecordBytes += f.KeptBytes
 	s.Tombstones += int64(f.Tombstones)
-	s.stamp(b, f.Tombstones > 0)
+	s.recordDeleteHorizon(b, f.Tombstones > 0)
 }
 
 // Base is the base offset of the segment.
-func (t *Tally) Base() cluster.Offset { return t.segment.Base }
+func (t *SegmentCounter) Base() cluster.Offset { return t.segment.Base }
 
 // Segment returns the counts.
-func (t *Tally) Segment() Segment { return t.segment }
+func (t *SegmentCounter) Segment() Segment { return t.segment }
 
-// Replaced replaces the counts of the segments with a base offset in [first, next) by
+// ReplaceSegments replaces the counts of the segments with a base offset in [first, next) by
 // those of their fully compacted replacements, given in order. If this update is lost,
 // the new segments are recounted.
-func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
+func (p *Partition) ReplaceSegments(first, next cluster.Offset, by []Segment) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
 	// Avoid range deletes: after each, the next read sorts all range deletes in memory.
-	for e, err := range p.db.Scan(store.KeyIndexDead(p.meta.id, first, next)) {
+	for e, err := range p.db.Scan(store.KeyIndexDeadRange(p.meta.id, first, next)) {
 		if err != nil {
 			return err
 		}
 		b.Delete(e.Key)
 	}
-	from, _ := p.find(first)
-	to, _ := p.find(next)
+	from, _ := p.findSegment(first)
+	to, _ := p.findSegment(next)
 	for _, s := range p.segments[from:to] {
 		b.Delete(store.KeyIndexSegmentKey(p.meta.id, s.Base))
 	}
@@ -72,10 +74,10 @@ func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
 	return nil
 }
 
-// Count rebuilds the counts of a segment whose file no longer matches the index (K3).
+// Recount rebuilds the counts of a segment whose file no longer matches the index (K3).
 // It looks up the keys of the records below the index's position, in groups sorted by
 // hash.
-type Count struct {
+type Recount struct {
 	p       *Partition
 	segment Segment
 	slots   []slot
@@ -87,22 +89,22 @@ type Count struct {
 
 // recountBytesPerRecord is the memory per record awaiting lookup, including room for
 // the list to grow.
-const countMemoryBytes = 4 * slotBytes
+const recountBytesPerRecord = 4 * slotBytes
 
-// Count starts recounting a segment, using at most about memoryBytes.
-func (p *Partition) Count(base, next cluster.Offset, bytes, memoryBytes int64) *Count {
-	return &Count{p: p, segment: Segment{Base: base, Next: next, Bytes: bytes}, max: int(max(memoryBytes/countMemoryBytes, keysMin))}
+// BeginRecount starts recounting a segment, using at most about memoryBytes.
+func (p *Partition) BeginRecount(base, next cluster.Offset, bytes, memoryBytes int64) *Recount {
+	return &Recount{p: p, segment: Segment{Base: base, Next: next, Bytes: bytes}, max: int(max(memoryBytes/recountBytesPerRecord, keysMin))}
 }
 
 // Add counts a batch by the rules of Feed.Add. It ignores batches at or above the
 // index's position.
-func (c *Count) Add(b recordbatch.Batch, aborted bool) error {
+func (c *Recount) Add(b recordbatch.Batch, aborted bool) error {
 	if b.BaseOffset() >= c.p.meta.position.Offset {
 		return nil
 	}
-	_, err := c.p.tally(&c.segment, &c.decoder, b, aborted,
-		func(h hash, l latest) { c.slots = append(c.slots, newSlot(h, l)) },
-		func(l latest) { c.dead = append(c.dead, l.offset) })
+	_, err := c.p.countBatch(&c.segment, &c.decoder, b, aborted,
+		func(h hash, l latestRecord) { c.slots = append(c.slots, newSlot(h, l)) },
+		func(l latestRecord) { c.dead = append(c.dead, l.offset) })
 	if err != nil || len(c.slots)+len(c.dead) < c.max {
 		return err
 	}
@@ -110,25 +112,25 @@ func (c *Count) Add(b recordbatch.Batch, aborted bool) error {
 }
 
 // merge looks up the collected keys.
-func (c *Count) merge() error {
+func (c *Recount) merge() error {
 	if !c.begun {
 		// The index has no counts for the segment until Commit.
 		c.begun = true
 		b := c.p.db.NewWriteBatch()
 		defer func() { _ = b.Close() }()
-		b.DeleteRange(store.KeyIndexDead(c.p.meta.id, c.segment.Base, c.segment.Base+1))
+		b.DeleteRange(store.KeyIndexDeadRange(c.p.meta.id, c.segment.Base, c.segment.Base+1))
 		b.Delete(store.KeyIndexSegmentKey(c.p.meta.id, c.segment.Base))
 		if err := b.Commit(store.NoSync); err != nil {
 			return err
 		}
-		c.p.put(c.segment)
+		c.p.putSegment(c.segment)
 	}
-	if err := c.lookUp(); err != nil {
+	if err := c.lookUpKeys(); err != nil {
 		return err
 	}
 	b := c.p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	c.p.bury(batch{b}, c.dead)
+	c.p.writeDeadLists(batchWriter{b}, c.dead)
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
@@ -136,7 +138,7 @@ func (c *Count) merge() error {
 	return nil
 }
 
-func (c *Count) lookUp() (err error) {
+func (c *Recount) lookUpKeys() (err error) {
 	id := c.p.meta.id
 	slices.SortFunc(c.slots, func(a, b slot) int {
 		return cmp.Or(a.hash.compare(b.hash), cmp.Compare(a.offset, b.offset))
@@ -165,7 +167,7 @@ func (c *Count) lookUp() (err error) {
 			return err
 		}
 		if l.offset > s.offset {
-			c.segment.kill(s.latest())
+			c.segment.countDead(s.latest())
 			c.dead = append(c.dead, s.offset)
 		}
 	}
@@ -173,7 +175,7 @@ func (c *Count) lookUp() (err error) {
 }
 
 // Commit stores the counts.
-func (c *Count) Commit() error {
+func (c *Recount) Commit() error {
 	if err := c.merge(); err != nil {
 		return err
 	}
@@ -183,6 +185,6 @@ func (c *Count) Commit() error {
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	c.p.put(c.segment)
+	c.p.putSegment(c.segment)
 	return nil
 }

@@ -47,7 +47,7 @@ func (s Segment) encode() []byte {
 	b := []byte{segmentVersion}
 	for _, n := range []int64{
 		int64(s.Base), int64(s.Next - s.Base), s.Bytes, s.Records, s.RecordBytes, s.DeadRecords, s.DeadBytes,
-		s.Tombstones, s.Markers, s.Emptied, s.Unstamped, s.Horizon, int64(s.CleanedThrough), s.FilteredAt, flag(s.Transactions),
+		s.Tombstones, s.Markers, s.Emptied, s.Unstamped, s.Horizon, int64(s.CleanedThrough), s.FilteredAt, boolToInt(s.Transactions),
 	} {
 		b = binary.AppendVarint(b, n)
 	}
@@ -60,8 +60,8 @@ func (s Segment) encode() []byte {
 	return b
 }
 
-// varints fills n from b and returns the rest of b.
-func varints(b []byte, n []int64) ([]byte, error) {
+// readVarints fills n from b and returns the rest of b.
+func readVarints(b []byte, n []int64) ([]byte, error) {
 	for i := range n {
 		v, size := binary.Varint(b)
 		if size <= 0 {
@@ -78,12 +78,12 @@ func decodeObject(b []byte) (o Object, err error) {
 		return o, nil
 	}
 	var n [5]int64
-	_, err = varints(b[copy(o.ID[:], b):], n[:])
+	_, err = readVarints(b[copy(o.ID[:], b):], n[:])
 	o.First, o.SupersededFrom, o.TombstoneBytes, o.Unreadable, o.NeededMarkers = cluster.Offset(n[0]), cluster.Offset(n[1]), n[2], n[3], n[4]
 	return o, err
 }
 
-func flag(b bool) int64 {
+func boolToInt(b bool) int64 {
 	if b {
 		return 1
 	}
@@ -96,7 +96,7 @@ func decodeSegment(b []byte) (Segment, error) {
 		return s, fmt.Errorf("%w: a segment", ErrCorrupt)
 	}
 	var n [15]int64
-	b, err := varints(b[1:], n[:])
+	b, err := readVarints(b[1:], n[:])
 	if err != nil {
 		return s, err
 	}
@@ -108,8 +108,8 @@ func decodeSegment(b []byte) (Segment, error) {
 	}, err
 }
 
-// Live is how many records are not dead.
-func (s Segment) Live() int64 { return s.Records - s.DeadRecords }
+// LiveRecords is how many records are not dead.
+func (s Segment) LiveRecords() int64 { return s.Records - s.DeadRecords }
 
 // DeadShare is the share of the records, by bytes, that is dead: 0 to 1.
 func (s Segment) DeadShare() float64 {
@@ -119,24 +119,24 @@ func (s Segment) DeadShare() float64 {
 	return float64(s.DeadBytes) / float64(s.RecordBytes)
 }
 
-// latest describes the newest record of a key. The index stores one for each key.
-type latest struct {
+// latestRecord describes the newest record of a key. The index stores one for each key.
+type latestRecord struct {
 	offset    cluster.Offset
 	bytes     int64
 	tombstone bool
 }
 
-func (l latest) append(dst []byte) []byte {
+func (l latestRecord) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(l.offset))
-	return binary.AppendUvarint(dst, uint64(l.bytes)<<1|uint64(flag(l.tombstone)))
+	return binary.AppendUvarint(dst, uint64(l.bytes)<<1|uint64(boolToInt(l.tombstone)))
 }
 
-func decodeLatest(b []byte) (latest, error) {
+func decodeLatest(b []byte) (latestRecord, error) {
 	offset, n := binary.Uvarint(b)
 	if n > 0 {
 		if size, m := binary.Uvarint(b[n:]); m > 0 {
-			return latest{cluster.Offset(offset), int64(size >> 1), size&1 != 0}, nil
+			return latestRecord{cluster.Offset(offset), int64(size >> 1), size&1 != 0}, nil
 		}
 	}
-	return latest{}, fmt.Errorf("%w: a key's latest record", ErrCorrupt)
+	return latestRecord{}, fmt.Errorf("%w: a key's latest record", ErrCorrupt)
 }

@@ -10,29 +10,29 @@ import (
 
 const (
 	// directSortMax is the most offsets sorted without yielding: tens of microseconds of work.
-	sortAtOnce = 1 << 10
+	directSortMax = 1 << 10
 	// sortYieldInterval is how many offsets are scanned between yields of the CPU.
-	sortPart = 1 << 14
-	sortBits = 8
+	sortYieldInterval = 1 << 14
+	radixBits         = 8
 )
 
 // sortOffsets sorts in place and yields the CPU regularly. It partitions the offsets
 // by their highest differing bits (radix sort) until the buckets are small.
 func sortOffsets(a []cluster.Offset) {
-	if len(a) <= sortAtOnce {
+	if len(a) <= directSortMax {
 		slices.Sort(a)
 		background.Yield()
 		return
 	}
 	low, high := a[0], a[0]
-	for part := range slices.Chunk(a, sortPart) {
+	for part := range slices.Chunk(a, sortYieldInterval) {
 		low, high = min(low, slices.Min(part)), max(high, slices.Max(part))
 		background.Yield()
 	}
-	shift := max(0, bits.Len64(uint64(high-low))-sortBits)
+	shift := max(0, bits.Len64(uint64(high-low))-radixBits)
 	of := func(o cluster.Offset) int { return int(uint64(o-low) >> shift) }
-	var next, end [1 << sortBits]int
-	for part := range slices.Chunk(a, sortPart) {
+	var next, end [1 << radixBits]int
+	for part := range slices.Chunk(a, sortYieldInterval) {
 		for _, o := range part {
 			end[of(o)]++
 		}
@@ -47,7 +47,7 @@ func sortOffsets(a []cluster.Offset) {
 	begin := next
 	for i := range next {
 		for next[i] < end[i] {
-			if next[i]%(sortPart/4) == 0 {
+			if next[i]%(sortYieldInterval/4) == 0 {
 				background.Yield()
 			}
 			o := a[next[i]]

@@ -17,10 +17,10 @@ type slot struct {
 
 const slotBytes = 32
 
-func (s slot) latest() latest { return latest{s.offset, int64(s.meta >> 1), s.meta&1 != 0} }
+func (s slot) latest() latestRecord { return latestRecord{s.offset, int64(s.meta >> 1), s.meta&1 != 0} }
 
-func newSlot(h hash, l latest) slot {
-	return slot{h, l.offset, uint64(l.bytes)<<1 | uint64(flag(l.tombstone))}
+func newSlot(h hash, l latestRecord) slot {
+	return slot{h, l.offset, uint64(l.bytes)<<1 | uint64(boolToInt(l.tombstone))}
 }
 
 // table holds the latest record of each of a number of keys. The highest bits of
@@ -34,23 +34,23 @@ type table struct {
 
 const (
 	// initialTableSlots is how many slots a table has at first; it grows with its keys.
-	tableSlots = 1 << 10
+	initialTableSlots = 1 << 10
 	// slotsSpare extra slots take the probes that run past the end.
 	slotsSpare = 1 << 8
 	// slotsPerYield is how many slots are visited between yields of the CPU.
-	yieldSlots = 1 << 12
+	slotsPerYield = 1 << 12
 	// A table grows once tableLoadQuarters/4 of its slots are used.
-	tableFull = 3
+	tableLoadQuarters = 3
 )
 
 // newTable makes a table that is meant for at most max keys.
 func newTable(max int) *table {
 	t := &table{max: max}
-	t.make(tableSlots)
+	t.allocate(initialTableSlots)
 	return t
 }
 
-func (t *table) make(slots int) {
+func (t *table) allocate(slots int) {
 	t.slots, t.used = make([]slot, slots+slotsSpare), 0
 	t.shift = bits.LeadingZeros64(uint64(slots - 1))
 }
@@ -60,7 +60,7 @@ func (t *table) roomFor(n int) bool { return t.used+n <= t.max }
 
 // put adds a record and returns the one of the same key that it replaces.
 func (t *table) put(s slot) (old slot, replaced bool) {
-	if t.used >= (len(t.slots)-slotsSpare)*tableFull/4 {
+	if t.used >= (len(t.slots)-slotsSpare)*tableLoadQuarters/4 {
 		t.grow()
 	}
 	for {
@@ -81,9 +81,9 @@ func (t *table) put(s slot) (old slot, replaced bool) {
 
 func (t *table) grow() {
 	small := t.slots
-	t.make(2 * (len(small) - slotsSpare))
+	t.allocate(2 * (len(small) - slotsSpare))
 	for i, s := range small {
-		if i%yieldSlots == 0 {
+		if i%slotsPerYield == 0 {
 			background.Yield()
 		}
 		if s.meta != 0 {
@@ -97,7 +97,7 @@ func (t *table) grow() {
 func (t *table) sorted() []slot {
 	n := 0
 	for j, s := range t.slots {
-		if j%yieldSlots == 0 {
+		if j%slotsPerYield == 0 {
 			background.Yield()
 		}
 		if s.meta == 0 {
@@ -116,11 +116,11 @@ func (t *table) sorted() []slot {
 
 func (t *table) clear() {
 	t.used = 0
-	if len(t.slots) > 4*t.max+slotsSpare && len(t.slots) > tableSlots+slotsSpare { // one batch had more keys than the table is meant for
-		t.make(tableSlots)
+	if len(t.slots) > 4*t.max+slotsSpare && len(t.slots) > initialTableSlots+slotsSpare { // one batch had more keys than the table is meant for
+		t.allocate(initialTableSlots)
 		return
 	}
-	for part := range slices.Chunk(t.slots, yieldSlots) {
+	for part := range slices.Chunk(t.slots, slotsPerYield) {
 		clear(part)
 		background.Yield()
 	}

@@ -10,15 +10,15 @@ import (
 	"strandline/internal/cluster"
 )
 
-var errOtherTxns = errors.New("not what the batches say")
+var errTxnIndexMismatch = errors.New("not what the batches say")
 
 // CheckedAbortedTxns lists the aborted transactions that overlap [from, to), for
 // archiving; a fetch uses ReadCommitted. A sealed segment's transaction index from an
 // earlier process may be readable but wrong. It is checked against the batches once,
 // and rebuilt if it differs or cannot be read.
 func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.AbortedTxn, err error) {
-	err = l.consistently(func(s *segments) error {
-		txns, err = l.abortedIn(s, from, to, true)
+	err = l.withCurrentSegments(func(s *segmentList) error {
+		txns, err = l.abortedTxnsInRange(s, from, to, true)
 		return err
 	})
 	return txns, err
@@ -26,27 +26,27 @@ func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.
 
 // abortedTxnsInRange visits the segments of the range, and later ones only while a transaction
 // that began below to is open.
-func (l *Log) abortedIn(s *segments, from, to cluster.Offset, check bool) (txns []producerstate.AbortedTxn, err error) {
-	for i := s.at(from); i < len(s.row); i++ {
-		seg := s.row[i]
-		if err := seg.CheckAborted(); err != nil {
+func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, check bool) (txns []producerstate.AbortedTxn, err error) {
+	for i := s.indexOf(from); i < len(s.list); i++ {
+		seg := s.list[i]
+		if err := seg.CheckForLostTxnIndex(); err != nil {
 			return nil, err
 		}
-		if seg.AbortedDoubted() || check && !seg.AbortedKnown() && seg.Info().Sealed {
-			if err := l.remakeAborted(s.row, i); err != nil {
+		if seg.TxnIndexSuspect() || check && !seg.TxnIndexVerified() && seg.Info().Sealed {
+			if err := l.rebuildTxnIndex(s.list, i); err != nil {
 				return nil, err
 			}
 		}
 		more, complete, err := seg.AppendAborted(txns, from, to)
-		if err != nil && seg.AbortedDamaged(err) {
-			if err = l.remakeAborted(s.row, i); err == nil {
+		if err != nil && seg.TxnIndexDamaged(err) {
+			if err = l.rebuildTxnIndex(s.list, i); err == nil {
 				more, complete, err = seg.AppendAborted(txns, from, to)
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		if txns = more; complete || i+1 < len(s.row) && seg.Next() >= to && l.decidedBelow(seg) >= to {
+		if txns = more; complete || i+1 < len(s.list) && seg.Next() >= to && l.decidedBelow(seg) >= to {
 			break
 		}
 	}
@@ -62,13 +62,13 @@ func (l *Log) decidedBelow(seg *segment.Segment) cluster.Offset {
 	}
 	below = 0
 	if m := producerstate.New(l.config.Producers); l.loadSnapshot(m, seg.Next()) == nil {
-		below = firstOpen(m, seg.Next())
+		below = firstOpenTxnOffset(m, seg.Next())
 	}
 	seg.SetDecidedBelow(below)
 	return below
 }
 
-func firstOpen(m *producerstate.Manager, otherwise cluster.Offset) cluster.Offset {
+func firstOpenTxnOffset(m *producerstate.Manager, otherwise cluster.Offset) cluster.Offset {
 	if first, ok := m.FirstUndecidedOffset(); ok {
 		return first
 	}
@@ -76,21 +76,21 @@ func firstOpen(m *producerstate.Manager, otherwise cluster.Offset) cluster.Offse
 }
 
 // rebuildTxnIndex derives a sealed segment's transaction index from its batches.
-func (l *Log) remakeAborted(row []*segment.Segment, i int) error {
-	l.remaking.Lock()
-	defer l.remaking.Unlock()
-	seg := row[i]
+func (l *Log) rebuildTxnIndex(segs []*segment.Segment, i int) error {
+	l.txnRebuildMu.Lock()
+	defer l.txnRebuildMu.Unlock()
+	seg := segs[i]
 	stored, damage := seg.Aborted()
-	if damage == nil && seg.AbortedKnown() || damage != nil && !seg.AbortedDamaged(damage) {
+	if damage == nil && seg.TxnIndexVerified() || damage != nil && !seg.TxnIndexDamaged(damage) {
 		return damage
 	}
-	made, err := l.abortedByBatches(row, i)
+	made, err := l.abortedTxnsFromBatches(segs, i)
 	if err != nil {
 		return errors.Join(damage, err)
 	}
 	if damage == nil && !slices.Equal(made, stored) {
-		if damage = fmt.Errorf("transaction index: %w", errOtherTxns); l.Compacted() {
-			damage = segment.ErrOutdated
+		if damage = fmt.Errorf("transaction index: %w", errTxnIndexMismatch); l.Compacted() {
+			damage = segment.ErrTxnIndexOutdated
 		}
 	}
 	seg.SetAborted(made, damage)
@@ -99,10 +99,10 @@ func (l *Log) remakeAborted(row []*segment.Segment, i int) error {
 
 // abortedTxnsFromBatches computes a segment's transaction index from its batches and the
 // producer state at its base offset. The caller holds txnRebuildMu.
-func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerstate.AbortedTxn, err error) {
-	seg, m := row[i], l.remade.producers
-	if l.remade.producers = nil; m == nil || i == 0 || l.remade.after != row[i-1] {
-		if m, err = l.producersAt(seg.Base(), row[:i]); err != nil {
+func (l *Log) abortedTxnsFromBatches(segs []*segment.Segment, i int) (txns []producerstate.AbortedTxn, err error) {
+	seg, m := segs[i], l.lastTxnRebuild.producers
+	if l.lastTxnRebuild.producers = nil; m == nil || i == 0 || l.lastTxnRebuild.after != segs[i-1] {
+		if m, err = l.producersAt(seg.Base(), segs[:i]); err != nil {
 			return nil, err
 		}
 	}
@@ -121,9 +121,9 @@ func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerst
 		}
 		m.AdvanceHighWatermark(b.Batch.NextOffset())
 	}
-	seg.SetDecidedBelow(firstOpen(m, seg.Next()))
+	seg.SetDecidedBelow(firstOpenTxnOffset(m, seg.Next()))
 	if !slices.Contains(l.snapshotOffsets(), seg.Next()) {
-		l.remade.after, l.remade.producers = seg, m
+		l.lastTxnRebuild.after, l.lastTxnRebuild.producers = seg, m
 	}
 	return txns, nil
 }
@@ -131,7 +131,7 @@ func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerst
 // dropCompactedTxns corrects the state from a snapshot at an offset. Compaction may have
 // removed a transaction that was open there, with its marker. A replay would leave that
 // one open for ever. A marker stays as long as any batch of its transaction does.
-func (l *Log) dropCompactedTxns(m *producerstate.Manager, at cluster.Offset, row []*segment.Segment) error {
+func (l *Log) dropCompactedTxns(m *producerstate.Manager, at cluster.Offset, segs []*segment.Segment) error {
 	l.mu.Lock()
 	rewritten := l.mu.compaction.durableBelow
 	l.mu.Unlock()
@@ -140,7 +140,7 @@ func (l *Log) dropCompactedTxns(m *producerstate.Manager, at cluster.Offset, row
 		return nil
 	}
 	lastData := map[cluster.ProducerID]cluster.Offset{}
-	for _, seg := range row {
+	for _, seg := range segs {
 		if seg.Next() <= first || seg.Base() >= at {
 			continue
 		}

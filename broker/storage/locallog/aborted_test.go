@@ -128,7 +128,7 @@ func TestCopyKeepsAMarkerBelowTheLogStart(t *testing.T) {
 	cfg := config(disktest.NewCrash(1))
 	dst := openLog(t, cfg)
 	require.NoError(t, l.BeginCopy(dst))
-	_, err = l.CopyOn(dst, 1<<20)
+	_, err = l.CopyNextBatches(dst, 1<<20)
 	require.NoError(t, err)
 	require.NoError(t, l.EndCopy(dst))
 	require.False(t, hasOpenTxn(openLog(t, cfg), 1), "after a recovery")
@@ -142,16 +142,16 @@ func TestCopyThatMissedAMarkerStartsOver(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, l.Flush(t.Context()))
 	require.NoError(t, l.BeginCopy(dst))
-	_, err = l.CopyOn(dst, 1) // the aborted record
+	_, err = l.CopyNextBatches(dst, 1) // the aborted record
 	require.NoError(t, err)
 
 	rw, err := l.BeginRewrite(0, 3)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(rw.Append(kept), rw.Prepare(2), rw.Publish(), rw.Finish()))
-	_, err = l.CopyOn(dst, 1)
+	_, err = l.CopyNextBatches(dst, 1)
 	require.NoError(t, err)
 	require.Equal(t, l.EndOffset(), dst.EndOffset())
-	require.ErrorIs(t, l.EndCopy(dst), ErrOvertaken)
+	require.ErrorIs(t, l.EndCopy(dst), ErrSourceChanged)
 }
 
 func hasOpenTxn(l *Log, id cluster.ProducerID) bool {

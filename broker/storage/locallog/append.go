@@ -15,7 +15,7 @@ import (
 
 // unsyncedSegmentsMax bounds the sealed segments that wait for a sync; the
 // roll that would exceed it syncs them itself.
-const unsyncedMax = 8
+const unsyncedSegmentsMax = 8
 
 // AppendInfo describes an append.
 type AppendInfo struct {
@@ -39,17 +39,17 @@ type AppendInfo struct {
 // epoch list and updates the producer state itself (the caller only checks). The
 // batches are not kept. On ErrNoSpace and ErrBadAppend the log is unchanged.
 func (l *Log) Append(batches []byte) (AppendInfo, error) {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return AppendInfo{}, err
 	}
-	info, err := l.inspect(batches)
+	info, err := l.validateAppend(batches)
 	if err != nil {
 		return info, err
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	l.holdPlace()
-	if err := l.usable(); err != nil { // a background sync by Writers may have failed
+	l.ensureWriterSlot()
+	if err := l.checkUsable(); err != nil { // a background sync by Writers may have failed
 		return info, err
 	}
 	settings := l.settings.Load()
@@ -66,24 +66,24 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 		active = l.active()
 	}
 	if err := active.WriteIndexes(false); err != nil {
-		return info, l.refused("write index", err)
+		return info, l.classifyWriteError("write index", err)
 	}
 	if err := active.OpenFile(); err != nil {
-		return info, l.refused("open segment", err)
+		return info, l.classifyWriteError("open segment", err)
 	}
 	if err := active.Write(batches); err != nil {
-		return info, l.writeFailed(active, err)
+		return info, l.undoFailedWrite(active, err)
 	}
 	l.hook(StepAppend)
 	now := l.now()
-	active.Expose(batches, settings.IndexIntervalBytes, now, l.recent.add(len(batches)))
-	l.follow(active, batches, now)
-	l.appended(info.Last+1, now)
+	active.PublishBatches(batches, settings.IndexIntervalBytes, now, l.recent.add(len(batches)))
+	l.updateDerivedState(active, batches, now)
+	l.advanceEndOffset(info.Last+1, now)
 	return info, nil
 }
 
-// inspect walks over the batches and checks that they continue the log (L1).
-func (l *Log) inspect(batches []byte) (AppendInfo, error) {
+// validateAppend walks over the batches and checks that they continue the log (L1).
+func (l *Log) validateAppend(batches []byte) (AppendInfo, error) {
 	next := l.EndOffset()
 	info := AppendInfo{First: next, MaxTimestamp: recordbatch.NoTimestamp}
 	if len(batches) == 0 {
@@ -142,13 +142,13 @@ func millis(ms int64) time.Duration {
 	return time.Duration(min(max(ms, math.MinInt64/int64(time.Millisecond)), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-// refused classifies a failed write that left the log unchanged. Lack of space or
+// classifyWriteError classifies a failed write that left the log unchanged. Lack of space or
 // descriptors is retriable. Any other error takes the log offline.
-func (l *Log) refused(doing string, err error) error {
+func (l *Log) classifyWriteError(doing string, err error) error {
 	switch {
-	case noSpace(err):
+	case isNoSpace(err):
 		return fmt.Errorf("%w: %s: %w", ErrNoSpace, doing, err)
-	case disk.NoDescriptor(err):
+	case disk.IsOutOfDescriptors(err):
 		return fmt.Errorf("%w: %s: %w", ErrNoDescriptor, doing, err)
 	}
 	return l.fail(doing, err)
@@ -157,21 +157,21 @@ func (l *Log) refused(doing string, err error) error {
 // undoFailedWrite truncates a partial write. The log stays online if that succeeds
 // and the cause is retriable. Otherwise the file's contents are unknown, and the
 // log goes offline.
-func (l *Log) writeFailed(active *segment.Segment, err error) error {
-	if cut := active.Restore(); cut != nil {
+func (l *Log) undoFailedWrite(active *segment.Segment, err error) error {
+	if cut := active.UndoFailedWrite(); cut != nil {
 		return l.fail("append", errors.Join(err, cut))
 	}
-	return l.refused("append", err)
+	return l.classifyWriteError("append", err)
 }
 
-// follow updates the state derived from the batches: epochs, producers,
+// updateDerivedState updates the state derived from the batches: epochs, producers,
 // transactions.
-func (l *Log) follow(active *segment.Segment, batches []byte, now time.Time) {
+func (l *Log) updateDerivedState(active *segment.Segment, batches []byte, now time.Time) {
 	for rest := batches; len(rest) > 0; {
 		var b recordbatch.Batch
 		b, rest, _ = recordbatch.First(rest)
 		if e := b.PartitionLeaderEpoch(); e > l.lastEpoch {
-			l.enterEpoch(e, b.BaseOffset())
+			l.assignEpochAt(e, b.BaseOffset())
 		}
 		ended, ok, err := l.producers.Update(b, now)
 		if err != nil {
@@ -183,8 +183,8 @@ func (l *Log) follow(active *segment.Segment, batches []byte, now time.Time) {
 	}
 }
 
-// appended advances the end offset, which makes the batches visible to readers.
-func (l *Log) appended(end cluster.Offset, now time.Time) {
+// advanceEndOffset advances the end offset, which makes the batches visible to readers.
+func (l *Log) advanceEndOffset(end cluster.Offset, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.end.Store(int64(end))
@@ -196,7 +196,7 @@ func (l *Log) appended(end cluster.Offset, now time.Time) {
 // Roll seals the active segment and begins the next, unless the active one is
 // empty. The next Flush syncs the sealed segment.
 func (l *Log) Roll() (bool, error) {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return false, err
 	}
 	if l.active().Bytes() == 0 {
@@ -208,7 +208,7 @@ func (l *Log) Roll() (bool, error) {
 // RollIfDue rolls where the active segment has been open for SegmentAge by the
 // clock, idle or not.
 func (l *Log) RollIfDue(now time.Time) (bool, error) {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return false, err
 	}
 	s := l.settings.Load()
@@ -224,30 +224,30 @@ func (l *Log) RollIfDue(now time.Time) (bool, error) {
 func (l *Log) roll(base cluster.Offset) error {
 	s := l.segments.Load()
 	old := s.active()
-	if err := l.syncIfMany(); err != nil {
+	if err := l.flushIfManyUnsynced(); err != nil {
 		return err
 	}
 	if err := old.Check(); err != nil {
-		return l.refused("roll: check segment", err)
+		return l.classifyWriteError("roll: check segment", err)
 	}
-	if err := old.Finish(); err != nil {
-		return l.refused("roll: write indexes", err)
+	if err := old.FinishIndexes(); err != nil {
+		return l.classifyWriteError("roll: write indexes", err)
 	}
-	fresh, err := segment.Create(l.where, base, l.now())
+	fresh, err := segment.Create(l.location, base, l.now())
 	if err != nil {
-		return l.refused("roll: create segment", err)
+		return l.classifyWriteError("roll: create segment", err)
 	}
 	fresh.CloseFile() // an idle log also rolls, and must not keep the file open
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
-		if disk.NoDescriptor(err) {
-			return errors.Join(l.refused("roll: sync folder", err), l.removeFiles(fresh, time.Time{}))
+		if disk.IsOutOfDescriptors(err) {
+			return errors.Join(l.classifyWriteError("roll: sync folder", err), l.removeFiles(fresh, time.Time{}))
 		}
 		return l.fail("roll: sync folder", err)
 	}
 	l.hook(StepRoll)
-	row := append([]*segment.Segment(nil), s.row...)
+	segs := append([]*segment.Segment(nil), s.list...)
 	if old.Bytes() == 0 {
-		row = row[:len(row)-1]
+		segs = segs[:len(segs)-1]
 		if err := l.removeFiles(old, time.Time{}); err != nil {
 			return err
 		}
@@ -255,18 +255,18 @@ func (l *Log) roll(base cluster.Offset) error {
 		return l.fail("roll: seal", err)
 	}
 	if old.Bytes() > 0 {
-		old.SetDecidedBelow(firstOpen(l.producers, base))
+		old.SetDecidedBelow(firstOpenTxnOffset(l.producers, base))
 		snapshot := l.producers.Snapshot()
 		l.mu.Lock()
-		l.mu.unsynced = append(l.mu.unsynced, unsynced{old, snapshot})
+		l.mu.unsynced = append(l.mu.unsynced, unsyncedSegment{old, snapshot})
 		l.mu.Unlock()
 	}
-	l.publish(append(row, fresh))
-	l.drawJitter()
+	l.publishSegments(append(segs, fresh))
+	l.pickRollJitter()
 	return nil
 }
 
-func (l *Log) drawJitter() {
+func (l *Log) pickRollJitter() {
 	l.jitter = 0
 	if j := l.settings.Load().SegmentJitter; j > 0 {
 		l.jitter = rand.N(j)

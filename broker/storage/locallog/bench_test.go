@@ -44,7 +44,7 @@ func BenchmarkAppend(b *testing.B) {
 					if _, _, err := l.DeleteSealedBelow(l.EndOffset()); err != nil {
 						b.Fatal(err)
 					}
-					if _, err := l.RunDeferred(startTime.Add(1 << 50)); err != nil {
+					if _, err := l.DeleteExpiredFiles(startTime.Add(1 << 50)); err != nil {
 						b.Fatal(err)
 					}
 				}

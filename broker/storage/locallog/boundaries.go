@@ -19,7 +19,7 @@ type Boundary struct {
 // includes the segment that contains from. It allocates nothing for an empty result.
 func (l *Log) Boundaries(from, to cluster.Offset, holder bool) (found []Boundary) {
 	s := l.segments.Load()
-	for _, seg := range s.row[s.at(from):] {
+	for _, seg := range s.list[s.indexOf(from):] {
 		if max(seg.Base(), from) >= to {
 			break
 		}

@@ -29,7 +29,7 @@ func TestIndexesThatChangeWhileTheLogIsOpenDoNoHarm(t *testing.T) {
 					l := openLog(t, cfg)
 					beginTxn(t, l, 1)()
 					fill(t, l, 100)
-					require.NoError(t, l.active().Finish())
+					require.NoError(t, l.active().FinishIndexes())
 					if sealed {
 						_, err := l.Roll()
 						require.NoError(t, err)

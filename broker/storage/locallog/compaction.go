@@ -20,8 +20,8 @@ import (
 // compaction creates it.
 const CompactionName = "compaction-checkpoint"
 
-// compaction is the content of the compaction checkpoint.
-type compaction struct {
+// compactionCheckpoint is the content of the compaction checkpoint.
+type compactionCheckpoint struct {
 	known bool // the log has been compacted
 	// removedBelow is one past the highest offset of a tombstone or transaction
 	// marker that may have been removed; 0 where none was.
@@ -34,15 +34,15 @@ type compaction struct {
 const compactionSumKey = "checksum: "
 
 // encode writes the file. Its checksum covers the log's identity too.
-func (c compaction) encode(identity string) []byte {
+func (c compactionCheckpoint) encode(identity string) []byte {
 	text := fmt.Sprintf("version: 0\nremoved_below: %d\nrewritten_below: %d\n", c.removedBelow, c.durableBelow)
 	return fmt.Appendf(nil, "%s%s%d\n", text, compactionSumKey, crc32.ChecksumIEEE([]byte(identity+text)))
 }
 
 var errBadCompaction = errors.New("malformed " + CompactionName)
 
-func parseCompaction(data []byte) (compaction, error) {
-	c := compaction{known: true}
+func parseCompaction(data []byte) (compactionCheckpoint, error) {
+	c := compactionCheckpoint{known: true}
 	seen := 0
 	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), ":")
@@ -53,7 +53,7 @@ func parseCompaction(data []byte) (compaction, error) {
 		switch key {
 		case "version":
 			if n != 0 {
-				return c, fmt.Errorf("%w: %d", errLaterCompaction, n)
+				return c, fmt.Errorf("%w: %d", errNewerCompactionVersion, n)
 			}
 		case "removed_below":
 			c.removedBelow = cluster.Offset(n)
@@ -73,7 +73,7 @@ func parseCompaction(data []byte) (compaction, error) {
 func (l *Log) compactionName() string { return path.Join(l.config.Dir, CompactionName) }
 
 // errNewerCompactionVersion: a newer release wrote the compaction checkpoint.
-var errLaterCompaction = errors.New("later version of " + CompactionName)
+var errNewerCompactionVersion = errors.New("later version of " + CompactionName)
 
 // loadCompaction reads the compaction checkpoint of a log with segments at bases.
 // If the file is damaged, it assumes that every sealed segment was rewritten and
@@ -92,7 +92,7 @@ func (l *Log) loadCompaction(bases []cluster.Offset) error {
 		err = fmt.Errorf("%w: wrong checksum", errBadCompaction)
 	}
 	switch {
-	case errors.Is(err, errLaterCompaction):
+	case errors.Is(err, errNewerCompactionVersion):
 		return &segment.CorruptError{File: l.compactionName(), Cause: err}
 	case err != nil:
 		l.logger().Warn("what compaction has done is not known any more: deletions of everything but the last segment may be gone", "file", l.compactionName(), "error", err)
@@ -100,7 +100,9 @@ func (l *Log) loadCompaction(bases []cluster.Offset) error {
 		if len(bases) > 0 {
 			below = bases[len(bases)-1]
 		}
-		return l.noteCompaction(func(c *compaction) { *c = compaction{known: true, removedBelow: below, durableBelow: below} })
+		return l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
+			*c = compactionCheckpoint{known: true, removedBelow: below, durableBelow: below}
+		})
 	}
 	l.mu.compaction = c
 	return nil
@@ -138,7 +140,7 @@ func (l *Log) CompactedBelow() cluster.Offset {
 
 // updateCompactionCheckpoint applies change to the compaction state and persists the result
 // if it differs.
-func (l *Log) noteCompaction(change func(c *compaction)) error {
+func (l *Log) updateCompactionCheckpoint(change func(c *compactionCheckpoint)) error {
 	l.mu.Lock()
 	was := l.mu.compaction
 	l.mu.Unlock()
@@ -157,6 +159,6 @@ func (l *Log) noteCompaction(change func(c *compaction)) error {
 
 // truncateCompactionCheckpoint durably lowers the compaction checkpoint to end, because a truncation
 // is about to free the offsets from there for new batches.
-func (l *Log) uncompactFrom(end cluster.Offset) error {
-	return l.noteCompaction(func(c *compaction) { c.durableBelow = min(c.durableBelow, end) })
+func (l *Log) truncateCompactionCheckpoint(end cluster.Offset) error {
+	return l.updateCompactionCheckpoint(func(c *compactionCheckpoint) { c.durableBelow = min(c.durableBelow, end) })
 }

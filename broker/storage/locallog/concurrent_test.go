@@ -165,7 +165,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 		if i%20 == 19 {
 			_, _, err := l.DeleteSealedBelow(l.EndOffset() - 200)
 			require.NoError(t, err)
-			_, err = l.RunDeferred(startTime.Add(time.Hour))
+			_, err = l.DeleteExpiredFiles(startTime.Add(time.Hour))
 			require.NoError(t, err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestHookSteps(t *testing.T) {
 
 func TestResidentIsWhatWasWrittenLast(t *testing.T) {
 	cfg := config(disktest.NewCrash(1))
-	cfg.Recent = NewRecent(11 << 20)
+	cfg.Recent = NewRecentWrites(11 << 20)
 	cfg.Settings.SegmentBytes = 64 << 20
 	l := openLog(t, cfg)
 	resident := func(from cluster.Offset) bool {

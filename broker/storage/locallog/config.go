@@ -75,7 +75,7 @@ type Config struct {
 	OnSync func()
 	// Recent tracks which written bytes are still in the page cache. The logs of a machine
 	// share it. If nil, the log creates its own.
-	Recent *Recent
+	Recent *RecentWrites
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger

@@ -10,7 +10,7 @@ import (
 
 // ErrSourceChanged: the log no longer has the records that a copy or rewrite needs. The
 // caller starts over.
-var ErrOvertaken = errors.New("the log went past its copy")
+var ErrSourceChanged = errors.New("the log went past its copy")
 
 // SourceError wraps a failure to read the source log of a copy. All other errors of a
 // copy come from the destination log.
@@ -24,7 +24,7 @@ func (e *SourceError) Unwrap() error { return e.Err }
 func (l *Log) BeginCopy(dst *Log) error {
 	dst.purges.Store(l.purges.Load())
 	s := l.segments.Load()
-	base := s.row[s.at(l.StartOffset())].Base() // earlier segments only await removal
+	base := s.list[s.indexOf(l.StartOffset())].Base() // earlier segments only await removal
 	producers, err := l.producersAt(base, nil)
 	if err != nil {
 		return &SourceError{err}
@@ -37,21 +37,21 @@ func (l *Log) BeginCopy(dst *Log) error {
 // CopyNextBatches appends the next batches to dst, about maxBytes, and returns how many
 // bytes; 0 where dst has everything. dst seals its segments where this log did.
 // It fails with ErrSourceChanged where this log does not reach dst's end any more.
-func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
+func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 	from := dst.EndOffset()
 	if from == l.EndOffset() {
 		return 0, nil
 	}
 	if from < l.segments.Load().first().Base() || from > l.EndOffset() {
-		return 0, ErrOvertaken
+		return 0, ErrSourceChanged
 	}
-	row := l.segments.Load()
-	if row.row[row.at(max(from, l.StartOffset()))].Base() > from { // the source has deleted the records up to that segment
-		return 0, ErrOvertaken
+	segs := l.segments.Load()
+	if segs.list[segs.indexOf(max(from, l.StartOffset()))].Base() > from { // the source has deleted the records up to that segment
+		return 0, ErrSourceChanged
 	}
-	slice, begins, err := l.readOne(row, from, maxBytes)
+	slice, begins, err := l.readOneSegment(segs, from, maxBytes)
 	if errors.Is(err, ErrNotLocal) || errors.Is(err, ErrOffsetOutOfRange) {
-		return 0, ErrOvertaken
+		return 0, ErrSourceChanged
 	}
 	if err != nil {
 		return 0, &SourceError{err}
@@ -72,7 +72,7 @@ func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
 		}
 	}
 	if slice.Bytes == 0 { // the log ends in an offset gap
-		return 0, ErrOvertaken
+		return 0, ErrSourceChanged
 	}
 	return slice.Bytes, nil
 }
@@ -80,11 +80,11 @@ func (l *Log) CopyOn(dst *Log, maxBytes int) (int64, error) {
 // readOneSegment reads from the first segment with a batch at or after at; begins is true if
 // the slice starts that segment. It also reads below the log start: a marker there may
 // end a transaction that is open in the snapshot at the segment's base.
-func (l *Log) readOne(row *segments, at cluster.Offset, maxBytes int) (slice Slice, begins bool, err error) {
-	for _, seg := range row.row[row.at(at):] {
+func (l *Log) readOneSegment(segs *segmentList, at cluster.Offset, maxBytes int) (slice Slice, begins bool, err error) {
+	for _, seg := range segs.list[segs.indexOf(at):] {
 		begins = begins || seg.Base() == at
 		lim := segment.Limits{Bound: min(seg.Next(), l.EndOffset()), MaxBytes: int64(maxBytes), MinOne: true}
-		err = l.consistently(func(s *segments) error {
+		err = l.withCurrentSegments(func(s *segmentList) error {
 			if slice.Release(); at < s.first().Base() {
 				return ErrNotLocal
 			}
@@ -108,10 +108,10 @@ func (l *Log) readOne(row *segments, at cluster.Offset, maxBytes int) (slice Sli
 func (l *Log) EndCopy(dst *Log) error {
 	end := l.EndOffset()
 	if dst.EndOffset() != end {
-		return fmt.Errorf("%w: at %d of %d", ErrOvertaken, dst.EndOffset(), end)
+		return fmt.Errorf("%w: at %d of %d", ErrSourceChanged, dst.EndOffset(), end)
 	}
 	if dst.purges.Load() != l.purges.Load() {
-		return fmt.Errorf("%w: compaction removed tombstones or markers that the copy may need", ErrOvertaken)
+		return fmt.Errorf("%w: compaction removed tombstones or markers that the copy may need", ErrSourceChanged)
 	}
 	if err := dst.producers.Load(l.producers.Snapshot(), l.now()); err != nil {
 		return &SourceError{err}
@@ -120,12 +120,12 @@ func (l *Log) EndCopy(dst *Log) error {
 	epochs := l.Epochs()
 	dst.mu.Lock()
 	dst.mu.epochs, dst.mu.epochsDirty = *epochs, true
-	dst.lastEpoch = latestOf(epochs)
+	dst.lastEpoch = latestEpochOf(epochs)
 	dst.mu.Unlock()
 	l.mu.Lock()
 	compacted := l.mu.compaction
 	l.mu.Unlock()
-	if err := dst.noteCompaction(func(c *compaction) { *c = compacted }); err != nil {
+	if err := dst.updateCompactionCheckpoint(func(c *compactionCheckpoint) { *c = compacted }); err != nil {
 		return err
 	}
 	return dst.Close(true)

@@ -86,12 +86,12 @@ func (r *errorRun) all() {
 	}
 	r.do("roll", func() error { _, err := r.log.Roll(); return err })
 	r.flush()
-	if row := r.log.Segments(); len(row) > 3 {
-		upTo := row[2].Base
+	if segs := r.log.Segments(); len(segs) > 3 {
+		upTo := segs[2].Base
 		r.keep(func(b recordbatch.Batch) bool { return b.BaseOffset() >= upTo }) // the rest may go from here on
 		r.do("trim", func() error { _, _, err := r.log.DeleteSealedBelow(upTo); return err })
 		r.do("removal", func() error {
-			_, err := r.log.RunDeferred(startTime.Add(2 * r.cfg.Settings.FileDeleteDelay))
+			_, err := r.log.DeleteExpiredFiles(startTime.Add(2 * r.cfg.Settings.FileDeleteDelay))
 			return err
 		})
 	}

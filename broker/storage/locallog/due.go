@@ -11,12 +11,12 @@ import (
 func (l *Log) NextDue() time.Time {
 	s, next := l.settings.Load(), l.producers.NextExpiry()
 	if created, written := l.active().Created(); written && s.SegmentAge > 0 {
-		next = due.First(next, created.Add(s.SegmentAge-l.jitter))
+		next = due.Earliest(next, created.Add(s.SegmentAge-l.jitter))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s.FlushInterval > 0 && !l.mu.unflushedSince.IsZero() && l.FlushedOffset() < l.EndOffset() {
-		next = due.First(next, l.mu.unflushedSince.Add(s.FlushInterval))
+		next = due.Earliest(next, l.mu.unflushedSince.Add(s.FlushInterval))
 	}
 	return next
 }

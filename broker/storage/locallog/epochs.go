@@ -14,18 +14,18 @@ func (l *Log) epochsName() string { return path.Join(l.config.Dir, segment.Epoch
 
 // AssignEpoch records in memory that a leader epoch starts at the log end offset. The
 // first Flush after the epoch's first append writes the checkpoint file.
-func (l *Log) AssignEpoch(e cluster.LeaderEpoch) { l.enterEpoch(e, l.EndOffset()) }
+func (l *Log) AssignEpoch(e cluster.LeaderEpoch) { l.assignEpochAt(e, l.EndOffset()) }
 
-func (l *Log) enterEpoch(e cluster.LeaderEpoch, start cluster.Offset) {
+func (l *Log) assignEpochAt(e cluster.LeaderEpoch, start cluster.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.epochs.Assign(e, start) {
 		l.mu.epochsDirty = true
 	}
-	l.lastEpoch = latestOf(&l.mu.epochs)
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 }
 
-func latestOf(list *leaderepoch.List) cluster.LeaderEpoch {
+func latestEpochOf(list *leaderepoch.List) cluster.LeaderEpoch {
 	if e, ok := list.Latest(); ok {
 		return e.Epoch
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // batchFrom finds the first batch in the segments whose last offset is at least o.
-func batchFrom(row []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
-	for _, s := range row[(&segments{row: row}).at(o):] {
+func batchFrom(segs []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
+	for _, s := range segs[(&segmentList{list: segs}).indexOf(o):] {
 		if h, ok, err := s.FindBatch(o); ok || err != nil {
 			return h, ok, err
 		}
@@ -19,8 +19,8 @@ func batchFrom(row []*segment.Segment, o cluster.Offset) (segment.Header, bool, 
 
 // epochsMatch compares the epoch list with the batches at both ends of the log
 // and on both sides of each entry. Epochs never fall, so those between match too.
-func (l *Log) epochsMatch(row []*segment.Segment) (bool, error) {
-	start, end := max(row[0].Base(), l.config.LogStart), row[len(row)-1].Next()
+func (l *Log) epochsMatch(segs []*segment.Segment) (bool, error) {
+	start, end := max(segs[0].Base(), l.config.LogStart), segs[len(segs)-1].Next()
 	probes := []cluster.Offset{start, end - 1}
 	for _, e := range l.mu.epochs.Entries() {
 		if e.Start > start {
@@ -31,7 +31,7 @@ func (l *Log) epochsMatch(row []*segment.Segment) (bool, error) {
 		if o < start || o >= end {
 			continue
 		}
-		h, ok, err := batchFrom(row, o)
+		h, ok, err := batchFrom(segs, o)
 		if err != nil && !errors.As(err, new(*segment.CorruptError)) { // readers report a damaged batch
 			return false, err
 		}
@@ -44,22 +44,22 @@ func (l *Log) epochsMatch(row []*segment.Segment) (bool, error) {
 
 // correctEpochs rebuilds the epoch list where its file is lost or contradicts the
 // batches. Entries below the first segment stay unless they contradict it.
-func (l *Log) correctEpochs(row []*segment.Segment) error {
-	if !l.epochsLie {
-		if ok, err := l.epochsMatch(row); ok || err != nil {
+func (l *Log) correctEpochs(segs []*segment.Segment) error {
+	if !l.epochsMismatch {
+		if ok, err := l.epochsMatch(segs); ok || err != nil {
 			return err
 		}
 	}
 	if !l.epochsLost {
 		l.logger().Warn("leader epochs contradict the log's batches and are read from those again")
 	}
-	l.mu.epochs.TruncateFromEnd(row[0].Base())
+	l.mu.epochs.TruncateFromEnd(segs[0].Base())
 	l.mu.epochsDirty, l.epochsLost = true, true
-	h := segment.Header{Next: row[0].Base(), LeaderEpoch: cluster.NoLeaderEpoch}
+	h := segment.Header{Next: segs[0].Base(), LeaderEpoch: cluster.NoLeaderEpoch}
 	for {
-		next, ok, err := nextEpoch(row, h)
+		next, ok, err := nextEpoch(segs, h)
 		if !ok || err != nil {
-			l.lastEpoch = latestOf(&l.mu.epochs)
+			l.lastEpoch = latestEpochOf(&l.mu.epochs)
 			return err
 		}
 		h = next
@@ -68,10 +68,10 @@ func (l *Log) correctEpochs(row []*segment.Segment) error {
 }
 
 // nextEpoch finds the first batch with a later epoch than after's, by bisection.
-func nextEpoch(row []*segment.Segment, after segment.Header) (first segment.Header, found bool, _ error) {
-	for lo, hi := after.Next, row[len(row)-1].Next(); lo < hi; {
+func nextEpoch(segs []*segment.Segment, after segment.Header) (first segment.Header, found bool, _ error) {
+	for lo, hi := after.Next, segs[len(segs)-1].Next(); lo < hi; {
 		mid := lo + (hi-lo)/2
-		switch h, ok, err := batchFrom(row, mid); {
+		switch h, ok, err := batchFrom(segs, mid); {
 		case err != nil:
 			return first, false, err
 		case !ok:

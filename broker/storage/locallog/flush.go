@@ -11,14 +11,14 @@ import (
 	"strandline/internal/disk"
 )
 
-// unsynced is a sealed segment with the producer state at its end.
-type unsynced struct {
+// unsyncedSegment is a sealed segment with the producer state at its end.
+type unsyncedSegment struct {
 	segment  *segment.Segment
 	snapshot []byte
 }
 
-// flight is held by the one running sync of a log. done is closed on release.
-type flight struct{ done chan struct{} }
+// syncLock is held by the one running sync of a log. done is closed on release.
+type syncLock struct{ done chan struct{} }
 
 // Flush makes everything appended before the call durable and moves
 // FlushedOffset; concurrent callers share one sync. ctx bounds the wait for
@@ -26,21 +26,21 @@ type flight struct{ done chan struct{} }
 func (l *Log) Flush(ctx context.Context) error {
 	target := l.EndOffset()
 	for {
-		if err := l.usable(); err != nil {
+		if err := l.checkUsable(); err != nil {
 			return err
 		}
-		own, other := l.board(target)
+		own, other := l.tryLockSync(target)
 		switch {
 		case own != nil:
 			// Another sync may have failed since the check above. A second one would
 			// succeed without writing anything.
-			err := l.usable()
+			err := l.checkUsable()
 			if err != nil {
-				l.land(own)
+				l.unlockSync(own)
 				return err
 			}
-			err = l.syncFailed(l.sync())
-			l.land(own)
+			err = l.handleSyncError(l.sync())
+			l.unlockSync(own)
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ func (l *Log) Flush(ctx context.Context) error {
 
 // SyncedSealedEnd returns the end of the leading sealed segments that are durable with
 // the producer snapshots at their ends.
-func (l *Log) SealedAndSynced() cluster.Offset {
+func (l *Log) SyncedSealedEnd() cluster.Offset {
 	end := l.ActiveBase()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,31 +68,31 @@ func (l *Log) SealedAndSynced() cluster.Offset {
 	return end
 }
 
-// board returns own if the caller must sync and then call unlockSync. It returns other
+// tryLockSync returns own if the caller must sync and then call unlockSync. It returns other
 // if a sync is already running, and neither if target is already durable.
-func (l *Log) board(target cluster.Offset) (own, other *flight) {
+func (l *Log) tryLockSync(target cluster.Offset) (own, other *syncLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A truncation may have moved the end below target.
 	if l.FlushedOffset() >= min(target, l.EndOffset()) && len(l.mu.unsynced) == 0 {
 		return nil, nil
 	}
-	if l.mu.flight != nil {
-		return nil, l.mu.flight
+	if l.mu.syncLock != nil {
+		return nil, l.mu.syncLock
 	}
-	l.mu.flight = &flight{done: make(chan struct{})}
-	return l.mu.flight, nil
+	l.mu.syncLock = &syncLock{done: make(chan struct{})}
+	return l.mu.syncLock, nil
 }
 
-// claim waits for any running sync and blocks new ones until the caller calls
+// lockSync waits for any running sync and blocks new ones until the caller calls
 // unlockSync.
-func (l *Log) claim() *flight {
+func (l *Log) lockSync() *syncLock {
 	for {
 		l.mu.Lock()
-		other := l.mu.flight
+		other := l.mu.syncLock
 		if other == nil {
-			own := &flight{done: make(chan struct{})}
-			l.mu.flight = own
+			own := &syncLock{done: make(chan struct{})}
+			l.mu.syncLock = own
 			l.mu.Unlock()
 			return own
 		}
@@ -101,9 +101,9 @@ func (l *Log) claim() *flight {
 	}
 }
 
-func (l *Log) land(f *flight) {
+func (l *Log) unlockSync(f *syncLock) {
 	l.mu.Lock()
-	l.mu.flight = nil
+	l.mu.syncLock = nil
 	l.mu.Unlock()
 	close(f.done)
 }
@@ -127,12 +127,12 @@ func (l *Log) sync() error {
 		return err
 	}
 	if err := l.syncEpochs(end); err != nil {
-		return l.refused("sync: write leader epochs", err)
+		return l.classifyWriteError("sync: write leader epochs", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forgetUnsyncedLocked(func(s *segment.Segment) bool {
-		return slices.ContainsFunc(sealed, func(u unsynced) bool { return u.segment == s })
+		return slices.ContainsFunc(sealed, func(u unsyncedSegment) bool { return u.segment == s })
 	})
 	// A concurrent roll may have sealed the segment, leaving its indexes unsynced.
 	if !active.Info().Sealed && !active.Removed() {
@@ -148,13 +148,13 @@ func (l *Log) sync() error {
 
 // syncSegments syncs the sealed segments and the active segment's records while the sync mark
 // file exists (L10), and returns the end of those records. The caller holds the sync lock.
-func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
+func (l *Log) syncSegments(sealed []unsyncedSegment, active *segment.Segment) (cluster.Offset, error) {
 	bound, done := active.LogSynced()
 	if done && len(sealed) == 0 {
 		return bound, nil
 	}
-	if err := l.markSync(); err != nil {
-		return bound, l.refused("sync: create "+SyncMarkName, err)
+	if err := l.createSyncMark(); err != nil {
+		return bound, l.classifyWriteError("sync: create "+SyncMarkName, err)
 	}
 	for _, u := range sealed {
 		if err := l.syncSealed(u); err != nil {
@@ -165,8 +165,8 @@ func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.
 	if err != nil && !active.Removed() {
 		return bound, err
 	}
-	if !l.settings.Load().syncsOften() {
-		l.unmarkSync()
+	if !l.settings.Load().hasFlushPolicy() {
+		l.removeSyncMark()
 	}
 	return bound, nil
 }
@@ -175,34 +175,34 @@ func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.
 // It needs no descriptor, because it leaves the folder, the indexes and the leader epochs to
 // Flush. Syncing those here would also slow a burst over new logs fivefold.
 func (l *Log) syncFiles() error {
-	defer l.land(l.claim())
-	if err := l.usable(); err != nil || !l.FlushNeeded() {
+	defer l.unlockSync(l.lockSync())
+	if err := l.checkUsable(); err != nil || !l.FlushNeeded() {
 		return err
 	}
 	l.mu.Lock()
-	all := append(slices.Clone(l.mu.unsynced), unsynced{segment: l.active()})
+	all := append(slices.Clone(l.mu.unsynced), unsyncedSegment{segment: l.active()})
 	l.mu.Unlock()
 	for i, u := range all {
 		if _, done := u.segment.LogSynced(); !done && u.segment.FileOpen() {
-			if err := l.markSync(); err != nil {
-				return l.refused("sync: create "+SyncMarkName, err)
+			if err := l.createSyncMark(); err != nil {
+				return l.classifyWriteError("sync: create "+SyncMarkName, err)
 			}
 			if _, err := u.segment.SyncLog(); err != nil && !u.segment.Removed() {
-				return l.syncFailed(err)
+				return l.handleSyncError(err)
 			}
 		}
 		if i < len(all)-1 {
 			u.segment.CloseFile()
-		} else if i == 0 && !l.settings.Load().syncsOften() { // with sealed segments pending, Flush removes the sync mark
-			l.unmarkSync()
+		} else if i == 0 && !l.settings.Load().hasFlushPolicy() { // with sealed segments pending, Flush removes the sync mark
+			l.removeSyncMark()
 		}
 	}
 	return nil
 }
 
 // handleSyncError takes the log offline, unless the sync can be repeated. The caller holds the sync lock.
-func (l *Log) syncFailed(err error) error {
-	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
+func (l *Log) handleSyncError(err error) error {
+	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.IsOutOfDescriptors(err) {
 		return l.fail("sync", err)
 	}
 	return err
@@ -232,14 +232,14 @@ func (l *Log) syncFolder() error {
 
 // syncSealed syncs a sealed segment, unless it was deleted. The producer snapshot at
 // its end is written last, so that snapshot proves that the indexes are durable (L7).
-func (l *Log) syncSealed(u unsynced) error {
+func (l *Log) syncSealed(u unsyncedSegment) error {
 	_, err := u.segment.SyncLog()
 	if err == nil {
 		err = u.segment.SyncIndexes()
 	}
 	if err == nil {
 		if err = l.writeSnapshot(u.segment.Next(), u.snapshot, u.segment); err != nil {
-			err = l.refused("sync: write producer snapshot", err)
+			err = l.classifyWriteError("sync: write producer snapshot", err)
 		}
 	}
 	if u.segment.Removed() {
@@ -252,15 +252,15 @@ func (l *Log) syncSealed(u unsynced) error {
 }
 
 func (l *Log) forgetUnsyncedLocked(gone func(s *segment.Segment) bool) {
-	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u unsynced) bool { return gone(u.segment) })
+	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u unsyncedSegment) bool { return gone(u.segment) })
 }
 
 // flushIfManyUnsynced flushes when unsyncedSegmentsMax sealed segments are unsynced.
-func (l *Log) syncIfMany() error {
+func (l *Log) flushIfManyUnsynced() error {
 	l.mu.Lock()
 	n := len(l.mu.unsynced)
 	l.mu.Unlock()
-	if n < unsyncedMax {
+	if n < unsyncedSegmentsMax {
 		return nil
 	}
 	return l.Flush(context.Background())

@@ -10,8 +10,8 @@ import (
 // It returns the offset to go on at.
 func (l *Log) Headers(from, to cluster.Offset, visit func(h segment.Header) bool) (next cluster.Offset, err error) {
 	next = from
-	err = l.consistently(func(s *segments) error {
-		for _, seg := range s.row[s.at(next):] {
+	err = l.withCurrentSegments(func(s *segmentList) error {
+		for _, seg := range s.list[s.indexOf(next):] {
 			if seg.Base() >= to {
 				break
 			}

@@ -22,15 +22,15 @@ const ownHandlesLimit = 16
 // Log is one replica's log.
 type Log struct {
 	config     Config
-	where      segment.Where
+	location   segment.Location
 	ownHandles *disk.HandleCache
-	recent     *Recent
+	recent     *RecentWrites
 	settings   atomic.Pointer[Settings]
 
 	// missing holds the gaps that Open found.
-	missing []Missing
+	missing []MissingRange
 	// segments is replaced as a whole, so that readers need no lock.
-	segments atomic.Pointer[segments]
+	segments atomic.Pointer[segmentList]
 
 	start, end, flushed atomic.Int64 // offsets; flushed <= end
 	failure             atomic.Pointer[error]
@@ -50,19 +50,19 @@ type Log struct {
 	// scanEpoch is the leader epoch of the batch before the recovery scan's position.
 	// scanning is true if the scan itself read that batch. epochsMismatch is true if the
 	// batches contradict the leader epoch checkpoint.
-	scanEpoch           cluster.LeaderEpoch
-	scanning, epochsLie bool
+	scanEpoch                cluster.LeaderEpoch
+	scanning, epochsMismatch bool
 	// syncUnconfirmed is true if Open found the file SyncMarkName: an earlier sync may have failed.
-	inDoubt bool
+	syncUnconfirmed bool
 	// unsyncedFrom is the base of the first segment that was recovered and not
 	// synced, or NoOffset.
 	unsyncedFrom cluster.Offset
 
 	// writing is held during an append, and while Writers closes the active segment's
 	// file. It guards hasWriterSlot.
-	writing disk.Mutex
-	placed  bool
-	place   place
+	writing       disk.Mutex
+	hasWriterSlot bool
+	writerEntry   writerEntry
 	// written is true if there was an append since Writers last checked for idle logs.
 	written atomic.Bool
 
@@ -73,11 +73,11 @@ type Log struct {
 	// source's count as of BeginCopy.
 	purges atomic.Int64
 
-	// remaking is held while a transaction index is rebuilt.
-	remaking disk.Mutex
-	// remade caches the producer state after the segment whose transaction index was rebuilt
+	// txnRebuildMu is held while a transaction index is rebuilt.
+	txnRebuildMu disk.Mutex
+	// lastTxnRebuild caches the producer state after the segment whose transaction index was rebuilt
 	// last, if no snapshot has it. The next rebuild then need not replay the whole log.
-	remade struct {
+	lastTxnRebuild struct {
 		after     *segment.Segment
 		producers *producerstate.Manager
 	}
@@ -90,31 +90,31 @@ type Log struct {
 		// folderBehind is true if the log's directory has entries that may not be synced.
 		folderBehind bool
 		// unsynced are sealed segments with data or indexes that no sync covers.
-		unsynced       []unsynced
+		unsynced       []unsyncedSegment
 		snapshots      []cluster.Offset // offsets of the producer snapshots on disk, ascending
-		flight         *flight
+		syncLock       *syncLock
 		unflushedSince time.Time
-		deferred       []removal
-		compaction     compaction
+		deferred       []delayedDeletion
+		compaction     compactionCheckpoint
 	}
 }
 
-// segments is an immutable list of a log's segments, with the active segment last.
-type segments struct {
-	row []*segment.Segment
+// segmentList is an immutable list of a log's segments, with the active segment last.
+type segmentList struct {
+	list []*segment.Segment
 	// replaced is closed once a newer segment list is published.
 	replaced chan struct{}
 }
 
-func (s *segments) active() *segment.Segment { return s.row[len(s.row)-1] }
-func (s *segments) first() *segment.Segment  { return s.row[0] }
+func (s *segmentList) active() *segment.Segment { return s.list[len(s.list)-1] }
+func (s *segmentList) first() *segment.Segment  { return s.list[0] }
 
-// at is the index of the last segment whose base is at or below o; the first
+// indexOf is the index of the last segment whose base is at or below o; the first
 // if there is none.
-func (s *segments) at(o cluster.Offset) int {
-	lo, hi := 0, len(s.row)
+func (s *segmentList) indexOf(o cluster.Offset) int {
+	lo, hi := 0, len(s.list)
 	for hi-lo > 1 {
-		if mid := (lo + hi) / 2; s.row[mid].Base() <= o {
+		if mid := (lo + hi) / 2; s.list[mid].Base() <= o {
 			lo = mid
 		} else {
 			hi = mid
@@ -123,8 +123,8 @@ func (s *segments) at(o cluster.Offset) int {
 	return lo
 }
 
-func (l *Log) publish(row []*segment.Segment) {
-	old := l.segments.Swap(&segments{row: row, replaced: make(chan struct{})})
+func (l *Log) publishSegments(segs []*segment.Segment) {
+	old := l.segments.Swap(&segmentList{list: segs, replaced: make(chan struct{})})
 	if old != nil {
 		close(old.replaced)
 	}
@@ -187,8 +187,8 @@ func (l *Log) Err() error {
 	return nil
 }
 
-// usable returns an error if the log is closed or offline.
-func (l *Log) usable() error {
+// checkUsable returns an error if the log is closed or offline.
+func (l *Log) checkUsable() error {
 	if l.closed.Load() {
 		return ErrClosed
 	}
@@ -200,19 +200,19 @@ func (l *Log) fail(doing string, cause error) error {
 	err := fmt.Errorf("%w: %s: %s: %w", ErrStorage, l.config.Partition, doing, cause)
 	if l.failure.CompareAndSwap(nil, &err) {
 		l.logger().Error("log is offline", "doing", doing, "error", cause)
-		if segment.Changed(cause) { // an upload or a compaction would not tell the log's owner
+		if segment.IsFileChanged(cause) { // an upload or a compaction would not tell the log's owner
 			l.config.OnSync()
 		}
 	}
 	if s := l.segments.Load(); s != nil {
-		l.publish(s.row) // wakes readers that wait for a change
+		l.publishSegments(s.list) // wakes readers that wait for a change
 	}
 	return l.Err()
 }
 
 // isNoSpace reports whether a write was refused for want of room, and that nothing else
 // is wrong with the file.
-func noSpace(err error) bool {
+func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
@@ -241,9 +241,9 @@ func infoOf(s *segment.Segment) SegmentInfo {
 
 // Segments describes all segments in offset order, the active one last.
 func (l *Log) Segments() []SegmentInfo {
-	row := l.segments.Load().row
-	out := make([]SegmentInfo, len(row))
-	for i, s := range row {
+	segs := l.segments.Load().list
+	out := make([]SegmentInfo, len(segs))
+	for i, s := range segs {
 		out[i] = infoOf(s)
 	}
 	return out
@@ -252,15 +252,15 @@ func (l *Log) Segments() []SegmentInfo {
 // Bytes is the size of all segments together.
 func (l *Log) Bytes() int64 {
 	var n int64
-	for _, s := range l.segments.Load().row {
+	for _, s := range l.segments.Load().list {
 		n += s.Bytes()
 	}
 	return n
 }
 
-// Recent tracks the latest written bytes, which are assumed to be in the page
+// RecentWrites tracks the latest written bytes, which are assumed to be in the page
 // cache.
-type Recent struct {
+type RecentWrites struct {
 	windowBytes int64
 	total       atomic.Int64
 }
@@ -270,15 +270,15 @@ const DefaultRecentBytes = 64 << 20
 
 // NewRecentWrites assumes that the last windowBytes written by all logs that share the
 // result are in the page cache. 0 means DefaultRecentBytes.
-func NewRecent(windowBytes int64) *Recent {
+func NewRecentWrites(windowBytes int64) *RecentWrites {
 	if windowBytes <= 0 {
 		windowBytes = DefaultRecentBytes
 	}
-	return &Recent{windowBytes: windowBytes}
+	return &RecentWrites{windowBytes: windowBytes}
 }
 
 // add counts bytes written and returns the count before.
-func (r *Recent) add(n int) int64 { return r.total.Add(int64(n)) - int64(n) }
+func (r *RecentWrites) add(n int) int64 { return r.total.Add(int64(n)) - int64(n) }
 
-// since returns the byte count after which written data counts as resident.
-func (r *Recent) since() int64 { return r.total.Load() - r.windowBytes }
+// windowStart returns the byte count after which written data counts as resident.
+func (r *RecentWrites) windowStart() int64 { return r.total.Load() - r.windowBytes }

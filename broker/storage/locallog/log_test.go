@@ -403,10 +403,10 @@ func TestTrim(t *testing.T) {
 	require.ErrorIs(t, err, ErrOffsetOutOfRange)
 
 	// L5: an acquired file stays readable after its removal.
-	next, err := l.RunDeferred(startTime)
+	next, err := l.DeleteExpiredFiles(startTime)
 	require.NoError(t, err)
 	require.Equal(t, startTime.Add(time.Minute), next)
-	next, err = l.RunDeferred(startTime.Add(time.Minute))
+	next, err = l.DeleteExpiredFiles(startTime.Add(time.Minute))
 	require.NoError(t, err)
 	require.Zero(t, next)
 	names, err := fs.List(testDir)

@@ -6,8 +6,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Found is the result of an offset lookup by timestamp.
-type Found struct {
+// TimestampMatch is the result of an offset lookup by timestamp.
+type TimestampMatch struct {
 	Offset      cluster.Offset
 	Timestamp   int64
 	LeaderEpoch cluster.LeaderEpoch
@@ -15,23 +15,23 @@ type Found struct {
 
 // OffsetForTimestampFrom finds the first local record whose timestamp is at least ts.
 // It looks at or above both from and the log start, and below bound.
-func (l *Log) OffsetForTimestampFrom(ts int64, from, bound cluster.Offset) (Found, bool, error) {
-	var found Found
+func (l *Log) OffsetForTimestampFrom(ts int64, from, bound cluster.Offset) (TimestampMatch, bool, error) {
+	var found TimestampMatch
 	var ok bool
-	err := l.consistently(func(s *segments) (err error) {
-		found, ok, err = l.searchSegments(s.row, ts, from, bound)
+	err := l.withCurrentSegments(func(s *segmentList) (err error) {
+		found, ok, err = l.searchSegments(s.list, ts, from, bound)
 		return err
 	})
 	return found, ok, err
 }
 
-func (l *Log) searchSegments(row []*segment.Segment, ts int64, from, bound cluster.Offset) (Found, bool, error) {
-	for _, seg := range row {
+func (l *Log) searchSegments(segs []*segment.Segment, ts int64, from, bound cluster.Offset) (TimestampMatch, bool, error) {
+	for _, seg := range segs {
 		if seg.Base() >= bound {
 			break
 		}
 		if err := seg.CheckTimes(); err != nil {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		if seg.Info().MaxTimestamp < ts {
 			continue
@@ -40,56 +40,56 @@ func (l *Log) searchSegments(row []*segment.Segment, ts int64, from, bound clust
 			return found, ok, err
 		}
 	}
-	return Found{}, false, nil
+	return TimestampMatch{}, false, nil
 }
 
 // searchTimestamp searches each batch whose header reaches the timestamp. It may
 // need several, because a match may be below start.
-func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, start, bound cluster.Offset) (Found, bool, error) {
+func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, start, bound cluster.Offset) (TimestampMatch, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {
 		b, ok, err := seg.FirstAtTime(ts, from, bound)
 		if err != nil || !ok {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		o, at, ok, err := recordbatch.OffsetForTimestampFrom(b, ts, start, &d)
 		if err != nil {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		if ok {
-			return Found{o, at, b.PartitionLeaderEpoch()}, o < bound, nil
+			return TimestampMatch{o, at, b.PartitionLeaderEpoch()}, o < bound, nil
 		}
 		from = b.NextOffset()
 	}
 }
 
 // MaxTimestamp finds the first local record below bound with the greatest timestamp.
-func (l *Log) MaxTimestamp(bound cluster.Offset) (Found, bool, error) {
-	var found Found
+func (l *Log) MaxTimestamp(bound cluster.Offset) (TimestampMatch, bool, error) {
+	var found TimestampMatch
 	var ok bool
-	err := l.consistently(func(s *segments) (err error) {
-		found, ok, err = l.maxTimestamp(s.row, bound)
+	err := l.withCurrentSegments(func(s *segmentList) (err error) {
+		found, ok, err = l.maxTimestamp(s.list, bound)
 		return err
 	})
 	return found, ok, err
 }
 
-func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found, bool, error) {
+func (l *Log) maxTimestamp(segs []*segment.Segment, bound cluster.Offset) (TimestampMatch, bool, error) {
 	start := l.StartOffset()
-	greatest := make([]int64, len(row)) // each segment's greatest timestamp, from batch headers
-	for i, seg := range row {
+	greatest := make([]int64, len(segs)) // each segment's greatest timestamp, from batch headers
+	for i, seg := range segs {
 		if err := seg.CheckTimes(); err != nil {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		ts, any, err := seg.MaxTimestamp(start, bound)
 		if err != nil {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		if greatest[i] = ts; !any {
 			greatest[i] = recordbatch.NoTimestamp
 		}
 	}
-	counted := make([]bool, len(row))
+	counted := make([]bool, len(segs))
 	for {
 		i := 0
 		for j, ts := range greatest {
@@ -98,20 +98,20 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 			}
 		}
 		if greatest[i] <= recordbatch.NoTimestamp {
-			return Found{}, false, nil
+			return TimestampMatch{}, false, nil
 		}
-		found, ok, err := firstAt(row[i], greatest[i], start, bound)
+		found, ok, err := firstWithMaxTimestamp(segs[i], greatest[i], start, bound)
 		if err != nil || ok {
 			return found, ok, err
 		}
 		if counted[i] {
-			return l.bisectMaxTimestamp(row, greatest[i], bound)
+			return l.bisectMaxTimestamp(segs, greatest[i], bound)
 		}
 		// Compaction has emptied the batch with the greatest timestamp.
 		counted[i] = true
-		ts, any, err := row[i].MaxTimestampOfRecords(start, bound)
+		ts, any, err := segs[i].MaxTimestampOfRecords(start, bound)
 		if err != nil {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		if greatest[i] = ts; !any {
 			greatest[i] = recordbatch.NoTimestamp
@@ -122,16 +122,16 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 // bisectMaxTimestamp finds the greatest timestamp up to high by lookups. It is
 // needed when a header claims a timestamp that no readable record has. The record may
 // lie below the log start, and earlier builds stored compressed batches unchecked.
-func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound cluster.Offset) (Found, bool, error) {
-	best, ok, err := l.searchSegments(row, 0, 0, bound)
+func (l *Log) bisectMaxTimestamp(segs []*segment.Segment, high int64, bound cluster.Offset) (TimestampMatch, bool, error) {
+	best, ok, err := l.searchSegments(segs, 0, 0, bound)
 	if err != nil || !ok {
-		return Found{}, false, err
+		return TimestampMatch{}, false, err
 	}
 	for best.Timestamp < high {
 		middle := high - (high-best.Timestamp)/2
-		switch found, ok, err := l.searchSegments(row, middle, 0, bound); {
+		switch found, ok, err := l.searchSegments(segs, middle, 0, bound); {
 		case err != nil:
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		case ok:
 			best = found
 		default:
@@ -142,19 +142,19 @@ func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound clust
 }
 
 // firstWithMaxTimestamp finds the first record from start on with a segment's greatest timestamp.
-func firstAt(seg *segment.Segment, greatest int64, start, bound cluster.Offset) (Found, bool, error) {
+func firstWithMaxTimestamp(seg *segment.Segment, greatest int64, start, bound cluster.Offset) (TimestampMatch, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {
 		b, any, err := seg.FirstAtTime(greatest, from, bound)
 		if err != nil || !any {
-			return Found{}, false, err
+			return TimestampMatch{}, false, err
 		}
 		o, any, err := recordbatch.OffsetOfMaxTimestamp(b, &d)
 		if err == nil && any && o < start {
 			o, _, any, err = recordbatch.OffsetForTimestampFrom(b, greatest, start, &d)
 		}
 		if err != nil || any {
-			return Found{o, greatest, b.PartitionLeaderEpoch()}, any, err
+			return TimestampMatch{o, greatest, b.PartitionLeaderEpoch()}, any, err
 		}
 		from = b.NextOffset()
 	}

@@ -52,7 +52,7 @@ func TestTimestampsInsideABatch(t *testing.T) {
 		f, ok, err := l.MaxTimestamp(l.EndOffset())
 		require.NoError(t, err)
 		require.True(t, ok)
-		require.Equal(t, Found{base + 3, 8 + shift, 2}, f)
+		require.Equal(t, TimestampMatch{base + 3, 8 + shift, 2}, f)
 	}
 	f, ok, err := l.MaxTimestamp(5)
 	require.NoError(t, err)
@@ -77,7 +77,7 @@ func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 			_, err := l.Append(b.Build())
 			require.NoError(t, err)
 		}
-		for start, want := range []Found{{1, 90, 0}, {1, 90, 0}, {3, 90, 0}, {3, 90, 0}, {4, 70, 0}, {7, 50, 0}, {7, 50, 0}} {
+		for start, want := range []TimestampMatch{{1, 90, 0}, {1, 90, 0}, {3, 90, 0}, {3, 90, 0}, {4, 70, 0}, {7, 50, 0}, {7, 50, 0}} {
 			l.SetStartOffset(cluster.Offset(start))
 			f, ok, err := l.MaxTimestamp(l.EndOffset())
 			require.NoError(t, err)
@@ -114,7 +114,7 @@ func TestFutureTimestampStaysInItsSegment(t *testing.T) {
 	f, ok, err := l.MaxTimestamp(l.EndOffset())
 	require.NoError(t, err)
 	require.True(t, ok)
-	require.Equal(t, Found{0, future, 0}, f)
+	require.Equal(t, TimestampMatch{0, future, 0}, f)
 }
 
 func TestEpochsOutliveRestarts(t *testing.T) {
@@ -329,7 +329,7 @@ func TestShortSegmentsAndRetentionKeepBoundsInOrder(t *testing.T) {
 		infos := l.Segments()
 		_, _, err = l.DeleteSealedBelow(infos[max(len(infos)-3, 0)].Base)
 		require.NoError(t, err)
-		_, err = l.RunDeferred(now.Add(time.Hour))
+		_, err = l.DeleteExpiredFiles(now.Add(time.Hour))
 		require.NoError(t, err)
 		require.LessOrEqual(t, l.StartOffset(), l.LocalStartOffset())
 		require.LessOrEqual(t, l.LocalStartOffset(), l.FlushedOffset()+cluster.Offset(1000))

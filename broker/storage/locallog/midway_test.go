@@ -79,7 +79,7 @@ func TestPowerLossMidway(t *testing.T) {
 			upTo := l.Segments()[4].Base
 			_, _, err := l.DeleteSealedBelow(upTo)
 			require.NoError(t, err)
-			_, err = l.RunDeferred(startTime.Add(2 * l.settings.Load().FileDeleteDelay))
+			_, err = l.DeleteExpiredFiles(startTime.Add(2 * l.settings.Load().FileDeleteDelay))
 			require.NoError(t, err)
 			return keeps{upTo, end, end}
 		}},

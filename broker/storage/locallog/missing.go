@@ -9,27 +9,27 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Missing is a range of offsets that no batch of the log has.
-type Missing struct{ From, To cluster.Offset } // To is exclusive
+// MissingRange is a range of offsets that no batch of the log has.
+type MissingRange struct{ From, To cluster.Offset } // To is exclusive
 
-// Lost returns the ranges between two segments that Open found without batches, and
+// LostRanges returns the ranges between two segments that Open found without batches, and
 // that compaction does not explain. With Config.Replicated the last range may be a
 // lost tail.
-func (l *Log) Lost() []Missing {
+func (l *Log) LostRanges() []MissingRange {
 	if len(l.missing) == 0 {
 		return nil
 	}
 	compacted := l.CompactedBelow()
-	return slices.DeleteFunc(slices.Clone(l.missing), func(m Missing) bool { return m.To <= compacted })
+	return slices.DeleteFunc(slices.Clone(l.missing), func(m MissingRange) bool { return m.To <= compacted })
 }
 
-func (l *Log) noteMissing(end, next cluster.Offset) {
+func (l *Log) recordMissingRange(end, next cluster.Offset) {
 	if end < next {
-		l.missing = append(l.missing, Missing{end, next})
+		l.missing = append(l.missing, MissingRange{end, next})
 	}
 }
 
-var errShort = errors.New("the log ends below its recovery point")
+var errBelowRecoveryPoint = errors.New("the log ends below its recovery point")
 
 // checkEnd refuses a log that ends below its recovery point: durable batches are lost,
 // and new records would reuse their offsets. The loss is accepted if the batches are
@@ -40,27 +40,27 @@ func (l *Log) checkEnd(start, end cluster.Offset) error {
 		return nil
 	}
 	if l.config.Replicated {
-		l.noteMissing(end, point)
+		l.recordMissingRange(end, point)
 		return nil
 	}
 	return &segment.CorruptError{
 		File: l.config.Dir, Position: 0,
-		Cause: fmt.Errorf("%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)", errShort, end, point-1),
+		Cause: fmt.Errorf("%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)", errBelowRecoveryPoint, end, point-1),
 	}
 }
 
 // ChangedRange returns the offsets from the first to the last segment of a closed log whose
 // file has lost batches. Both are NoOffset if none has. Below needed, only a file with
 // wrong bytes counts.
-func (l *Log) ChangedRange(needed cluster.Offset) (Missing, error) {
-	lost := Missing{cluster.NoOffset, cluster.NoOffset}
-	for _, s := range slices.Backward(l.segments.Load().row) {
+func (l *Log) ChangedRange(needed cluster.Offset) (MissingRange, error) {
+	lost := MissingRange{cluster.NoOffset, cluster.NoOffset}
+	for _, s := range slices.Backward(l.segments.Load().list) {
 		switch err := s.Check(); {
-		case err == nil, s.Removed(), s.Bytes() == 0, errors.Is(err, segment.ErrLonger):
-		case !segment.Changed(err):
+		case err == nil, s.Removed(), s.Bytes() == 0, errors.Is(err, segment.ErrFileGrew):
+		case !segment.IsFileChanged(err):
 			return lost, err
 		case s.Next() > needed || errors.Is(err, segment.ErrReplaced):
-			lost = Missing{s.Base(), max(lost.To, s.Next())}
+			lost = MissingRange{s.Base(), max(lost.To, s.Next())}
 		}
 	}
 	return lost, nil
@@ -68,8 +68,8 @@ func (l *Log) ChangedRange(needed cluster.Offset) (Missing, error) {
 
 // CheckFiles looks at the file of every segment. A changed one takes the log offline.
 func (l *Log) CheckFiles() error {
-	return l.consistently(func(s *segments) error {
-		for _, seg := range s.row {
+	return l.withCurrentSegments(func(s *segmentList) error {
+		for _, seg := range s.list {
 			if err := seg.Check(); err != nil {
 				return err
 			}

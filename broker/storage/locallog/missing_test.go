@@ -64,7 +64,7 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, clean := range []bool{true, false} {
 				_, _, err := damaged(t, change, func(cfg *Config, _ cluster.Offset) { cfg.CleanStop = clean })
-				require.ErrorIs(t, err, errShort)
+				require.ErrorIs(t, err, errBelowRecoveryPoint)
 				require.ErrorAs(t, err, new(*segment.CorruptError), "of the replica alone, not of its disk")
 			}
 			_, _, err := damaged(t, change, func(cfg *Config, _ cluster.Offset) { cfg.RecoveryPoint = 0 })
@@ -97,16 +97,16 @@ func TestMissingBetweenSegmentsIsFound(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var want Missing
+			var want MissingRange
 			l, _, err := damaged(t, func(dir string, bases []cluster.Offset) {
-				want = Missing{bases[2], bases[3]}
+				want = MissingRange{bases[2], bases[3]}
 				change(dir, bases)
 			}, nil)
 			require.NoError(t, err)
-			require.Equal(t, []Missing{want}, l.Lost())
+			require.Equal(t, []MissingRange{want}, l.LostRanges())
 		})
 	}
 	l, _, err := damaged(t, func(string, []cluster.Offset) {}, nil)
 	require.NoError(t, err)
-	require.Empty(t, l.Lost())
+	require.Empty(t, l.LostRanges())
 }

@@ -23,7 +23,7 @@ func Open(cfg Config) (*Log, error) {
 	l := newLog(cfg)
 	if err := l.open(); err != nil {
 		if s := l.segments.Load(); s != nil {
-			for _, seg := range s.row {
+			for _, seg := range s.list {
 				seg.Close()
 			}
 		}
@@ -51,9 +51,9 @@ func newLog(cfg Config) *Log {
 		l.config.Handles = l.ownHandles
 	}
 	if l.recent == nil {
-		l.recent = NewRecent(0)
+		l.recent = NewRecentWrites(0)
 	}
-	l.where = segment.Where{FS: cfg.FS, Dir: cfg.Dir, Handles: l.config.Handles, Reindexed: func(base cluster.Offset, cause error) {
+	l.location = segment.Location{FS: cfg.FS, Dir: cfg.Dir, Handles: l.config.Handles, Reindexed: func(base cluster.Offset, cause error) {
 		l.logger().Warn("indexes of a segment are damaged and are made anew from its batches", "base", base, "error", cause)
 	}}
 	l.SetSettings(cfg.Settings)
@@ -64,7 +64,7 @@ func (l *Log) open() error {
 	if err := disk.EnsureDir(l.config.FS, l.config.Dir); err != nil {
 		return err
 	}
-	bases, err := l.tidy()
+	bases, err := l.cleanUpFolder()
 	if err != nil {
 		return err
 	}
@@ -75,9 +75,9 @@ func (l *Log) open() error {
 		return err
 	}
 	if len(bases) == 0 {
-		err = l.first()
+		err = l.createFirstSegment()
 	} else {
-		err = l.load(bases)
+		err = l.loadSegments(bases)
 	}
 	if err != nil {
 		return err
@@ -86,12 +86,12 @@ func (l *Log) open() error {
 		return err
 	}
 	if !l.FlushNeeded() {
-		l.unmarkSync()
+		l.removeSyncMark()
 	}
-	if l.inDoubt && l.FlushNeeded() { // recovery has written records again
+	if l.syncUnconfirmed && l.FlushNeeded() { // recovery has written records again
 		l.writing.Lock()
 		defer l.writing.Unlock()
-		l.holdPlace()
+		l.ensureWriterSlot()
 		return nil
 	}
 	l.active().CloseFile()
@@ -101,24 +101,24 @@ func (l *Log) open() error {
 	return nil
 }
 
-// first starts an empty log. An interrupted Reset may have left leader epochs and a
+// createFirstSegment starts an empty log. An interrupted Reset may have left leader epochs and a
 // snapshot. The files' names become durable with the first sync.
-func (l *Log) first() error {
+func (l *Log) createFirstSegment() error {
 	start := max(l.config.LogStart, 0)
-	active, err := segment.Create(l.where, start, l.now())
+	active, err := segment.Create(l.location, start, l.now())
 	if err != nil {
 		return err
 	}
-	row := []*segment.Segment{active}
-	l.publish(row)
+	segs := []*segment.Segment{active}
+	l.publishSegments(segs)
 	l.mu.folderBehind = true
-	l.producers, err = l.producersAt(start, row)
+	l.producers, err = l.producersAt(start, segs)
 	return err
 }
 
-// tidy removes leftovers, finishes or undoes interrupted rewrites, and returns
+// cleanUpFolder removes leftovers, finishes or undoes interrupted rewrites, and returns
 // the base offsets of the segments.
-func (l *Log) tidy() ([]cluster.Offset, error) {
+func (l *Log) cleanUpFolder() ([]cluster.Offset, error) {
 	fs, dir := l.config.FS, l.config.Dir
 	names, err := fs.List(dir)
 	if err != nil {
@@ -127,8 +127,8 @@ func (l *Log) tidy() ([]cluster.Offset, error) {
 	if names, err = l.recoverRewrites(names); err != nil {
 		return nil, err
 	}
-	l.inDoubt = slices.Contains(names, SyncMarkName)
-	l.syncMarked = l.inDoubt
+	l.syncUnconfirmed = slices.Contains(names, SyncMarkName)
+	l.syncMarked = l.syncUnconfirmed
 	changed := false
 	for _, name := range names {
 		if !isLeftover(name) {
@@ -147,7 +147,7 @@ func (l *Log) tidy() ([]cluster.Offset, error) {
 			return nil, err
 		}
 	}
-	return l.sortOut(names)
+	return l.classifyFiles(names)
 }
 
 // isLeftover reports whether a file can be deleted once interrupted rewrites are recovered.
@@ -161,7 +161,7 @@ func isLeftover(name string) bool {
 }
 
 // classifyFiles finds segments and snapshots, and removes indexes without a log.
-func (l *Log) sortOut(names []string) ([]cluster.Offset, error) {
+func (l *Log) classifyFiles(names []string) ([]cluster.Offset, error) {
 	var bases []cluster.Offset
 	for _, name := range names {
 		switch o, suffix, ok := segment.ParseName(name); {
@@ -169,7 +169,7 @@ func (l *Log) sortOut(names []string) ([]cluster.Offset, error) {
 		case suffix == segment.LogSuffix:
 			bases = append(bases, o)
 		case suffix == segment.SnapshotSuffix:
-			l.noteSnapshot(o)
+			l.addSnapshotOffset(o)
 		}
 	}
 	slices.Sort(bases)
@@ -206,7 +206,7 @@ func (l *Log) loadEpochs() error {
 		return nil
 	}
 	l.mu.epochs, l.mu.epochsFile = *list, data
-	l.lastEpoch = latestOf(list)
+	l.lastEpoch = latestEpochOf(list)
 	return nil
 }
 
@@ -228,7 +228,7 @@ func (l *Log) setBounds() error {
 		l.mu.unflushedSince = l.now()
 	}
 	l.start.Store(int64(start))
-	l.drawJitter()
+	l.pickRollJitter()
 	if start > end {
 		l.logger().Info("all local records are below the log start offset: the log starts again there", "end", end, "start", start)
 		l.start.Store(int64(end))
@@ -238,8 +238,8 @@ func (l *Log) setBounds() error {
 	if l.mu.epochs.TruncateFromStart(start) {
 		l.mu.epochsDirty = true
 	}
-	l.lastEpoch = latestOf(&l.mu.epochs)
-	if err := l.uncompactFrom(end); err != nil { // completes an interrupted truncation
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
+	if err := l.truncateCompactionCheckpoint(end); err != nil { // completes an interrupted truncation
 		return err
 	}
 	before := len(l.snapshotOffsets())
@@ -266,21 +266,21 @@ func (l *Log) Close(clean bool) error {
 		return l.closeErr
 	}
 	if clean {
-		l.closeErr = l.finish()
+		l.closeErr = l.saveStateForClose()
 	}
-	own := l.claim()
+	own := l.lockSync()
 	if clean && l.closeErr == nil {
-		l.unmarkSync()
+		l.removeSyncMark()
 	}
 	l.closed.Store(true)
-	l.land(own)
-	row := l.segments.Load().row
-	l.publish(row) // wakes readers that wait for a change
-	for _, seg := range row {
+	l.unlockSync(own)
+	segs := l.segments.Load().list
+	l.publishSegments(segs) // wakes readers that wait for a change
+	for _, seg := range segs {
 		seg.Close()
 	}
 	if l.config.Writers != nil {
-		l.config.Writers.leave(l)
+		l.config.Writers.releaseSlot(l)
 	}
 	if l.ownHandles != nil {
 		l.closeErr = errors.Join(l.closeErr, l.ownHandles.Close())
@@ -288,9 +288,9 @@ func (l *Log) Close(clean bool) error {
 	return l.closeErr
 }
 
-// finish writes all unsaved state. A log that did not change since it was opened
+// saveStateForClose writes all unsaved state. A log that did not change since it was opened
 // costs no sync.
-func (l *Log) finish() error {
+func (l *Log) saveStateForClose() error {
 	if err := l.Flush(context.Background()); err != nil {
 		return err
 	}
@@ -298,26 +298,26 @@ func (l *Log) finish() error {
 		return l.fail("close: sync folder", err)
 	}
 	active := l.active()
-	if err := active.Finish(); err != nil {
+	if err := active.FinishIndexes(); err != nil {
 		return l.fail("close: write indexes", err)
 	}
 	if err := active.SyncIndexes(); err != nil {
 		return l.fail("close: sync indexes", err)
 	}
-	for _, s := range l.segments.Load().row {
+	for _, s := range l.segments.Load().list {
 		if err := s.SaveIndexes(); err != nil {
 			return l.fail("close: write indexes that were made anew", err)
 		}
 	}
 	end := l.EndOffset()
-	if !l.attested(end) {
+	if !l.hasEndSnapshot(end) {
 		s := l.segments.Load()
-		if err := l.writeSnapshot(end, l.producers.Snapshot(), s.row[s.at(end-1)]); err != nil {
+		if err := l.writeSnapshot(end, l.producers.Snapshot(), s.list[s.indexOf(end-1)]); err != nil {
 			return l.fail("close: write producer snapshot", err)
 		}
 	}
 	// Keep only the latest snapshot and those at segment bases. The deletions need no sync.
-	err := l.dropSnapshots(func(at cluster.Offset) bool { return at != end && !l.isBase(at) })
+	err := l.dropSnapshots(func(at cluster.Offset) bool { return at != end && !l.isSegmentBase(at) })
 	if err == nil {
 		err = l.syncEpochs(end)
 	}
@@ -327,6 +327,6 @@ func (l *Log) finish() error {
 	return nil
 }
 
-func (l *Log) isBase(o cluster.Offset) bool {
-	return slices.ContainsFunc(l.segments.Load().row, func(s *segment.Segment) bool { return s.Base() == o })
+func (l *Log) isSegmentBase(o cluster.Offset) bool {
+	return slices.ContainsFunc(l.segments.Load().list, func(s *segment.Segment) bool { return s.Base() == o })
 }

@@ -8,32 +8,32 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Prefix adds segments before the first local one. It is a Rewrite that replaces no
+// PrefixRewrite adds segments before the first local one. It is a Rewrite that replaces no
 // segment, and is installed or aborted like any other.
-type Prefix struct {
+type PrefixRewrite struct {
 	*Rewrite
 	producers *producerstate.Manager // for the transaction indexes
 }
 
 // BeginPrefix begins the segments from first up to the first local one. It fails with
 // ErrSourceChanged if that one does not begin at next.
-func (l *Log) BeginPrefix(first, next cluster.Offset) (*Prefix, error) {
-	if err := l.usable(); err != nil {
+func (l *Log) BeginPrefix(first, next cluster.Offset) (*PrefixRewrite, error) {
+	if err := l.checkUsable(); err != nil {
 		return nil, err
 	}
 	rw := &Rewrite{log: l, first: first, next: next, end: first, head: l.segments.Load().first()}
 	if rw.head.Base() != next || first >= next {
-		return nil, fmt.Errorf("%w: no segments are missing from %d to %d", ErrOvertaken, first, next)
+		return nil, fmt.Errorf("%w: no segments are missing from %d to %d", ErrSourceChanged, first, next)
 	}
-	if err := rw.open(first); err != nil {
+	if err := rw.createSegment(first); err != nil {
 		return nil, err
 	}
 	producers := producerstate.New(l.config.Producers)
-	return &Prefix{rw, producers}, nil
+	return &PrefixRewrite{rw, producers}, nil
 }
 
 // Append writes whole batches, in order, and indexes the transactions that they abort.
-func (p *Prefix) Append(batches []byte) error {
+func (p *PrefixRewrite) Append(batches []byte) error {
 	if err := p.Rewrite.Append(batches); err != nil {
 		return err
 	}

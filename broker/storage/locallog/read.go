@@ -53,10 +53,10 @@ func (l *Log) ReadCommitted(from, stable cluster.Offset, maxBytes int, minOne bo
 
 func (l *Log) read(from cluster.Offset, lim segment.Limits, committed bool) (Slice, error) {
 	slice := Slice{NextOffset: from}
-	err := l.consistently(func(s *segments) error {
+	err := l.withCurrentSegments(func(s *segmentList) error {
 		slice.Release()
 		slice.NextOffset = from
-		if err := l.inRange(from, s); err != nil {
+		if err := l.checkInRange(from, s); err != nil {
 			return err
 		}
 		if from >= lim.Bound {
@@ -64,7 +64,7 @@ func (l *Log) read(from cluster.Offset, lim segment.Limits, committed bool) (Sli
 		}
 		err := l.readFrom(s, lim, &slice)
 		if err == nil && committed && slice.Bytes > 0 {
-			slice.Aborted, err = l.abortedIn(s, from, slice.NextOffset, false)
+			slice.Aborted, err = l.abortedTxnsInRange(s, from, slice.NextOffset, false)
 		}
 		return err
 	})
@@ -74,11 +74,11 @@ func (l *Log) read(from cluster.Offset, lim segment.Limits, committed bool) (Sli
 	return slice, err
 }
 
-// consistently runs fn on the current segments. It retries if fn failed because
+// withCurrentSegments runs fn on the current segments. It retries if fn failed because
 // they were replaced meanwhile.
-func (l *Log) consistently(fn func(s *segments) error) error {
+func (l *Log) withCurrentSegments(fn func(s *segmentList) error) error {
 	for attempt := 1; ; attempt++ {
-		if err := l.usable(); err != nil {
+		if err := l.checkUsable(); err != nil {
 			return err
 		}
 		s := l.segments.Load()
@@ -89,12 +89,12 @@ func (l *Log) consistently(fn func(s *segments) error) error {
 		if l.closed.Load() {
 			return ErrClosed
 		}
-		if attempt == readAttempts || !l.changed(s) {
+		if attempt == readAttempts || !l.segmentsReplaced(s) {
 			var corrupt *segment.CorruptError
 			if errors.As(err, &corrupt) {
 				return err
 			}
-			if segment.Changed(err) {
+			if segment.IsFileChanged(err) {
 				return l.fail("read", err)
 			}
 			return fmt.Errorf("%w: %w", ErrStorage, err)
@@ -102,11 +102,11 @@ func (l *Log) consistently(fn func(s *segments) error) error {
 	}
 }
 
-// changed reports whether the segment list is out of date. If a segment was
+// segmentsReplaced reports whether the segment list is out of date. If a segment was
 // removed, it waits for the new list. Every removal publishes one, even if it
 // fails the log.
-func (l *Log) changed(s *segments) bool {
-	for _, seg := range s.row {
+func (l *Log) segmentsReplaced(s *segmentList) bool {
+	for _, seg := range s.list {
 		if seg.Removed() {
 			<-s.replaced
 			return true
@@ -115,7 +115,7 @@ func (l *Log) changed(s *segments) bool {
 	return s != l.segments.Load()
 }
 
-func (l *Log) inRange(o cluster.Offset, s *segments) error {
+func (l *Log) checkInRange(o cluster.Offset, s *segmentList) error {
 	switch start, end := l.StartOffset(), l.EndOffset(); {
 	case o < start || o > end:
 		return fmt.Errorf("%w: %d, the log has %d to %d", ErrOffsetOutOfRange, o, start, end)
@@ -126,10 +126,10 @@ func (l *Log) inRange(o cluster.Offset, s *segments) error {
 }
 
 // readFrom goes from segment to segment while there is room.
-func (l *Log) readFrom(s *segments, lim segment.Limits, slice *Slice) error {
-	since := l.recent.since()
-	for i := s.at(slice.NextOffset); i < len(s.row) && len(slice.Regions) < regionsMax; i++ {
-		seg := s.row[i]
+func (l *Log) readFrom(s *segmentList, lim segment.Limits, slice *Slice) error {
+	since := l.recent.windowStart()
+	for i := s.indexOf(slice.NextOffset); i < len(s.list) && len(slice.Regions) < regionsMax; i++ {
+		seg := s.list[i]
 		if seg.Base() >= lim.Bound {
 			return nil
 		}
@@ -142,7 +142,7 @@ func (l *Log) readFrom(s *segments, lim segment.Limits, slice *Slice) error {
 			if err != nil {
 				return err
 			}
-			region, err := l.config.Handles.Lend(disk.Region{Handle: h, Position: r.Start, Bytes: bytes, Resident: seg.Resident(r.Start, since)})
+			region, err := l.config.Handles.CopyIfScarce(disk.Region{Handle: h, Position: r.Start, Bytes: bytes, Resident: seg.InPageCache(r.Start, since)})
 			if err != nil {
 				return err
 			}
@@ -173,11 +173,11 @@ type BatchInfo struct {
 // ErrOffsetOutOfRange at the end offset, or above.
 func (l *Log) FindBatch(o cluster.Offset) (BatchInfo, error) {
 	var out BatchInfo
-	err := l.consistently(func(s *segments) error {
-		if err := l.inRange(o, s); err != nil {
+	err := l.withCurrentSegments(func(s *segmentList) error {
+		if err := l.checkInRange(o, s); err != nil {
 			return err
 		}
-		for _, seg := range s.row[s.at(o):] {
+		for _, seg := range s.list[s.indexOf(o):] {
 			h, ok, err := seg.FindBatch(o)
 			if err != nil {
 				return err

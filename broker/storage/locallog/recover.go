@@ -13,14 +13,14 @@ import (
 	"strandline/internal/disk"
 )
 
-// load opens the segments, and recovers those that need it: after an unclean
+// loadSegments opens the segments, and recovers those that need it: after an unclean
 // stop the ones that reach past the recovery point, else only those whose
 // indexes do not fit.
-func (l *Log) load(bases []cluster.Offset) (err error) {
-	var row []*segment.Segment
+func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
+	var segs []*segment.Segment
 	defer func() {
 		if err != nil {
-			for _, s := range row {
+			for _, s := range segs {
 				s.Close()
 			}
 		}
@@ -28,12 +28,12 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 	l.trimEpochsToScan(bases)
 	recovered := false
 	for i := 0; i < len(bases); i++ {
-		s, err := l.openOne(bases, i)
+		s, err := l.openSegment(bases, i)
 		if err == nil {
-			row = append(row, s)
+			segs = append(segs, s)
 			l.scanning = false
 			if i+1 < len(bases) {
-				l.noteMissing(s.DataEnd(), bases[i+1])
+				l.recordMissingRange(s.DataEnd(), bases[i+1])
 			}
 			continue
 		}
@@ -43,30 +43,30 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 		if !errors.Is(err, errUnclean) {
 			l.logger().Warn("segment is recovered", "base", bases[i], "error", err)
 		}
-		s, last, err := l.recoverOne(bases, i, row)
+		s, last, err := l.recoverSegment(bases, i, segs)
 		if err != nil {
 			return err
 		}
-		row = append(row, s)
+		segs = append(segs, s)
 		recovered = true
 		if last {
 			bases = bases[:i+1]
 		}
 		l.hook(StepRecovery)
 	}
-	if err := l.correctEpochs(row); err != nil {
+	if err := l.correctEpochs(segs); err != nil {
 		return err
 	}
-	if end := row[len(row)-1].Next(); l.producers == nil || l.producersEnd != end {
-		if l.producers, l.loadedSnapshot, err = l.producersFrom(end, row); err != nil {
+	if end := segs[len(segs)-1].Next(); l.producers == nil || l.producersEnd != end {
+		if l.producers, l.loadedSnapshot, err = l.rebuildProducers(end, segs); err != nil {
 			return err
 		}
 	}
-	l.publish(row)
+	l.publishSegments(segs)
 	// After a recovery or an unclean stop, the first sync must sync the directory before
 	// any record counts as flushed. Close(true) syncs the directory before it writes the
 	// last snapshot, so that snapshot proves it durable.
-	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.attested(row[len(row)-1].Next())
+	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.hasEndSnapshot(segs[len(segs)-1].Next())
 	return nil
 }
 
@@ -89,7 +89,7 @@ func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 		}
 	}
 	l.mu.epochsDirty = l.mu.epochs.TruncateFromEnd(from) || l.mu.epochsDirty
-	l.lastEpoch = latestOf(&l.mu.epochs)
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 }
 
 // mustScan reports whether the unclean stop may have torn bases[i]: its data, where
@@ -105,27 +105,27 @@ func (l *Log) mustScan(bases []cluster.Offset, i int) bool {
 	return bases[i+1] == l.durableBelow() && !l.hasSnapshot(bases[i+1])
 }
 
-func (l *Log) openOne(bases []cluster.Offset, i int) (*segment.Segment, error) {
+func (l *Log) openSegment(bases []cluster.Offset, i int) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
 	if l.mustScan(bases, i) {
 		return nil, errUnclean
 	}
 	if i+1 == len(bases) {
-		return l.verified(segment.OpenActive(l.where, bases[i], interval))
+		return l.verifyOpenedSegment(segment.OpenActive(l.location, bases[i], interval))
 	}
-	return l.verified(segment.OpenSealed(l.where, bases[i], bases[i+1], interval))
+	return l.verifyOpenedSegment(segment.OpenSealed(l.location, bases[i], bases[i+1], interval))
 }
 
 // recoverSegment recovers bases[i]; segs holds the earlier segments. last means that
 // the log was torn here and the later segments were removed.
-func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) (_ *segment.Segment, last bool, err error) {
+func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segment) (_ *segment.Segment, last bool, err error) {
 	base := bases[i]
 	if l.producers == nil || l.producersEnd != base {
-		if l.producers, err = l.producersAt(base, row); err != nil {
+		if l.producers, err = l.producersAt(base, segs); err != nil {
 			return nil, false, err
 		}
 	}
-	if err = l.scanAfter(row); err != nil {
+	if err = l.initScanEpoch(segs); err != nil {
 		return nil, false, err
 	}
 	last = i+1 == len(bases)
@@ -135,9 +135,9 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 			durable = next
 		}
 	}
-	s, r, err := segment.Recover(l.where, base, segment.RecoverOptions{
-		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Visit: l.visitor(l.producers, l.scannedEpoch),
-		Rewrite: l.config.Rewrite || l.inDoubt, Unsynced: !l.config.Rewrite && l.mayDefer(next, last), BeforeSync: l.markSync,
+	s, r, err := segment.Recover(l.location, base, segment.RecoverOptions{
+		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Visit: l.recoveryVisitor(l.producers, l.recordScannedEpoch),
+		Rewrite: l.config.Rewrite || l.syncUnconfirmed, Unsynced: !l.config.Rewrite && l.mayDeferSync(next, last), BeforeSync: l.createSyncMark,
 	})
 	if err != nil {
 		return nil, false, err
@@ -161,9 +161,9 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 	// A snapshot at next proves that the segment was synced (L7). A gap after whole
 	// batches is then left by compaction, even if every checkpoint is lost.
 	case r.Next < next && durable < next && (r.CutBytes > 0 || !l.hasSnapshot(next)):
-		return s, true, l.tearOff(bases[i+1:], r.Next)
+		return s, true, l.removeSegmentsAfterTornWrite(bases[i+1:], r.Next)
 	}
-	l.noteMissing(r.Next, next)
+	l.recordMissingRange(r.Next, next)
 	if err := l.sealRecovered(s, next, r.Synced); err != nil {
 		s.Close()
 		return nil, false, err
@@ -173,8 +173,8 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 
 // mayDeferSync reports whether a recovered segment may wait for the next sync: it
 // lies past the recovery point, and few enough wait already.
-func (l *Log) mayDefer(next cluster.Offset, last bool) bool {
-	return last || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedMax
+func (l *Log) mayDeferSync(next cluster.Offset, last bool) bool {
+	return last || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedSegmentsMax
 }
 
 // sealRecovered seals a recovered segment that is not the last. If the segment is synced,
@@ -188,12 +188,12 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	if synced {
 		return l.writeSnapshot(next, l.producers.Snapshot(), s)
 	}
-	l.mu.unsynced = append(l.mu.unsynced, unsynced{s, l.producers.Snapshot()})
+	l.mu.unsynced = append(l.mu.unsynced, unsyncedSegment{s, l.producers.Snapshot()})
 	return nil
 }
 
 // removeSegmentsAfterTornWrite removes segments that follow a torn end, from the last.
-func (l *Log) tearOff(bases []cluster.Offset, end cluster.Offset) error {
+func (l *Log) removeSegmentsAfterTornWrite(bases []cluster.Offset, end cluster.Offset) error {
 	l.logger().Warn("segments after the torn end are removed", "end", end, "segments", len(bases), "first", bases[0])
 	return RemoveFrom(l.config.FS, l.config.Dir, bases[0])
 }
@@ -219,12 +219,12 @@ func RemoveFrom(fs disk.FS, dir string, base cluster.Offset) error {
 	return fs.SyncDir(dir)
 }
 
-// visitor returns a callback that updates the producer state and calls epoch for each
+// recoveryVisitor returns a callback that updates the producer state and calls epoch for each
 // scanned batch. A decreasing leader epoch marks truncated data that a torn write has
 // brought back.
-func (l *Log) visitor(m *producerstate.Manager, epoch func(e cluster.LeaderEpoch, start cluster.Offset) error) func(segment.Located) (*producerstate.AbortedTxn, error) {
+func (l *Log) recoveryVisitor(m *producerstate.Manager, epoch func(e cluster.LeaderEpoch, start cluster.Offset) error) func(segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
 	now := l.now()
-	return func(b segment.Located) (*producerstate.AbortedTxn, error) {
+	return func(b segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
 		if err := epoch(b.Batch.PartitionLeaderEpoch(), b.Batch.BaseOffset()); err != nil {
 			return nil, err
 		}
@@ -242,15 +242,15 @@ func (l *Log) visitor(m *producerstate.Manager, epoch func(e cluster.LeaderEpoch
 
 // initScanEpoch gives the next recovery scan the leader epoch of the last batch in segs.
 // It reads the batch header, because the epoch checkpoint may be wrong.
-func (l *Log) scanAfter(row []*segment.Segment) error {
+func (l *Log) initScanEpoch(segs []*segment.Segment) error {
 	if l.scanning {
 		return nil
 	}
 	l.scanning, l.scanEpoch = true, cluster.NoLeaderEpoch
-	if len(row) == 0 {
+	if len(segs) == 0 {
 		return nil
 	}
-	before := row[len(row)-1]
+	before := segs[len(segs)-1]
 	h, ok, err := before.FindBatch(before.DataEnd() - 1)
 	if err != nil || !ok {
 		if errors.As(err, new(*segment.CorruptError)) {
@@ -267,12 +267,12 @@ func (l *Log) scanAfter(row []*segment.Segment) error {
 // start and does not cover batches below it.
 func (l *Log) compareEpoch(e cluster.LeaderEpoch, start cluster.Offset) {
 	if known, ok := l.mu.epochs.EpochAt(start); ok && known != e && e != cluster.NoLeaderEpoch {
-		l.epochsLie = true
+		l.epochsMismatch = true
 	}
 }
 
 // recordScannedEpoch records the leader epoch of a batch that recovery scans.
-func (l *Log) scannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
+func (l *Log) recordScannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
 	if e == cluster.NoLeaderEpoch {
 		return nil
 	}

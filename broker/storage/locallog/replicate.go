@@ -25,7 +25,7 @@ func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled b
 			}
 			rolled = rolled || sealed
 		}
-		n := l.fitting(batches, boundaries)
+		n := l.bytesFittingSegment(batches, boundaries)
 		info, err := l.Append(batches[:n])
 		rolled = rolled || info.Rolled
 		if err != nil {
@@ -41,8 +41,8 @@ func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled b
 	return rolled, nil
 }
 
-// fitting returns the size of the leading batches that belong into one segment.
-func (l *Log) fitting(batches []byte, ahead []Boundary) int {
+// bytesFittingSegment returns the size of the leading batches that belong into one segment.
+func (l *Log) bytesFittingSegment(batches []byte, ahead []Boundary) int {
 	first, rest, err := recordbatch.First(batches)
 	if err != nil {
 		return len(batches) // Append reports the malformed batch
@@ -70,15 +70,15 @@ func (l *Log) dropEmptyEpoch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.epochs.TruncateFromEnd(l.EndOffset()) {
-		l.mu.epochsDirty, l.lastEpoch = true, latestOf(&l.mu.epochs)
+		l.mu.epochsDirty, l.lastEpoch = true, latestEpochOf(&l.mu.epochs)
 	}
 }
 
 // SetCompactedTombstonesBelow records, durably, that the log is a copy of one that
 // lacks tombstones below the offset. No rewrite may be installed meanwhile.
 func (l *Log) SetCompactedTombstonesBelow(o cluster.Offset) error {
-	if err := l.noteCompaction(func(c *compaction) { c.known, c.removedBelow = true, o }); err != nil {
-		return l.refused("write "+CompactionName, err)
+	if err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) { c.known, c.removedBelow = true, o }); err != nil {
+		return l.classifyWriteError("write "+CompactionName, err)
 	}
 	return nil
 }
@@ -87,5 +87,5 @@ func (l *Log) SetCompactedTombstonesBelow(o cluster.Offset) error {
 // of the first one.
 func (l *Log) SegmentBase(o cluster.Offset) cluster.Offset {
 	s := l.segments.Load()
-	return s.row[s.at(o)].Base()
+	return s.list[s.indexOf(o)].Base()
 }

@@ -57,58 +57,58 @@ const replacedSuffix = ".replaced"
 // first to the one that ends at next, all of which must be flushed. It fails with
 // ErrSourceChanged where there is no such run, or not any more.
 func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return nil, err
 	}
 	rw := &Rewrite{log: l, first: first, next: next, end: first}
-	row := l.segments.Load().row
-	for _, s := range row {
+	segs := l.segments.Load().list
+	for _, s := range segs {
 		if s.Base() >= first && s.Base() < next {
 			rw.old = append(rw.old, s)
 		}
 	}
 	n := len(rw.old)
 	if n == 0 || rw.old[0].Base() != first || rw.old[n-1].Next() != next || !rw.old[n-1].Info().Sealed {
-		return nil, fmt.Errorf("%w: no sealed segments from %d to %d", ErrOvertaken, first, next)
+		return nil, fmt.Errorf("%w: no sealed segments from %d to %d", ErrSourceChanged, first, next)
 	}
-	if !l.durable(rw.old) {
-		return nil, fmt.Errorf("%w: segments up to %d are not flushed", ErrOvertaken, next)
+	if !l.segmentsDurable(rw.old) {
+		return nil, fmt.Errorf("%w: segments up to %d are not flushed", ErrSourceChanged, next)
 	}
-	if err := rw.open(first); err != nil {
+	if err := rw.createSegment(first); err != nil {
 		return nil, err
 	}
 	return rw, nil
 }
 
-// durable reports whether segments, and all before them, are durable.
-func (l *Log) durable(row []*segment.Segment) bool {
-	if l.FlushedOffset() < row[len(row)-1].Next() {
+// segmentsDurable reports whether segments, and all before them, are durable.
+func (l *Log) segmentsDurable(segs []*segment.Segment) bool {
+	if l.FlushedOffset() < segs[len(segs)-1].Next() {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !slices.ContainsFunc(l.mu.unsynced, func(u unsynced) bool { return u.segment.Base() <= row[len(row)-1].Base() })
+	return !slices.ContainsFunc(l.mu.unsynced, func(u unsyncedSegment) bool { return u.segment.Base() <= segs[len(segs)-1].Base() })
 }
 
-func (rw *Rewrite) open(base cluster.Offset) error {
-	s, err := segment.CreateCleaned(rw.log.where, base, rw.log.now())
+func (rw *Rewrite) createSegment(base cluster.Offset) error {
+	s, err := segment.CreateCleaned(rw.log.location, base, rw.log.now())
 	if err != nil {
-		return rw.log.trouble("rewrite: create", err)
+		return rw.log.rewriteError("rewrite: create", err)
 	}
 	rw.outs = append(rw.outs, s)
 	return nil
 }
 
-// trouble wraps a failure of a rewrite's own files. The log stays online.
-func (l *Log) trouble(doing string, err error) error {
+// rewriteError wraps a failure of a rewrite's own files. The log stays online.
+func (l *Log) rewriteError(doing string, err error) error {
 	switch {
-	case l.usable() != nil:
-		return l.usable()
-	case segment.Changed(err):
+	case l.checkUsable() != nil:
+		return l.checkUsable()
+	case segment.IsFileChanged(err):
 		return l.fail(doing, err)
-	case noSpace(err):
+	case isNoSpace(err):
 		return fmt.Errorf("%w: %s: %w", ErrNoSpace, doing, err)
-	case disk.NoDescriptor(err):
+	case disk.IsOutOfDescriptors(err):
 		return fmt.Errorf("%w: %s: %w", ErrNoDescriptor, doing, err)
 	}
 	return fmt.Errorf("%w: %s: %w", ErrRewrite, doing, err)
@@ -120,7 +120,7 @@ func (rw *Rewrite) Append(batches []byte) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	first, last, err := rw.inspect(batches)
+	first, last, err := rw.validateAppend(batches)
 	if err != nil {
 		return err
 	}
@@ -128,20 +128,20 @@ func (rw *Rewrite) Append(batches []byte) error {
 	settings := rw.log.settings.Load()
 	full := out.Bytes()+int64(len(batches)) > settings.SegmentBytes
 	if out.Bytes() > 0 && (full || !out.CleanedFits(len(batches), last, settings.IndexBytes)) {
-		if err := rw.open(first); err != nil {
+		if err := rw.createSegment(first); err != nil {
 			return err
 		}
 		out = rw.outs[len(rw.outs)-1]
 	}
 	if err := out.Write(batches); err != nil {
-		return rw.log.trouble("rewrite: write", err)
+		return rw.log.rewriteError("rewrite: write", err)
 	}
-	out.Expose(batches, settings.IndexIntervalBytes, rw.log.now(), 0)
+	out.PublishBatches(batches, settings.IndexIntervalBytes, rw.log.now(), 0)
 	rw.end = last + 1
 	return nil
 }
 
-func (rw *Rewrite) inspect(batches []byte) (first, last cluster.Offset, err error) {
+func (rw *Rewrite) validateAppend(batches []byte) (first, last cluster.Offset, err error) {
 	first = cluster.NoOffset
 	next := rw.end
 	for rest := batches; len(rest) > 0; {
@@ -164,13 +164,13 @@ func (rw *Rewrite) inspect(batches []byte) (first, last cluster.Offset, err erro
 // AddAborted adds an aborted transaction whose marker was appended last.
 func (rw *Rewrite) AddAborted(t producerstate.AbortedTxn) { rw.outs[len(rw.outs)-1].AddAborted(t) }
 
-// Files returns the number of output segments so far.
-func (rw *Rewrite) Files() int { return len(rw.outs) }
+// SegmentCount returns the number of output segments so far.
+func (rw *Rewrite) SegmentCount() int { return len(rw.outs) }
 
 // SyncOutput syncs the output so far, to keep later syncs short.
-func (rw *Rewrite) SyncSome() error {
+func (rw *Rewrite) SyncOutput() error {
 	if _, err := rw.outs[len(rw.outs)-1].SyncLog(); err != nil {
-		return rw.log.trouble("rewrite: sync", err)
+		return rw.log.rewriteError("rewrite: sync", err)
 	}
 	return nil
 }
@@ -180,26 +180,26 @@ func (rw *Rewrite) SyncSome() error {
 // ErrSourceChanged or ErrRewrite the log is intact, and the rewrite can be aborted.
 func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	l := rw.log
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return err
 	}
-	if !rw.current() {
-		return fmt.Errorf("%w: segments from %d to %d", ErrOvertaken, rw.first, rw.next)
+	if !rw.sourcesUnchanged() {
+		return fmt.Errorf("%w: segments from %d to %d", ErrSourceChanged, rw.first, rw.next)
 	}
 	for _, s := range rw.outs {
 		if err := s.FinishCleaned(); err != nil {
-			return l.trouble("rewrite: sync", err)
+			return l.rewriteError("rewrite: sync", err)
 		}
 	}
 	if rw.snapshot != nil {
 		if err := l.writeSnapshot(rw.first, rw.snapshot, nil); err != nil {
-			return l.trouble("rewrite: write producer snapshot", err)
+			return l.rewriteError("rewrite: write producer snapshot", err)
 		}
 	}
-	if err := rw.writeReplaced(); err != nil {
-		return l.trouble("rewrite: write what is replaced", err)
+	if err := rw.writeReplacedFile(); err != nil {
+		return l.rewriteError("rewrite: write what is replaced", err)
 	}
-	err := l.noteCompaction(func(c *compaction) {
+	err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
 		if rw.snapshot != nil || rw.head != nil && !rw.gaps && rw.end == rw.next {
 			return // copying a suffix or a complete prefix adds no offset gaps
 		}
@@ -211,7 +211,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 		err = l.config.FS.SyncDir(l.config.Dir)
 	}
 	if err != nil {
-		return l.trouble("rewrite: write "+CompactionName, err)
+		return l.rewriteError("rewrite: write "+CompactionName, err)
 	}
 	l.hook(StepRewriteCleaned)
 	if err := rw.swap(); err != nil {
@@ -222,17 +222,17 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	return nil
 }
 
-// current reports whether the log still has the segments that the rewrite began with.
-func (rw *Rewrite) current() bool {
-	row := rw.log.segments.Load().row
+// sourcesUnchanged reports whether the log still has the segments that the rewrite began with.
+func (rw *Rewrite) sourcesUnchanged() bool {
+	segs := rw.log.segments.Load().list
 	if rw.head != nil {
-		return row[0] == rw.head
+		return segs[0] == rw.head
 	}
 	if rw.snapshot != nil {
-		return row[0] == rw.old[0]
+		return segs[0] == rw.old[0]
 	}
-	i := slices.Index(row, rw.old[0])
-	return i >= 0 && len(row) >= i+len(rw.old) && slices.Equal(row[i:i+len(rw.old)], rw.old)
+	i := slices.Index(segs, rw.old[0])
+	return i >= 0 && len(segs) >= i+len(rw.old) && slices.Equal(segs[i:i+len(rw.old)], rw.old)
 }
 
 // replacedFrom is the first offset of the segments that the rewrite replaces.
@@ -251,7 +251,7 @@ func replacedName(base cluster.Offset) string {
 	return strings.TrimSuffix(segment.Name(base, segment.LogSuffix), segment.LogSuffix) + replacedSuffix
 }
 
-func (rw *Rewrite) writeReplaced() error {
+func (rw *Rewrite) writeReplacedFile() error {
 	text := fmt.Appendf(nil, "%d %d", rw.replacedFrom(), rw.next)
 	for _, s := range rw.outs {
 		text = fmt.Appendf(text, " %d", s.Base())
@@ -291,10 +291,10 @@ func (rw *Rewrite) swap() error {
 // on the old files, which are removed after FileDeleteDelay.
 func (rw *Rewrite) Publish() error {
 	l := rw.log
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return err
 	}
-	if !rw.prepared || !rw.current() {
+	if !rw.prepared || !rw.sourcesUnchanged() {
 		return l.fail("rewrite: publish", errors.New("the segments to replace are gone"))
 	}
 	due := l.now().Add(l.settings.Load().FileDeleteDelay)
@@ -302,7 +302,7 @@ func (rw *Rewrite) Publish() error {
 		names, err := s.Remove(func() { l.hook(StepRewriteReplace) })
 		l.mu.Lock()
 		for _, name := range names {
-			l.mu.deferred = append(l.mu.deferred, removal{name, due})
+			l.mu.deferred = append(l.mu.deferred, delayedDeletion{name, due})
 		}
 		l.mu.Unlock()
 		if err != nil {
@@ -310,21 +310,21 @@ func (rw *Rewrite) Publish() error {
 		}
 	}
 	for _, s := range rw.outs {
-		if err := segment.RenameFiles(l.where, s.Base(), segment.SwapSuffix, ""); err != nil {
+		if err := segment.RenameFiles(l.location, s.Base(), segment.SwapSuffix, ""); err != nil {
 			return l.fail("rewrite: name the new segment", err)
 		}
 	}
-	row := l.segments.Load().row
-	i := slices.IndexFunc(row, func(s *segment.Segment) bool { return s.Base() >= rw.replacedFrom() })
-	l.publish(slices.Concat(row[:i], rw.sealed(), row[i+len(rw.old):]))
+	segs := l.segments.Load().list
+	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return s.Base() >= rw.replacedFrom() })
+	l.publishSegments(slices.Concat(segs[:i], rw.newSegments(), segs[i+len(rw.old):]))
 	if rw.purges {
 		l.purges.Add(1)
 	}
 	return nil
 }
 
-// sealed returns the rewrite's output as sealed segments.
-func (rw *Rewrite) sealed() []*segment.Segment {
+// newSegments returns the rewrite's output as sealed segments.
+func (rw *Rewrite) newSegments() []*segment.Segment {
 	oldest := rw.head
 	if oldest == nil {
 		oldest = rw.old[0]
@@ -341,7 +341,7 @@ func (rw *Rewrite) sealed() []*segment.Segment {
 		if i+1 < len(rw.outs) {
 			next = rw.outs[i+1].Base()
 		}
-		out = append(out, s.Rewritten(next, created, modified))
+		out = append(out, s.SealRewritten(next, created, modified))
 	}
 	return out
 }
@@ -354,7 +354,7 @@ func (rw *Rewrite) Finish() error {
 		err = l.config.FS.Remove(rw.replacedName() + segment.SwapSuffix)
 	}
 	if err == nil {
-		err = l.dropSnapshots(func(at cluster.Offset) bool { return at >= rw.replacedFrom() && at < rw.next && !l.isBase(at) })
+		err = l.dropSnapshots(func(at cluster.Offset) bool { return at >= rw.replacedFrom() && at < rw.next && !l.isSegmentBase(at) })
 	}
 	if err != nil {
 		return l.fail("rewrite: finish", err)
@@ -476,7 +476,7 @@ func (l *Log) finishRewrite(replaced string, names []string) error {
 		}
 	}
 	for _, base := range outs {
-		if err := segment.RenameFiles(l.where, base, segment.SwapSuffix, ""); err != nil {
+		if err := segment.RenameFiles(l.location, base, segment.SwapSuffix, ""); err != nil {
 			return err
 		}
 	}

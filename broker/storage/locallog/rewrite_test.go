@@ -96,7 +96,7 @@ func (w *twin) rewrite(l *Log, rng *rand.Rand) error {
 		drop[b.BaseOffset()] = b.BaseOffset() >= first && b.BaseOffset() < next && rng.IntN(2) == 0
 	}
 	err := rewriteKeeping(l, first, next, 0, func(b recordbatch.Batch) bool { return !drop[b.BaseOffset()] })
-	if errors.Is(err, ErrOvertaken) {
+	if errors.Is(err, ErrSourceChanged) {
 		return nil // sealed since the last sync
 	}
 	if err != nil {
@@ -177,7 +177,7 @@ func TestRewriteOfSegments(t *testing.T) {
 	again := openLog(t, cfg)
 	require.Equal(t, want[:5], readAll(t, again, 0, 700)[:5])
 	require.GreaterOrEqual(t, again.EndOffset(), next)
-	_, err = again.RunDeferred(startTime.Add(time.Hour))
+	_, err = again.DeleteExpiredFiles(startTime.Add(time.Hour))
 	require.NoError(t, err)
 }
 
@@ -326,14 +326,14 @@ func TestRewriteOvertaken(t *testing.T) {
 		rw, err := l.BeginRewrite(s.Base, s.Next)
 		require.NoError(t, err)
 		require.NoError(t, change(l, s.Base))
-		require.ErrorIs(t, rw.Prepare(0), ErrOvertaken)
+		require.ErrorIs(t, rw.Prepare(0), ErrSourceChanged)
 		require.NoError(t, rw.Abort())
 		require.NoError(t, l.Close(true))
 	}
 	_, l, _ := segmented(t, disktest.NewCrash(1))
 	for _, bounds := range [][2]cluster.Offset{{1, 20}, {0, 3}, {l.ActiveBase(), l.EndOffset()}} {
 		_, err := l.BeginRewrite(bounds[0], bounds[1])
-		require.ErrorIs(t, err, ErrOvertaken)
+		require.ErrorIs(t, err, ErrSourceChanged)
 	}
 	require.NoError(t, l.Close(false))
 }
@@ -357,7 +357,7 @@ func TestRewriteTakesWhatIsInOrder(t *testing.T) {
 	}
 	require.ErrorIs(t, rw.Append(append(slices.Clone(of[3]), of[2]...)), ErrBadAppend)
 	require.NoError(t, rw.Append(of[2]))
-	require.NoError(t, rw.SyncSome())
+	require.NoError(t, rw.SyncOutput())
 	require.NoError(t, rw.Abort())
 	requireBatches(t, batches, readAll(t, l, 0, 900))
 	require.NoError(t, l.Close(false))
@@ -437,7 +437,7 @@ func TestCopyOfARewrittenLog(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, l.BeginCopy(dst))
 	for {
-		n, err := l.CopyOn(dst, 500)
+		n, err := l.CopyNextBatches(dst, 500)
 		require.NoError(t, err)
 		if n == 0 {
 			break
@@ -518,7 +518,7 @@ func TestDamagedWordAboutARewrite(t *testing.T) {
 }
 
 func TestCompactionCheckpoint(t *testing.T) {
-	c := compaction{known: true, removedBelow: 5, durableBelow: 9}
+	c := compactionCheckpoint{known: true, removedBelow: 5, durableBelow: 9}
 	got, err := parseCompaction(c.encode(""))
 	require.NoError(t, err)
 	require.Equal(t, c, got)
@@ -528,20 +528,20 @@ func TestCompactionCheckpoint(t *testing.T) {
 	}
 	later := []byte("version: 1\nremoved_below: 1\nrewritten_below: 2\n")
 	_, err = parseCompaction(later)
-	require.ErrorIs(t, err, errLaterCompaction)
+	require.ErrorIs(t, err, errNewerCompactionVersion)
 	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	require.NoError(t, fs.MkdirAll(cfg.Dir))
 	require.NoError(t, disk.WriteFileAtomic(fs, cfg.Dir+"/"+CompactionName, later))
 	_, err = Open(cfg)
-	require.ErrorIs(t, err, errLaterCompaction)
+	require.ErrorIs(t, err, errNewerCompactionVersion)
 	var corrupt *segment.CorruptError
 	require.ErrorAs(t, err, &corrupt, "it is this log, not its disk")
 }
 
 // With a damaged checkpoint, the log assumes that it was compacted.
 func TestDamagedCompactionCheckpoint(t *testing.T) {
-	for _, text := range []string{"", "rubbish", string(compaction{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
+	for _, text := range []string{"", "rubbish", string(compactionCheckpoint{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
 		fs := disktest.NewCrash(1)
 		cfg, l, _ := segmented(t, fs)
 		segments := l.Segments()

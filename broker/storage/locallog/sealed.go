@@ -26,7 +26,7 @@ type SealedView struct {
 	EndsEarly bool
 
 	log     *Log
-	row     []*segment.Segment // the log's segments up to this one
+	segs    []*segment.Segment // the log's segments up to this one
 	release sync.Once
 }
 
@@ -36,7 +36,7 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 	if next >= v.Next {
 		return nil
 	}
-	after, found, err := v.row[len(v.row)-1].FindBatch(next)
+	after, found, err := v.segs[len(v.segs)-1].FindBatch(next)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 		v.Bytes, v.EndsEarly = after.Position, false
 	}
 	v.Next = next
-	v.EndState, err = v.log.stateAt(next, v.row)
+	v.EndState, err = v.log.stateAt(next, v.segs)
 	return err
 }
 
@@ -54,13 +54,13 @@ func (v *SealedView) Release() { v.release.Do(v.Handle.Release) }
 // Sealed opens a view of the sealed segment with that base offset, or returns ErrNoSegment.
 func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
 	var v *SealedView
-	err := l.consistently(func(s *segments) (err error) {
-		i := s.at(base)
-		if s.row[i].Base() != base || !s.row[i].Info().Sealed {
+	err := l.withCurrentSegments(func(s *segmentList) (err error) {
+		i := s.indexOf(base)
+		if s.list[i].Base() != base || !s.list[i].Info().Sealed {
 			v = nil
 			return nil
 		}
-		v, err = l.view(s, i)
+		v, err = l.openSealedView(s, i)
 		return err
 	})
 	if err == nil && v == nil {
@@ -69,30 +69,30 @@ func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
 	return v, err
 }
 
-func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
-	seg := s.row[i]
+func (l *Log) openSealedView(s *segmentList, i int) (_ *SealedView, err error) {
+	seg := s.list[i]
 	if err := seg.CheckTimes(); err != nil {
 		return nil, err
 	}
-	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, row: s.row[:i+1]}
-	if err = v.takeIndexes(seg); seg.IndexDamaged(err) {
+	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, segs: s.list[:i+1]}
+	if err = v.loadIndexes(seg); seg.IndexDamaged(err) {
 		if err = seg.Reindex(err); err == nil {
-			err = v.takeIndexes(seg)
+			err = v.loadIndexes(seg)
 		}
 		v.SegmentInfo, v.OffsetOfMaxTimestamp = infoOf(seg), seg.Info().OffsetOfMaxTimestamp
 	}
 	if err != nil {
 		return nil, err
 	}
-	if v.EndState, err = l.stateAt(v.Next, s.row[:i+1]); err != nil {
+	if v.EndState, err = l.stateAt(v.Next, s.list[:i+1]); err != nil {
 		return nil, err
 	}
-	v.EndsEarly = slices.ContainsFunc(l.missing, func(m Missing) bool { return m.To == v.Next })
+	v.EndsEarly = slices.ContainsFunc(l.missing, func(m MissingRange) bool { return m.To == v.Next })
 	v.Handle, err = seg.Acquire()
 	return v, err
 }
 
-func (v *SealedView) takeIndexes(seg *segment.Segment) (err error) {
+func (v *SealedView) loadIndexes(seg *segment.Segment) (err error) {
 	if v.OffsetIndex, err = seg.OffsetIndex(); err != nil {
 		return err
 	}

@@ -24,14 +24,14 @@ func (l *Log) Producers() *producerstate.Manager { return l.producers }
 // writeSnapshot makes data, the producer state at o, durable.
 // ending is the segment that ends there, or nil.
 func (l *Log) writeSnapshot(o cluster.Offset, data []byte, ending *segment.Segment) error {
-	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), l.stamped(data, o, ending)); err != nil {
+	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), l.snapshotWithStamp(data, o, ending)); err != nil {
 		return err
 	}
-	l.noteSnapshot(o)
+	l.addSnapshotOffset(o)
 	return nil
 }
 
-func (l *Log) noteSnapshot(o cluster.Offset) {
+func (l *Log) addSnapshotOffset(o cluster.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i, found := slices.BinarySearch(l.mu.snapshots, o); !found {
@@ -71,25 +71,25 @@ func (l *Log) hasSnapshot(o cluster.Offset) bool {
 	return l.loadSnapshot(producerstate.New(l.config.Producers), o) == nil
 }
 
-// attested reports whether the producer state at the end offset is on the disk.
-func (l *Log) attested(end cluster.Offset) bool {
+// hasEndSnapshot reports whether the producer state at the end offset is on the disk.
+func (l *Log) hasEndSnapshot(end cluster.Offset) bool {
 	_, found := slices.BinarySearch(l.snapshotOffsets(), end)
 	return found && l.loadedSnapshot == end
 }
 
 // producersAt rebuilds the producer state at o from the newest usable snapshot
 // at or below it and the batches from there, which segs holds.
-func (l *Log) producersAt(o cluster.Offset, row []*segment.Segment) (*producerstate.Manager, error) {
-	m, _, err := l.producersFrom(o, row)
+func (l *Log) producersAt(o cluster.Offset, segs []*segment.Segment) (*producerstate.Manager, error) {
+	m, _, err := l.rebuildProducers(o, segs)
 	return m, err
 }
 
 // rebuildProducers returns the producer state at o and the offset of the snapshot it started from.
-func (l *Log) producersFrom(o cluster.Offset, row []*segment.Segment) (m *producerstate.Manager, loaded cluster.Offset, err error) {
+func (l *Log) rebuildProducers(o cluster.Offset, segs []*segment.Segment) (m *producerstate.Manager, loaded cluster.Offset, err error) {
 	m, loaded = producerstate.New(l.config.Producers), cluster.NoOffset
 	from := o
-	if len(row) > 0 {
-		from = min(o, row[0].Base())
+	if len(segs) > 0 {
+		from = min(o, segs[0].Base())
 	}
 	for _, at := range slices.Backward(l.snapshotOffsets()) {
 		if at > o || at < from {
@@ -105,10 +105,10 @@ func (l *Log) producersFrom(o cluster.Offset, row []*segment.Segment) (m *produc
 		}
 		l.logger().Warn("producer snapshot is of no use, taking an older one", "offset", at, "error", err)
 	}
-	if err := l.dropCompactedTxns(m, from, row); err != nil {
+	if err := l.dropCompactedTxns(m, from, segs); err != nil {
 		return nil, loaded, err
 	}
-	return m, loaded, l.replay(m, from, o, row)
+	return m, loaded, l.replay(m, from, o, segs)
 }
 
 func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
@@ -123,8 +123,8 @@ func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
 }
 
 // replay updates m with the batches from from (inclusive) to to (exclusive).
-func (l *Log) replay(m *producerstate.Manager, from, to cluster.Offset, row []*segment.Segment) error {
-	for _, s := range row {
+func (l *Log) replay(m *producerstate.Manager, from, to cluster.Offset, segs []*segment.Segment) error {
+	for _, s := range segs {
 		if s.Next() <= from || s.Base() >= to {
 			continue
 		}

@@ -23,21 +23,21 @@ type EndState struct {
 	InTransaction    bool                // a transaction is open; Span.Aborted lists it only if the log has its marker
 }
 
-func (l *Log) stateAt(end cluster.Offset, row []*segment.Segment) (EndState, error) {
-	producers, err := l.producersAt(end, row)
+func (l *Log) stateAt(end cluster.Offset, segs []*segment.Segment) (EndState, error) {
+	producers, err := l.producersAt(end, segs)
 	if err != nil {
 		return EndState{}, err
 	}
-	return EndState{l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpen(producers, end) < end}, nil
+	return EndState{l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpenTxnOffset(producers, end) < end}, nil
 }
 
 // OpenSpan returns what the log's files have of [from, to), also below the log start offset.
 // The caller releases the span.
 func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 	v := &Span{}
-	err := l.consistently(func(s *segments) (err error) {
+	err := l.withCurrentSegments(func(s *segmentList) (err error) {
 		v.Release()
-		for _, seg := range s.row[s.at(from) : s.at(to-1)+1] {
+		for _, seg := range s.list[s.indexOf(from) : s.indexOf(to-1)+1] {
 			r, err := seg.Range(max(from, seg.Base()), segment.Limits{Bound: to, MaxBytes: math.MaxInt64})
 			if err != nil {
 				return err
@@ -48,10 +48,10 @@ func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 			}
 			v.Regions, v.Bytes = append(v.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start}), v.Bytes+r.End-r.Start
 		}
-		if v.EndState, err = l.stateAt(to, s.row); err != nil {
+		if v.EndState, err = l.stateAt(to, s.list); err != nil {
 			return err
 		}
-		v.Aborted, err = l.abortedIn(s, from, to, true)
+		v.Aborted, err = l.abortedTxnsInRange(s, from, to, true)
 		return err
 	})
 	if err != nil {

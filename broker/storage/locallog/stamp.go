@@ -14,10 +14,10 @@ import (
 	"strandline/internal/disk"
 )
 
-// stamp ends each producer snapshot, behind the bytes that Kafka reads. It ties
+// snapshotStamp ends each producer snapshot, behind the bytes that Kafka reads. It ties
 // the snapshot to a partition and an offset, and summarises the segment that ends
 // there. It has its own checksum, so it can be read without the snapshot.
-type stamp struct {
+type snapshotStamp struct {
 	Magic   uint32
 	Owner   uint32 // checksum of Config.Identity
 	Offset  cluster.Offset
@@ -29,15 +29,15 @@ const (
 	stampBytes = 56         // with the checksum
 )
 
-func ownerOf(identity string) uint32 { return crc32.ChecksumIEEE([]byte(identity)) }
+func identityChecksum(identity string) uint32 { return crc32.ChecksumIEEE([]byte(identity)) }
 
-func (s stamp) encode() []byte {
+func (s snapshotStamp) encode() []byte {
 	data, _ := binary.Append(nil, binary.BigEndian, s) // a fixed size cannot fail
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
 // parseStamp decodes the stamp that data ends in, if any.
-func parseStamp(data []byte) (s stamp, ok bool) {
+func parseStamp(data []byte) (s snapshotStamp, ok bool) {
 	if len(data) < stampBytes {
 		return s, false
 	}
@@ -46,7 +46,7 @@ func parseStamp(data []byte) (s stamp, ok bool) {
 	return s, err == nil && s.Magic == stampMagic && binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
 }
 
-func readStamp(fs disk.FS, name string) (s stamp, ok bool, err error) {
+func readStamp(fs disk.FS, name string) (s snapshotStamp, ok bool, err error) {
 	f, err := fs.OpenReadOnly(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return s, false, nil
@@ -67,14 +67,14 @@ func readStamp(fs disk.FS, name string) (s stamp, ok bool, err error) {
 	return s, ok, nil
 }
 
-func (l *Log) owns(s stamp, o cluster.Offset) bool {
-	return s.Owner == ownerOf(l.config.Identity) && s.Offset == o
+func (l *Log) stampMatches(s snapshotStamp, o cluster.Offset) bool {
+	return s.Owner == identityChecksum(l.config.Identity) && s.Offset == o
 }
 
-// stamped returns the file for the snapshot at o. ending is the segment that ends
+// snapshotWithStamp returns the file for the snapshot at o. ending is the segment that ends
 // there, or nil.
-func (l *Log) stamped(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
-	s := stamp{Magic: stampMagic, Owner: ownerOf(l.config.Identity), Offset: o}
+func (l *Log) snapshotWithStamp(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
+	s := snapshotStamp{Magic: stampMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
 	if ending != nil {
 		s.Segment = ending.Summary()
 	}
@@ -85,7 +85,7 @@ func (l *Log) stamped(snapshot []byte, o cluster.Offset, ending *segment.Segment
 // without a stamp is refused only where it names a batch at or past o.
 func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 	if s, ok := parseStamp(data); ok {
-		if !l.owns(s, o) {
+		if !l.stampMatches(s, o) {
 			return fmt.Errorf("%w: it belongs to another partition or offset", producerstate.ErrCorruptSnapshot)
 		}
 		return nil
@@ -102,15 +102,15 @@ func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 	return nil
 }
 
-// verified takes the result of opening a segment, and checks the segment against the
+// verifyOpenedSegment takes the result of opening a segment, and checks the segment against the
 // summary stored in the producer snapshot at its end.
-func (l *Log) verified(seg *segment.Segment, err error) (*segment.Segment, error) {
+func (l *Log) verifyOpenedSegment(seg *segment.Segment, err error) (*segment.Segment, error) {
 	if err != nil {
 		return nil, err
 	}
 	s, ok, err := readStamp(l.config.FS, l.snapshotName(seg.Next()))
-	if !ok || !l.owns(s, seg.Next()) {
-		s = stamp{}
+	if !ok || !l.stampMatches(s, seg.Next()) {
+		s = snapshotStamp{}
 	}
 	if err == nil {
 		err = seg.Verify(s.Segment)
@@ -127,14 +127,14 @@ type Ownership int
 
 // The answers of OwnedBy.
 const (
-	Unstamped Ownership = iota
+	OwnerUnknown Ownership = iota
 	Owned
 	Foreign
 )
 
 // OwnedBy tells whether the log in dir was written under that identity.
 func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
-	found := Unstamped
+	found := OwnerUnknown
 	names, err := fs.List(dir)
 	for _, name := range names {
 		if _, suffix, _ := segment.ParseName(name); suffix != segment.SnapshotSuffix {
@@ -143,7 +143,7 @@ func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
 		switch s, ok, err := readStamp(fs, path.Join(dir, name)); {
 		case err != nil:
 			return found, err
-		case ok && s.Owner == ownerOf(identity):
+		case ok && s.Owner == identityChecksum(identity):
 			return Owned, nil
 		case ok:
 			found = Foreign
@@ -155,8 +155,8 @@ func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
 // CheckTimes verifies the greatest timestamps that Open could not verify. Call it
 // before removing records because of the timestamps in Segments.
 func (l *Log) CheckTimes() error {
-	return l.consistently(func(s *segments) error {
-		for _, seg := range s.row {
+	return l.withCurrentSegments(func(s *segmentList) error {
+		for _, seg := range s.list {
 			if err := seg.CheckTimes(); err != nil {
 				return err
 			}

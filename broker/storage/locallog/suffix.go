@@ -15,17 +15,17 @@ const suffixStepBytes = 1 << 20
 // Installing the result removes the records before that offset from the disk. It fails with
 // ErrSourceChanged unless that segment is sealed, flushed and reaches to both sides of the offset.
 func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
-	old := l.segments.Load().row[:1]
+	old := l.segments.Load().list[:1]
 	info := old[0].Info()
-	if !info.Sealed || from <= info.Base || from >= info.Next || !l.durable(old) {
-		return nil, fmt.Errorf("%w: offset %d is not inside a first segment that is sealed and flushed", ErrOvertaken, from)
+	if !info.Sealed || from <= info.Base || from >= info.Next || !l.segmentsDurable(old) {
+		return nil, fmt.Errorf("%w: offset %d is not inside a first segment that is sealed and flushed", ErrSourceChanged, from)
 	}
-	out := Prefix{Rewrite: &Rewrite{log: l, first: from, next: info.Next, end: from, old: old}}
+	out := PrefixRewrite{Rewrite: &Rewrite{log: l, first: from, next: info.Next, end: from, old: old}}
 	err := out.copyFrom(old[0])
 	if errors.Is(err, segment.ErrRemoved) {
-		err = ErrOvertaken
-	} else if segment.Changed(err) {
-		err = l.trouble("copy a suffix", err)
+		err = ErrSourceChanged
+	} else if segment.IsFileChanged(err) {
+		err = l.rewriteError("copy a suffix", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, out.Abort())
@@ -34,12 +34,12 @@ func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
 }
 
 // copyFrom writes a segment's batches from the rewrite's first offset on.
-func (p *Prefix) copyFrom(s *segment.Segment) (err error) {
+func (p *PrefixRewrite) copyFrom(s *segment.Segment) (err error) {
 	if p.producers, err = p.log.producersAt(p.first, p.old); err != nil {
 		return err
 	}
 	p.snapshot = p.producers.Snapshot()
-	if err := p.open(p.first); err != nil {
+	if err := p.createSegment(p.first); err != nil {
 		return err
 	}
 	first, found, err := s.FindBatch(p.first)

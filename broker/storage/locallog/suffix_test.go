@@ -87,7 +87,7 @@ func TestSuffixIsOvertakenByATrim(t *testing.T) {
 	require.NoError(t, err)
 	_, _, err = l.DeleteSealedBelow(l.EndOffset())
 	require.NoError(t, err)
-	require.ErrorIs(t, rw.Prepare(0), ErrOvertaken)
+	require.ErrorIs(t, rw.Prepare(0), ErrSourceChanged)
 	require.NoError(t, rw.Abort())
 }
 

@@ -20,7 +20,7 @@ const SyncMarkName = "sync-unconfirmed"
 
 // createSyncMark creates the file SyncMarkName. The caller holds the sync lock or is opening
 // the log, and must not sync records after an error.
-func (l *Log) markSync() error {
+func (l *Log) createSyncMark() error {
 	if l.syncMarked {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (l *Log) markSync() error {
 	f, err := l.config.FS.Create(name)
 	if err == nil {
 		err = f.Close()
-	} else if disk.NoDescriptor(err) {
+	} else if disk.IsOutOfDescriptors(err) {
 		// Only the name counts, and making a folder needs no descriptor. Stat keeps MkdirAll
 		// from bringing back a log's folder that is gone.
 		if _, err = l.config.FS.Stat(l.config.Dir); err == nil {
@@ -44,7 +44,7 @@ func (l *Log) markSync() error {
 
 // removeSyncMark removes the file SyncMarkName once a sync has covered every unconfirmed
 // record. A failure to remove it costs only a needless rewrite at the next open.
-func (l *Log) unmarkSync() {
+func (l *Log) removeSyncMark() {
 	if l.syncMarked {
 		l.syncMarked = false
 		_ = l.config.FS.Remove(path.Join(l.config.Dir, SyncMarkName))
@@ -53,4 +53,4 @@ func (l *Log) unmarkSync() {
 
 // hasFlushPolicy reports whether the settings ask for syncs between rolls. Such a log keeps
 // the file SyncMarkName until it closes, so that a sync costs no further system call.
-func (s *Settings) syncsOften() bool { return s.FlushMessages > 0 || s.FlushInterval > 0 }
+func (s *Settings) hasFlushPolicy() bool { return s.FlushMessages > 0 || s.FlushInterval > 0 }

@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// removal is a file that is to be removed at a time.
-type removal struct {
+// delayedDeletion is a file that is to be removed at a time.
+type delayedDeletion struct {
 	name string
 	due  time.Time
 }
@@ -19,22 +19,22 @@ type removal struct {
 // DeleteSealedBelow removes the sealed segments that lie below o wholly: they
 // are gone for readers at once, and their files after FileDeleteDelay.
 func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err error) {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return 0, 0, err
 	}
-	row := l.segments.Load().row
-	for removed < len(row)-1 && row[removed].Next() <= o {
-		bytes += row[removed].Bytes()
+	segs := l.segments.Load().list
+	for removed < len(segs)-1 && segs[removed].Next() <= o {
+		bytes += segs[removed].Bytes()
 		removed++
 	}
 	if removed == 0 {
 		return 0, 0, nil
 	}
-	gone := row[:removed]
+	gone := segs[:removed]
 	if !l.config.RemoteBelow {
-		l.SetStartOffset(row[removed].Base())
+		l.SetStartOffset(segs[removed].Base())
 	}
-	l.publish(slices.Clone(row[removed:]))
+	l.publishSegments(slices.Clone(segs[removed:]))
 	l.mu.Lock()
 	l.forgetUnsyncedLocked(func(s *segment.Segment) bool { return slices.Contains(gone, s) })
 	l.mu.Unlock()
@@ -52,7 +52,7 @@ func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err
 			return removed, bytes, err
 		}
 	}
-	first := row[removed].Base()
+	first := segs[removed].Base()
 	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at < first }); err != nil {
 		return removed, bytes, l.fail("trim: remove producer snapshots", err)
 	}
@@ -67,7 +67,7 @@ func (l *Log) removeFiles(s *segment.Segment, due time.Time) error {
 	names, err := s.Remove(func() { l.hook(StepLocalTrim) })
 	l.mu.Lock()
 	for _, name := range names {
-		l.mu.deferred = append(l.mu.deferred, removal{name, due})
+		l.mu.deferred = append(l.mu.deferred, delayedDeletion{name, due})
 	}
 	l.mu.Unlock()
 	if err != nil {
@@ -78,10 +78,10 @@ func (l *Log) removeFiles(s *segment.Segment, due time.Time) error {
 
 // DeleteExpiredFiles removes the files whose delay has passed, and tells when the next
 // is due (zero: none). A file that cannot be removed is left to the next Open.
-func (l *Log) RunDeferred(now time.Time) (next time.Time, err error) {
+func (l *Log) DeleteExpiredFiles(now time.Time) (next time.Time, err error) {
 	l.mu.Lock()
-	var due []removal
-	l.mu.deferred = slices.DeleteFunc(l.mu.deferred, func(r removal) bool {
+	var due []delayedDeletion
+	l.mu.deferred = slices.DeleteFunc(l.mu.deferred, func(r delayedDeletion) bool {
 		if r.due.After(now) {
 			if next.IsZero() || r.due.Before(next) {
 				next = r.due

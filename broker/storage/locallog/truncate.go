@@ -18,7 +18,7 @@ import (
 // returns. The caller lowers the persisted recovery point to end first, and to
 // EndOffset before the next append. A leader assigns its epoch again.
 func (l *Log) TruncateTo(end cluster.Offset) error {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return err
 	}
 	if end >= l.EndOffset() {
@@ -30,18 +30,18 @@ func (l *Log) TruncateTo(end cluster.Offset) error {
 		epochs.TruncateFromEnd(end)
 		return l.Reset(end, epochs.Entries(), nil)
 	}
-	own := l.claim()
-	defer l.land(own)
-	if err := l.markSync(); err != nil {
+	own := l.lockSync()
+	defer l.unlockSync(own)
+	if err := l.createSyncMark(); err != nil {
 		return l.fail("truncate: create "+SyncMarkName, err)
 	}
-	if err := l.uncompactFrom(end); err != nil {
+	if err := l.truncateCompactionCheckpoint(end); err != nil {
 		return l.fail("truncate: write "+CompactionName, err)
 	}
-	if err := l.truncate(s.row, s.at(end), end); err != nil {
+	if err := l.truncate(s.list, s.indexOf(end), end); err != nil {
 		return l.fail("truncate", err)
 	}
-	if err := l.uncompactFrom(l.EndOffset()); err != nil {
+	if err := l.truncateCompactionCheckpoint(l.EndOffset()); err != nil {
 		return l.fail("truncate: write "+CompactionName, err)
 	}
 	return nil
@@ -49,8 +49,8 @@ func (l *Log) TruncateTo(end cluster.Offset) error {
 
 // truncate cuts segs[i] at end and removes the later segments. Once it has changed
 // anything, readers wait for the new segment list.
-func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error {
-	cut, before := row[i], row[:i]
+func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error {
+	cut, before := segs[i], segs[:i]
 	position := cut.Bytes()
 	h, ok, err := cut.FindBatch(end)
 	if err != nil {
@@ -60,10 +60,10 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 		position, end = h.Position, min(end, h.Base)
 	}
 	_, unreadable := cut.Aborted()
-	trusted := unreadable == nil && cut.CheckAborted() == nil && !cut.AbortedDoubted()
+	trusted := unreadable == nil && cut.CheckForLostTxnIndex() == nil && !cut.TxnIndexSuspect()
 	flushed := l.flushed.Load()
 	l.setEnd(end, cut.Base())
-	if err := l.removeBackwards(row[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
+	if err := l.removeSegmentsNewestFirst(segs[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
 	// The next segment must not return after a power loss: recovery would keep it
@@ -79,7 +79,7 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 		return err
 	}
 	active.CloseFile()
-	if err := l.forgetFrom(active.Next(), row[i:]); err != nil {
+	if err := l.truncateDerivedState(active.Next(), segs[i:]); err != nil {
 		active.Close()
 		return err
 	}
@@ -89,20 +89,20 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 		return err
 	}
 	l.flushed.Store(min(flushed, int64(active.Next())))
-	l.publish(fresh)
+	l.publishSegments(fresh)
 	return nil
 }
 
 // truncateDerivedState removes, durably, all other state about offsets at end or above. The
 // log ends with its last batch: a hole after it would not outlive a restart.
-func (l *Log) forgetFrom(end cluster.Offset, gone []*segment.Segment) error {
+func (l *Log) truncateDerivedState(end cluster.Offset, gone []*segment.Segment) error {
 	l.setEnd(end, end)
 	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at > end }); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	l.mu.epochsDirty = l.mu.epochs.TruncateFromEnd(end) || l.mu.epochsDirty
-	l.lastEpoch = latestOf(&l.mu.epochs)
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 	l.forgetUnsyncedLocked(func(s *segment.Segment) bool { return slices.Contains(gone, s) })
 	l.mu.Unlock()
 	if err := l.syncEpochs(end); err != nil {
@@ -121,14 +121,14 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 
 // removeSegmentsNewestFirst removes segments from the last one, each durably before the
 // next, so that the remaining log, after a power loss too, is a prefix.
-func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
-	for i := len(row) - 1; i >= 0; i-- {
-		if i < len(row)-1 {
+func (l *Log) removeSegmentsNewestFirst(segs []*segment.Segment, due time.Time) error {
+	for i := len(segs) - 1; i >= 0; i-- {
+		if i < len(segs)-1 {
 			if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 				return err
 			}
 		}
-		if err := l.removeFiles(row[i], due); err != nil {
+		if err := l.removeFiles(segs[i], due); err != nil {
 			return err
 		}
 	}
@@ -139,9 +139,9 @@ func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
 // trusted says whether its transaction index was reliable before the truncation.
 func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, trusted bool) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
-	active, err := segment.OpenActive(l.where, base, interval)
+	active, err := segment.OpenActive(l.location, base, interval)
 	if err != nil || !trusted {
-		active, err = l.verified(active, err)
+		active, err = l.verifyOpenedSegment(active, err)
 	} else if err = active.CheckTimes(); err != nil {
 		active.Close()
 	}
@@ -153,8 +153,8 @@ func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, trust
 	if err != nil {
 		return nil, err
 	}
-	active, _, err = segment.Recover(l.where, base, segment.RecoverOptions{
-		IntervalBytes: interval, DurableBelow: l.EndOffset(), Visit: l.visitor(m, func(cluster.LeaderEpoch, cluster.Offset) error { return nil }),
+	active, _, err = segment.Recover(l.location, base, segment.RecoverOptions{
+		IntervalBytes: interval, DurableBelow: l.EndOffset(), Visit: l.recoveryVisitor(m, func(cluster.LeaderEpoch, cluster.Offset) error { return nil }),
 	})
 	return active, err
 }
@@ -164,7 +164,7 @@ func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, trust
 // earlier records are in a remote tier. The log start offset becomes start, unless it
 // is lower and RemoteBelow is set.
 func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot []byte) error {
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return err
 	}
 	producers := producerstate.New(l.config.Producers)
@@ -173,9 +173,9 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 			return err
 		}
 	}
-	own := l.claim()
-	defer l.land(own)
-	if err := l.uncompactFrom(start); err != nil {
+	own := l.lockSync()
+	defer l.unlockSync(own)
+	if err := l.truncateCompactionCheckpoint(start); err != nil {
 		return l.fail("reset: write "+CompactionName, err)
 	}
 	if err := l.reset(start, leaderepoch.FromEntries(epochs), producers); err != nil {
@@ -186,7 +186,7 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 
 func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *producerstate.Manager) error {
 	l.setEnd(min(l.EndOffset(), start), 0)
-	if err := l.removeBackwards(l.segments.Load().row, l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
+	if err := l.removeSegmentsNewestFirst(l.segments.Load().list, l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
 	if err := l.dropSnapshots(func(cluster.Offset) bool { return true }); err != nil {
@@ -200,7 +200,7 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 	if err := disk.WriteFileAtomic(l.config.FS, l.epochsName(), text); err != nil {
 		return err
 	}
-	active, err := segment.Create(l.where, start, l.now())
+	active, err := segment.Create(l.location, start, l.now())
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 	}
 	l.mu.Lock()
 	l.mu.epochs, l.mu.epochsDirty, l.mu.epochsFile = *epochs.Clone(), false, text
-	l.lastEpoch = latestOf(&l.mu.epochs)
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 	l.mu.unsynced = nil
 	l.end.Store(int64(start))
 	l.flushed.Store(int64(start))
@@ -218,6 +218,6 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 		l.start.Store(int64(start))
 	}
 	l.mu.Unlock()
-	l.publish([]*segment.Segment{active})
+	l.publishSegments([]*segment.Segment{active})
 	return nil
 }

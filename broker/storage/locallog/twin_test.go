@@ -169,7 +169,7 @@ func (w *twin) step(t *testing.T, l *Log, rng *rand.Rand) error {
 		}
 		return err
 	default:
-		_, err := l.RunDeferred(startTime.Add(time.Hour))
+		_, err := l.DeleteExpiredFiles(startTime.Add(time.Hour))
 		return err
 	}
 	return nil
@@ -282,7 +282,7 @@ func (w *twin) recovered(t *testing.T, l *Log, flushed cluster.Offset) {
 
 // producersMatch compares the producer state with one made from the whole log.
 func (l *Log) producersMatch() error {
-	m, err := l.producersAt(l.EndOffset(), l.segments.Load().row)
+	m, err := l.producersAt(l.EndOffset(), l.segments.Load().list)
 	if err != nil {
 		return err
 	}

@@ -40,8 +40,8 @@ type Writers struct {
 	check                 *time.Timer // nil while no check for idle logs is planned
 }
 
-// place is a log's entry in Writers. Writers.mu guards it.
-type place struct {
+// writerEntry is a log's entry in Writers. Writers.mu guards it.
+type writerEntry struct {
 	in *list.List // nil: the log has no entry, or a closer has taken it
 	at *list.Element
 }
@@ -53,9 +53,9 @@ func NewWriters(limit func() int) *Writers {
 	return w
 }
 
-// enter waits for an open-file slot and gives it to l. If syncs are refused meanwhile,
+// acquireSlot waits for an open-file slot and gives it to l. If syncs are refused meanwhile,
 // l gets a slot beyond the limit: the waiting append may be needed to free the disk.
-func (w *Writers) enter(l *Log) {
+func (w *Writers) acquireSlot(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.refused = false
@@ -68,11 +68,11 @@ func (w *Writers) enter(l *Log) {
 	w.room.Signal() // the limit may have risen
 }
 
-// leave frees the open-file slot of a closed log.
-func (w *Writers) leave(l *Log) {
+// releaseSlot frees the open-file slot of a closed log.
+func (w *Writers) releaseSlot(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l.place.remove()
+	l.writerEntry.remove()
 	w.room.Signal()
 }
 
@@ -80,30 +80,30 @@ func (w *Writers) leave(l *Log) {
 func (w *Writers) flushLater(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if l.place.in == nil && l.usable() == nil {
+	if l.writerEntry.in == nil && l.checkUsable() == nil {
 		w.queueLocked(&w.postponed, l)
 	}
 }
 
-func (p *place) remove() {
+func (p *writerEntry) remove() {
 	if p.in != nil {
 		p.in.Remove(p.at)
-		*p = place{}
+		*p = writerEntry{}
 	}
 }
 
 func (w *Writers) queuedLocked() int { return w.busy.Len() + w.idle.Len() }
 
 func (w *Writers) queueLocked(in *list.List, l *Log) {
-	l.place.remove()
-	l.place = place{in, in.PushBack(l)}
+	l.writerEntry.remove()
+	l.writerEntry = writerEntry{in, in.PushBack(l)}
 	if w.check == nil {
-		w.check = time.AfterFunc(disk.IdleAfter, w.findIdle)
+		w.check = time.AfterFunc(disk.IdleAfter, w.queueIdleLogs)
 	}
 }
 
 // queueIdleLogs queues for closing the logs that had no append since its last call.
-func (w *Writers) findIdle() {
+func (w *Writers) queueIdleLogs() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.refused = false
@@ -161,7 +161,7 @@ func (w *Writers) runCloser() {
 			continue
 		}
 		l := first.Value.(*Log)
-		l.place.remove()
+		l.writerEntry.remove()
 		w.startCloserLocked()
 		if from == &w.unflushed {
 			w.mu.Unlock()
@@ -190,7 +190,7 @@ func (w *Writers) closeLocked(l *Log) bool {
 		w.refusals, w.refused = w.refusals+1, true
 		w.room.Broadcast()
 		return false
-	case l.place.in == nil: // no append has queued the log again
+	case l.writerEntry.in == nil: // no append has queued the log again
 		w.queueLocked(&w.unflushed, l)
 	}
 	w.room.Signal()
@@ -199,13 +199,13 @@ func (w *Writers) closeLocked(l *Log) bool {
 
 // ensureWriterSlot acquires an open-file slot from Writers, if the log has none. The caller
 // holds l.writing.
-func (l *Log) holdPlace() {
+func (l *Log) ensureWriterSlot() {
 	if !l.written.Load() {
 		l.written.Store(true)
 	}
-	if !l.placed && l.config.Writers != nil {
-		l.config.Writers.enter(l)
-		l.placed = true
+	if !l.hasWriterSlot && l.config.Writers != nil {
+		l.config.Writers.acquireSlot(l)
+		l.hasWriterSlot = true
 	}
 }
 
@@ -219,11 +219,11 @@ func (l *Log) closeActive() bool {
 	if err == nil {
 		err = l.syncFiles()
 	}
-	if err != nil && l.usable() == nil {
+	if err != nil && l.checkUsable() == nil {
 		return false
 	}
 	l.active().CloseFile()
-	l.placed = false
+	l.hasWriterSlot = false
 	if err != nil {
 		l.config.OnSync()
 	}

@@ -236,8 +236,8 @@ func (f *Checkpoint) WriteChanges() error {
 	return f.Write(change)
 }
 
-// Touch makes the next WriteChanges write the file.
-func (f *Checkpoint) Touch() {
+// MarkDirty makes the next WriteChanges write the file.
+func (f *Checkpoint) MarkDirty() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.changes++

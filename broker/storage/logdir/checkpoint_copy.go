@@ -90,9 +90,9 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool,
 	}
 	current := func(c *checkpointCopy) bool { return c != nil && int64(c.index) >= int64(l.LastRun) }
 	if current(starts) {
-		l.correct(&d.Starts, starts.offsets)
+		l.correctCheckpoint(&d.Starts, starts.offsets)
 	} else if starts != nil {
-		l.correct(&d.Starts, l.startsAtLeast(d, starts))
+		l.correctCheckpoint(&d.Starts, l.raiseLogStarts(d, starts))
 	}
 	if current(points) {
 		// A low recovery point costs only a scan, and operators remove entries on purpose.
@@ -100,7 +100,7 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool,
 		for k, o := range capped {
 			capped[k] = min(o, points.offsets[k])
 		}
-		l.correct(&d.Recovery, capped)
+		l.correctCheckpoint(&d.Recovery, capped)
 	}
 	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || current(points) && uint64(d.Epoch) > points.index) {
 		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
@@ -111,7 +111,7 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool,
 
 // raiseLogStarts raises the log starts to those of a stale copy, for the folders
 // that existed when it was written.
-func (l Loader) startsAtLeast(d *Dir, stale *checkpointCopy) map[Key]cluster.Offset {
+func (l Loader) raiseLogStarts(d *Dir, stale *checkpointCopy) map[Key]cluster.Offset {
 	starts := d.Starts.All()
 	for k, o := range stale.offsets {
 		if o <= starts[k] {
@@ -124,7 +124,7 @@ func (l Loader) startsAtLeast(d *Dir, stale *checkpointCopy) map[Key]cluster.Off
 	return starts
 }
 
-func (l Loader) correct(f *Checkpoint, offsets map[Key]cluster.Offset) {
+func (l Loader) correctCheckpoint(f *Checkpoint, offsets map[Key]cluster.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !maps.Equal(f.offsets, offsets) {

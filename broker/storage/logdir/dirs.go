@@ -63,7 +63,7 @@ type Dir struct {
 	Outdated bool
 	// Strayed lists the folders that Dirs.MarkStray has renamed. They do not count as lost.
 	Strayed []Key
-	names   names
+	syncer  dirSyncer
 }
 
 // Open locks every directory and checks it against the node, the others and
@@ -115,7 +115,7 @@ func (d *Dirs) open(name string) (*Dir, error) {
 		case !errors.Is(err, os.ErrNotExist):
 			return nil, &Error{Dir: name, Reason: "it cannot be read", Cause: err}
 		case known:
-			return nil, d.missing(name)
+			return nil, d.missingDirError(name)
 		}
 		if err := disk.EnsureDir(fs, name); err != nil {
 			return nil, &Error{Dir: name, Reason: "it cannot be made", Cause: err}
@@ -124,7 +124,7 @@ func (d *Dirs) open(name string) (*Dir, error) {
 	one := &Dir{Path: name, Epoch: cluster.NoBrokerEpoch}
 	// Check before locking, so that no lock file is created in a foreign or unmounted
 	// directory. The check is repeated under the lock.
-	if err := d.check(one, id, known); err != nil {
+	if err := d.checkMeta(one, id, known); err != nil {
 		return nil, err
 	}
 	lock, err := d.lock(name)
@@ -132,7 +132,7 @@ func (d *Dirs) open(name string) (*Dir, error) {
 		return nil, err
 	}
 	one.lock = lock
-	if err := d.check(one, id, known); err != nil {
+	if err := d.checkMeta(one, id, known); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return one, nil
@@ -149,7 +149,7 @@ func (d *Dirs) lock(name string) (io.Closer, error) {
 	return lock, nil
 }
 
-func (d *Dirs) missing(name string) error {
+func (d *Dirs) missingDirError(name string) error {
 	return &Error{
 		Dir: name, Reason: "it held data of this node and is now empty or missing",
 		Remedy: "mount its disk; to give its data up, as after replacing the disk, remove its entry from " + knownDirsName +
@@ -157,18 +157,18 @@ func (d *Dirs) missing(name string) error {
 	}
 }
 
-// check reads and validates the directory's meta.properties.
-func (d *Dirs) check(one *Dir, id string, known bool) error {
+// checkMeta reads and validates the directory's meta.properties.
+func (d *Dirs) checkMeta(one *Dir, id string, known bool) error {
 	data, err := disk.ReadFile(d.cfg.FS, path.Join(one.Path, MetaName))
 	switch {
 	case errors.Is(err, os.ErrNotExist) && known:
-		if name := d.someFolder(one.Path); name != "" {
+		if name := d.anyReplicaFolder(one.Path); name != "" {
 			return &Error{
 				Dir: one.Path, Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", MetaName, name),
-				Remedy: d.writeMeta(id),
+				Remedy: d.lostMetaRemedy(id),
 			}
 		}
-		return d.missing(one.Path)
+		return d.missingDirError(one.Path)
 	case errors.Is(err, os.ErrNotExist):
 		one.Fresh = true
 		return d.checkFresh(one)
@@ -178,7 +178,7 @@ func (d *Dirs) check(one *Dir, id string, known bool) error {
 	one.Fresh = false
 	m, err := metaprops.Parse(data)
 	if err != nil {
-		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaName, err), Remedy: d.writeMeta(id)}
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaName, err), Remedy: d.lostMetaRemedy(id)}
 	}
 	refuse := func(format string, args ...any) error {
 		return &Error{Dir: one.Path, Reason: fmt.Sprintf(format, args...)}
@@ -187,7 +187,7 @@ func (d *Dirs) check(one *Dir, id string, known bool) error {
 	case m.Format == 0 && m.NodeID == cluster.NoBroker && m.ClusterID == "":
 		return &Error{
 			Dir: one.Path, Reason: MetaName + " is empty or damaged: it names no node and no cluster",
-			Remedy: d.writeMeta(id),
+			Remedy: d.lostMetaRemedy(id),
 		}
 	case m.Format == 0:
 		return &Error{Dir: one.Path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
@@ -206,13 +206,13 @@ func (d *Dirs) check(one *Dir, id string, known bool) error {
 	d.clusterID, one.ID = m.ClusterID, m.DirectoryID
 	d.format, one.format = max(d.format, m.Format), m.Format
 	if one.Epoch, one.Clean, err = readCleanStop(d.cfg.FS, one.Path); err != nil {
-		return &Error{Dir: one.Path, Reason: CleanName + " cannot be read", Cause: err}
+		return &Error{Dir: one.Path, Reason: CleanShutdownName + " cannot be read", Cause: err}
 	}
 	return nil
 }
 
 // anyReplicaFolder names a replica's folder in the directory, "" where it has none.
-func (d *Dirs) someFolder(dir string) string {
+func (d *Dirs) anyReplicaFolder(dir string) string {
 	names, err := d.cfg.FS.List(dir)
 	if err != nil {
 		return ""
@@ -226,7 +226,7 @@ func (d *Dirs) someFolder(dir string) string {
 
 // lostMetaRemedy tells the operator how to restore a lost meta.properties. id is the
 // directory's recorded id, or "" if it has none.
-func (d *Dirs) writeMeta(id string) string {
+func (d *Dirs) lostMetaRemedy(id string) string {
 	if id == "" {
 		return "restore " + MetaName + " from a copy, or choose another directory for log.dirs"
 	}
@@ -304,15 +304,15 @@ func (d *Dirs) Init(clusterID string) error {
 		if err := d.cfg.FS.SyncDir(path.Dir(one.Path)); err != nil && !errors.Is(err, os.ErrPermission) {
 			return &Error{Dir: one.Path, Reason: "its entry cannot be synced", Cause: err}
 		}
-		if err := d.name(one, clusterID); err != nil {
+		if err := d.writeMetaProperties(one, clusterID); err != nil {
 			return err
 		}
 	}
 	d.clusterID = clusterID
-	return d.remember()
+	return d.saveKnownDirs()
 }
 
-func (d *Dirs) remember() error {
+func (d *Dirs) saveKnownDirs() error {
 	list := knownDirs{Version: 1}
 	for _, one := range slices.Concat(d.Listed, d.Absent) {
 		list.Dirs = append(list.Dirs, knownDir{Path: one.Path, ID: one.ID.String()})

@@ -24,15 +24,15 @@ func (d *Dirs) MarkClustered() error {
 		if one.format != metaprops.SingleNodeFormat {
 			continue
 		}
-		if err := d.name(one, d.clusterID); err != nil {
+		if err := d.writeMetaProperties(one, d.clusterID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// name writes a directory's meta.properties. The caller holds formatMu.
-func (d *Dirs) name(one *Dir, clusterID string) error {
+// writeMetaProperties writes a directory's meta.properties. The caller holds formatMu.
+func (d *Dirs) writeMetaProperties(one *Dir, clusterID string) error {
 	m := metaprops.Properties{NodeID: d.cfg.NodeID, ClusterID: clusterID, DirectoryID: one.ID, Format: d.format}
 	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.Path, MetaName), m.Encode()); err != nil {
 		return &Error{Dir: one.Path, Reason: MetaName + " cannot be written", Cause: err}

@@ -226,7 +226,7 @@ func TestCleanStopNeedsEveryDirectory(t *testing.T) {
 	require.Equal(t, cluster.BrokerEpoch(7), previous())
 	require.NoError(t, WriteCleanStop(fs, twoDirs[1], 8))
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
-	require.NoError(t, disk.WriteFileAtomic(fs, path.Join(twoDirs[1], CleanName), []byte("{")))
+	require.NoError(t, disk.WriteFileAtomic(fs, path.Join(twoDirs[1], CleanShutdownName), []byte("{")))
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
 }
 
@@ -268,7 +268,7 @@ func TestFolderNames(t *testing.T) {
 		require.False(t, ok, name)
 	}
 	long := Key{Topic: string(make([]byte, 249)), Partition: 12}
-	require.Len(t, AsideName(long, DeleteSuffix), nameMax)
+	require.Len(t, SuffixedFolderName(long, DeleteSuffix), nameMax)
 }
 
 func TestPartitionMetadata(t *testing.T) {

@@ -15,7 +15,7 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	s := fmt.Sprintf("log directory %s: %s", Absolute(e.Dir), e.Reason)
+	s := fmt.Sprintf("log directory %s: %s", AbsolutePath(e.Dir), e.Reason)
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
 	}
@@ -27,8 +27,8 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Absolute returns a log directory's absolute path, by which clients name it.
-func Absolute(name string) string {
+// AbsolutePath returns a log directory's absolute path, by which clients name it.
+func AbsolutePath(name string) string {
 	if abs, err := filepath.Abs(name); err == nil {
 		return abs
 	}

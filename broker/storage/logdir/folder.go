@@ -42,7 +42,7 @@ func ParseKey(name string) (Key, bool) {
 
 // SuffixedFolderName names a deleted, stray or future folder: `<topic>-<partition>.<32 hex
 // digits><suffix>`. The topic is shortened if the name would be too long.
-func AsideName(k Key, suffix string) string {
+func SuffixedFolderName(k Key, suffix string) string {
 	id := cluster.NewUUID()
 	tail := fmt.Sprintf("-%d.%s%s", k.Partition, hex.EncodeToString(id[:]), suffix)
 	return k.Topic[:min(len(k.Topic), nameMax-len(tail))] + tail
@@ -77,7 +77,7 @@ const checksumKey = "crc32c:"
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // verifyChecksum compares the checksum in a partition.metadata, where it has one.
-func checkSum(data []byte) error {
+func verifyChecksum(data []byte) error {
 	at := bytes.LastIndex(data, []byte(checksumKey))
 	if at < 0 {
 		return nil
@@ -110,7 +110,7 @@ var ErrBadPartitionMeta = errors.New("malformed " + PartitionName)
 func parsePartitionMeta(data []byte) (PartitionMeta, error) {
 	var m PartitionMeta
 	m.Index = IndexUnknown
-	if err := checkSum(data); err != nil {
+	if err := verifyChecksum(data); err != nil {
 		return m, err
 	}
 	lines := bufio.NewScanner(bytes.NewReader(data))
@@ -209,7 +209,7 @@ func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
 }
 
 // ErrFolderOccupied: another topic's replica lies where one is to be made.
-var ErrOccupied = errors.New("folder holds the replica of another topic")
+var ErrFolderOccupied = errors.New("folder holds the replica of another topic")
 
 // MakeFolder creates a replica's folder without syncing, so creating many is
 // fast. The log syncs the folder before any record counts as durable. MakeFolder
@@ -218,7 +218,7 @@ var ErrOccupied = errors.New("folder holds the replica of another topic")
 func MakeFolder(fs disk.FS, f Folder) error {
 	switch old, _, err := ReadFolder(fs, f.in, f.Key); {
 	case err == nil && !old.Meta.Topic.IsZero() && old.Meta.Topic != f.Meta.Topic:
-		return fmt.Errorf("%s: %w", f.Path(), ErrOccupied)
+		return fmt.Errorf("%s: %w", f.Path(), ErrFolderOccupied)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return err
 	}
@@ -228,7 +228,7 @@ func MakeFolder(fs disk.FS, f Folder) error {
 	if err := disk.WriteFileUnsynced(fs, path.Join(f.Path(), PartitionName), f.Meta.Encode()); err != nil {
 		return err
 	}
-	f.in.names.made.Add(1)
+	f.in.syncer.made.Add(1)
 	return nil
 }
 
@@ -241,11 +241,11 @@ func (f Folder) Sync(fs disk.FS) error {
 	if err := errors.Join(file.SyncData(), file.Close()); err != nil {
 		return err
 	}
-	return f.in.names.sync(fs, f.in.Path)
+	return f.in.syncer.sync(fs, f.in.Path)
 }
 
-// names syncs a log directory so that newly created folders become durable.
-type names struct {
+// dirSyncer syncs a log directory so that newly created folders become durable.
+type dirSyncer struct {
 	made atomic.Int64 // counts the folders created or found since startup
 
 	mu     disk.Mutex
@@ -254,7 +254,7 @@ type names struct {
 
 // sync makes durable every folder created before the call. Concurrent callers share
 // one sync.
-func (n *names) sync(fs disk.FS, dir string) error {
+func (n *dirSyncer) sync(fs disk.FS, dir string) error {
 	wanted := n.made.Load()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -272,7 +272,7 @@ func (n *names) sync(fs disk.FS, dir string) error {
 // SetAside renames a folder so that it is no replica any more, durably, and
 // returns its new path.
 func SetAside(fs disk.FS, f Folder, suffix string) (string, error) {
-	aside := path.Join(f.in.Path, AsideName(f.Key, suffix))
+	aside := path.Join(f.in.Path, SuffixedFolderName(f.Key, suffix))
 	if err := fs.Rename(f.Path(), aside); err != nil {
 		return "", err
 	}
@@ -283,7 +283,7 @@ var futureName = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
 
 // ReadFutureFolder reports whether a path names the copy of a moving replica. The partition
 // is zero where the copy does not say which it holds.
-func ReadFuture(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
+func ReadFutureFolder(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
 	found := futureName.FindStringSubmatch(name)
 	if found == nil {
 		return tp, false

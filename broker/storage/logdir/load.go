@@ -81,21 +81,21 @@ func (d *Dir) WriteDropped() error {
 // Checkpoints returns the three checkpoints.
 func (d *Dir) Checkpoints() []*Checkpoint { return []*Checkpoint{&d.Starts, &d.Recovery, &d.Marks} }
 
-// Begin durably removes the clean-shutdown file, which must precede any change in the
+// RemoveCleanStopAndList durably removes the clean-shutdown file, which must precede any change in the
 // directory, and returns the names in the directory.
-func (d *Dir) Begin(fs disk.FS) ([]string, error) {
-	if err := fs.Remove(path.Join(d.Path, CleanName)); err == nil {
+func (d *Dir) RemoveCleanStopAndList(fs disk.FS) ([]string, error) {
+	if err := fs.Remove(path.Join(d.Path, CleanShutdownName)); err == nil {
 		err = fs.SyncDir(d.Path)
 		if err != nil {
 			return nil, &Error{Dir: d.Path, Reason: "it cannot be synced", Cause: err}
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return nil, &Error{Dir: d.Path, Reason: CleanName + " cannot be removed", Cause: err}
+		return nil, &Error{Dir: d.Path, Reason: CleanShutdownName + " cannot be removed", Cause: err}
 	}
 	names, err := fs.List(d.Path)
 	if err != nil {
 		return nil, &Error{Dir: d.Path, Reason: "it cannot be listed", Cause: err}
 	}
-	d.names.made.Store(1)
+	d.syncer.made.Store(1)
 	return names, nil
 }

@@ -34,7 +34,7 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, lost error) error 
 				Remedy: fmt.Sprintf(`restore the file; or start each log at its first segment with: printf '0\n0\n' > %s and then repeat DeleteRecords`, d.Starts.name),
 			}
 		}
-		if start, _ := d.Starts.Get(f.Key); !stale.confirms(f, start) && l.endsBelow(f, start) {
+		if start, _ := d.Starts.Get(f.Key); !stale.confirms(f, start) && l.logEndsBelow(f, start) {
 			return &Error{
 				Dir:    d.Path,
 				Reason: fmt.Sprintf("%s starts %s at offset %d, past the end of its log, which would delete all its records", LogStartName, f.Key, start),
@@ -48,13 +48,13 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, lost error) error 
 // logEndsBelow reports whether an unopened log ends below the offset. It reads the last
 // segment only if no other file shows that the log got that far. Opening the log
 // reports files that cannot be opened.
-func (l Loader) endsBelow(f Folder, offset cluster.Offset) bool {
+func (l Loader) logEndsBelow(f Folder, offset cluster.Offset) bool {
 	point, _ := f.in.Recovery.Get(f.Key)
 	mark, _ := f.in.Marks.Get(f.Key)
 	if offset <= max(point, mark) {
 		return false
 	}
-	bases, _ := FoundFolder{Path: f.Path()}.Bases(l.FS)
+	bases, _ := FoundFolder{Path: f.Path()}.SegmentBaseOffsets(l.FS)
 	if len(bases) == 0 || offset <= slices.Max(bases) {
 		return false
 	}

@@ -14,14 +14,14 @@ import (
 
 // Names of the files that a log directory has beside its partitions' folders.
 const (
-	MetaName        = "meta.properties"
-	LockName        = ".lock"
-	CleanName       = ".kafka_cleanshutdown"
-	RecoveryName    = "recovery-point-offset-checkpoint"
-	LogStartName    = "log-start-offset-checkpoint"
-	ReplicationName = "replication-offset-checkpoint"
-	PartitionName   = "partition.metadata"
-	knownDirsName   = "log-dirs.json"
+	MetaName          = "meta.properties"
+	LockName          = ".lock"
+	CleanShutdownName = ".kafka_cleanshutdown"
+	RecoveryName      = "recovery-point-offset-checkpoint"
+	LogStartName      = "log-start-offset-checkpoint"
+	ReplicationName   = "replication-offset-checkpoint"
+	PartitionName     = "partition.metadata"
+	knownDirsName     = "log-dirs.json"
 )
 
 // cleanStop is the content of the clean-shutdown file, as Apache Kafka writes it.
@@ -33,7 +33,7 @@ type cleanStop struct {
 // readCleanStop returns the broker epoch of the stop that the directory's
 // clean-shutdown file attests, and false if there is none that can be read.
 func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
-	data, err := disk.ReadFile(fs, path.Join(dir, CleanName))
+	data, err := disk.ReadFile(fs, path.Join(dir, CleanShutdownName))
 	if errors.Is(err, os.ErrNotExist) {
 		return cluster.NoBrokerEpoch, false, nil
 	}
@@ -53,7 +53,7 @@ func WriteCleanStop(fs disk.FS, dir string, epoch cluster.BrokerEpoch) error {
 	if err != nil {
 		return err
 	}
-	return disk.WriteFileAtomic(fs, path.Join(dir, CleanName), data)
+	return disk.WriteFileAtomic(fs, path.Join(dir, CleanShutdownName), data)
 }
 
 // knownDirs is the list of log directories that metadata.log.dir keeps, so that

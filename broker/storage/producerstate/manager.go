@@ -59,8 +59,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Verdict is the result of Check for an accepted batch.
-type Verdict struct {
+// CheckResult is the result of Check for an accepted batch.
+type CheckResult struct {
 	// Duplicate is true if the log already has the batch. Do not append it again: answer
 	// with the original's offsets and timestamp.
 	Duplicate              bool
@@ -132,27 +132,27 @@ func New(c Config) *Manager {
 // Check validates a batch that a client sent, or a marker that a transaction
 // coordinator did (S1, S2, S4). A batch without a producer id always passes.
 // The batch's offsets are not looked at.
-func (m *Manager) Check(b recordbatch.Batch) (Verdict, error) {
+func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	if !b.HasProducerID() {
-		return Verdict{}, nil
+		return CheckResult{}, nil
 	}
 	p := m.producers[b.ProducerID()]
 	if b.IsControl() {
-		return Verdict{}, m.checkMarker(p, b)
+		return CheckResult{}, m.checkMarker(p, b)
 	}
 	if p == nil {
-		return Verdict{}, nil
+		return CheckResult{}, nil
 	}
-	if dup, ok := p.find(b); ok {
-		return Verdict{Duplicate: true, BaseOffset: dup.firstOffset(), LastOffset: dup.lastOffset, Timestamp: dup.timestamp}, nil
+	if dup, ok := p.findDuplicate(b); ok {
+		return CheckResult{Duplicate: true, BaseOffset: dup.firstOffset(), LastOffset: dup.lastOffset, Timestamp: dup.timestamp}, nil
 	}
 	if err := p.checkEpoch(b); err != nil {
-		return Verdict{}, err
+		return CheckResult{}, err
 	}
 	if err := p.checkSequence(b); err != nil {
-		return Verdict{}, err
+		return CheckResult{}, err
 	}
-	return Verdict{}, p.checkTxn(b)
+	return CheckResult{}, p.checkTxn(b)
 }
 
 // CheckFromCoordinator validates a data batch that a coordinator wrote on behalf
@@ -227,7 +227,7 @@ func (m *Manager) updateMarker(b recordbatch.Batch, now time.Time) (EndedTxn, bo
 	had := p.txnFirst != cluster.NoOffset
 	if had {
 		ended = EndedTxn{ProducerID: p.id, First: p.txnFirst, Last: b.BaseOffset(), Aborted: marker.Type == recordbatch.ControlAbort}
-		ended.LastStableOffset = m.stableWithout(p.id, ended.Last+1)
+		ended.LastStableOffset = m.stableOffsetExcluding(p.id, ended.Last+1)
 		m.closeTxn(ended)
 	}
 	p.setEpoch(b.ProducerEpoch())
@@ -258,13 +258,13 @@ func (m *Manager) touch(p *producer, now time.Time) {
 	for old := m.idle.oldest; len(m.producers) > m.config.ProducersMax && old != nil; {
 		next := old.newer
 		if old != p && old.txnFirst == cluster.NoOffset {
-			m.forget(old)
+			m.removeProducer(old)
 		}
 		old = next
 	}
 }
 
-func (m *Manager) forget(p *producer) {
+func (m *Manager) removeProducer(p *producer) {
 	delete(m.producers, p.id)
 	m.idle.remove(p)
 }
@@ -287,7 +287,7 @@ func (m *Manager) Expire(now time.Time) int {
 			break
 		}
 		if p.txnFirst == cluster.NoOffset {
-			m.forget(p)
+			m.removeProducer(p)
 			count++
 		}
 		p = next

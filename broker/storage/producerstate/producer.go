@@ -63,16 +63,16 @@ func (p *producer) addBatch(b batchMeta) {
 	p.batchesCount++
 }
 
-// kept are the remembered batches, oldest first.
-func (p *producer) kept() []batchMeta { return p.batches[:p.batchesCount] }
+// recentBatches are the remembered batches, oldest first.
+func (p *producer) recentBatches() []batchMeta { return p.batches[:p.batchesCount] }
 
-// find looks for a batch among those remembered (S1).
-func (p *producer) find(b recordbatch.Batch) (batchMeta, bool) {
+// findDuplicate looks for a batch among those remembered (S1).
+func (p *producer) findDuplicate(b recordbatch.Batch) (batchMeta, bool) {
 	if b.ProducerEpoch() != p.epoch {
 		return batchMeta{}, false
 	}
 	first, last := b.BaseSequence(), b.LastSequence()
-	for _, k := range p.kept() {
+	for _, k := range p.recentBatches() {
 		if k.lastSequence == last && k.firstSequence() == first {
 			return k, true
 		}
@@ -89,12 +89,12 @@ func (p *producer) lastSequence() int32 {
 
 func (p *producer) checkEpoch(b recordbatch.Batch) error {
 	if b.ProducerEpoch() < p.epoch {
-		return p.fenced(b.ProducerEpoch())
+		return p.fencedError(b.ProducerEpoch())
 	}
 	return nil
 }
 
-func (p *producer) fenced(e cluster.ProducerEpoch) error {
+func (p *producer) fencedError(e cluster.ProducerEpoch) error {
 	return fmt.Errorf("%w: producer %d: %d, current %d", ErrInvalidProducerEpoch, p.id, e, p.epoch)
 }
 

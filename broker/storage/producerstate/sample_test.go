@@ -43,7 +43,7 @@ func marker(id cluster.ProducerID, epoch cluster.ProducerEpoch, coordinator int3
 }
 
 // append acts as a leader: check, assign, append, update.
-func (l *log) append(b recordbatch.Batch) (producerstate.Verdict, error) {
+func (l *log) append(b recordbatch.Batch) (producerstate.CheckResult, error) {
 	v, err := l.m.Check(b)
 	if err != nil || v.Duplicate {
 		return v, err
@@ -78,7 +78,7 @@ func (l *log) duplicate(base cluster.Offset, id cluster.ProducerID, epoch cluste
 	b := batch(id, epoch, sequence, count, false)
 	v, err := l.append(b)
 	require.NoError(l.t, err)
-	require.Equal(l.t, producerstate.Verdict{
+	require.Equal(l.t, producerstate.CheckResult{
 		Duplicate: true, BaseOffset: base, LastOffset: base + cluster.Offset(count) - 1, Timestamp: b.MaxTimestamp(),
 	}, v)
 }

@@ -30,7 +30,7 @@ func TestReadsAndWritesKafkasSnapshot(t *testing.T) {
 
 	v, err := m.Check(batch(2, 5, 2147483647, 5, true)) // wrapped within the batch
 	require.NoError(t, err)
-	require.Equal(t, producerstate.Verdict{Duplicate: true, BaseOffset: 120, LastOffset: 124, Timestamp: 1700000000002}, v)
+	require.Equal(t, producerstate.CheckResult{Duplicate: true, BaseOffset: 120, LastOffset: 124, Timestamp: 1700000000002}, v)
 	_, err = m.Check(batch(3, 1, 0, 1, false))
 	require.NoError(t, err)
 	_, err = m.Check(batch(3, 1, 1, 1, false))

@@ -17,16 +17,16 @@ type OpenTxn struct {
 	Since time.Time
 }
 
-// Unstable is a copy of the transactions that bound the last stable offset. It can
+// UnstableTxns is a copy of the transactions that bound the last stable offset. It can
 // follow the high watermark while the manager is busy with an append.
-type Unstable struct {
+type UnstableTxns struct {
 	Open   int
 	Oldest OpenTxn // if Open > 0
 	ended  []EndedTxn
 }
 
 // CopyUnstableTxns overwrites u with the present transactions.
-func (m *Manager) CopyUnstable(u *Unstable) {
+func (m *Manager) CopyUnstableTxns(u *UnstableTxns) {
 	u.Open, u.Oldest, u.ended = len(m.open), OpenTxn{}, append(u.ended[:0], m.ended...)
 	if u.Open > 0 {
 		t := m.open[0]
@@ -35,7 +35,7 @@ func (m *Manager) CopyUnstable(u *Unstable) {
 }
 
 // LastStableOffset returns the last stable offset for a high watermark (S5).
-func (u *Unstable) StableAt(hw cluster.Offset) cluster.Offset {
+func (u *UnstableTxns) LastStableOffset(hw cluster.Offset) cluster.Offset {
 	stable := hw
 	if u.Open > 0 {
 		stable = min(stable, u.Oldest.First)
@@ -93,13 +93,13 @@ func AppendOverlapping(dst, index []AbortedTxn, from, to cluster.Offset) (_ []Ab
 
 func (m *Manager) openTxn(t openTxn) {
 	// Offsets rise, but a snapshot's producers come in order of their ids.
-	i, _ := slices.BinarySearchFunc(m.open, t, compareOpen)
+	i, _ := slices.BinarySearchFunc(m.open, t, compareOpenTxns)
 	m.open = slices.Insert(m.open, i, t)
 }
 
 func (m *Manager) closeTxn(e EndedTxn) {
 	t := openTxn{first: e.First, producer: e.ProducerID}
-	if i, ok := slices.BinarySearchFunc(m.open, t, compareOpen); ok {
+	if i, ok := slices.BinarySearchFunc(m.open, t, compareOpenTxns); ok {
 		m.open = slices.Delete(m.open, i, i+1)
 	}
 	i, _ := slices.BinarySearchFunc(m.ended, e, func(a, b EndedTxn) int { return cmp.Compare(a.First, b.First) })
@@ -108,7 +108,7 @@ func (m *Manager) closeTxn(e EndedTxn) {
 
 // stableOffsetExcluding returns the first offset of the earliest open transaction of any
 // producer but id. If there is none, it returns otherwise.
-func (m *Manager) stableWithout(id cluster.ProducerID, otherwise cluster.Offset) cluster.Offset {
+func (m *Manager) stableOffsetExcluding(id cluster.ProducerID, otherwise cluster.Offset) cluster.Offset {
 	for _, t := range m.open {
 		if t.producer != id {
 			return t.first
@@ -117,6 +117,6 @@ func (m *Manager) stableWithout(id cluster.ProducerID, otherwise cluster.Offset)
 	return otherwise
 }
 
-func compareOpen(a, b openTxn) int {
+func compareOpenTxns(a, b openTxn) int {
 	return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.producer, b.producer))
 }

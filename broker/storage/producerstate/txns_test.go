@@ -13,9 +13,9 @@ import (
 )
 
 func stableAt(m *producerstate.Manager, hw cluster.Offset) cluster.Offset {
-	var u producerstate.Unstable
-	m.CopyUnstable(&u)
-	return u.StableAt(hw)
+	var u producerstate.UnstableTxns
+	m.CopyUnstableTxns(&u)
+	return u.LastStableOffset(hw)
 }
 
 // unstable is the first offset that is not stable when the whole log is replicated.

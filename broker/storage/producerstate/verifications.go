@@ -29,12 +29,12 @@ type TxnWrite struct {
 	Adds bool
 }
 
-// Guard shows that no marker has ended a transaction since its coordinator was asked
+// VerificationGuard shows that no marker has ended a transaction since its coordinator was asked
 // about it (S6). The zero value shows nothing.
-type Guard struct{ of *verification }
+type VerificationGuard struct{ of *verification }
 
 // Needed reports whether the coordinator must confirm the transaction before the append.
-func (g Guard) Needed() bool { return g.of != nil }
+func (g VerificationGuard) Needed() bool { return g.of != nil }
 
 type verification struct {
 	TxnWrite // with the lowest sequence seen
@@ -48,13 +48,13 @@ type Verifications struct {
 }
 
 // Begin returns the guard for a write, or the zero guard if its transaction is open.
-func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (Guard, error) {
+func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (VerificationGuard, error) {
 	p := m.producers[w.ProducerID]
 	if p != nil && w.ProducerEpoch < p.epoch {
-		return Guard{}, p.fenced(w.ProducerEpoch)
+		return VerificationGuard{}, p.fencedError(w.ProducerEpoch)
 	}
 	if p.inTxn(w.ProducerEpoch) {
-		return Guard{}, nil
+		return VerificationGuard{}, nil
 	}
 	v := vs.byProducer[w.ProducerID]
 	if v == nil {
@@ -66,7 +66,7 @@ func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (Guard, er
 		v.TxnWrite = w
 	}
 	v.lastSeen = now
-	return Guard{v}, nil
+	return VerificationGuard{v}, nil
 }
 
 func (vs *Verifications) makeRoom() {
@@ -82,7 +82,7 @@ func (vs *Verifications) makeRoom() {
 }
 
 // Check validates a transactional data batch that has passed the manager's checks.
-func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g Guard) error {
+func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g VerificationGuard) error {
 	id := b.ProducerID()
 	p, v := m.producers[id], vs.byProducer[id]
 	switch {
@@ -101,10 +101,10 @@ func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g Guard) error {
 	return nil
 }
 
-// Appended ends a producer's verification after the append of its data batch or marker.
+// OnAppend ends a producer's verification after the append of its data batch or marker.
 // bumped says that the batch is a marker of transaction version 2. Such a marker has the
 // epoch of the next transaction, and leaves that transaction's verification in place.
-func (vs *Verifications) Appended(b recordbatch.Batch, bumped bool) {
+func (vs *Verifications) OnAppend(b recordbatch.Batch, bumped bool) {
 	if v := vs.byProducer[b.ProducerID()]; v != nil && (!bumped || v.ProducerEpoch != b.ProducerEpoch()) {
 		delete(vs.byProducer, b.ProducerID())
 	}
@@ -121,7 +121,7 @@ func (vs *Verifications) Expire(before time.Time) {
 // CheckMarkerEpochBump is the further rule for a marker of transaction version 2 (KIP-1228). Its
 // epoch is above that of its transaction. If the open transaction has the marker's own
 // epoch, the marker is a late copy of the one before. The highest epoch cannot be raised.
-func (m *Manager) CheckBumped(marker recordbatch.Batch) error {
+func (m *Manager) CheckMarkerEpochBump(marker recordbatch.Batch) error {
 	if p := m.producers[marker.ProducerID()]; p.inTxn(marker.ProducerEpoch()) && p.epoch < math.MaxInt16 {
 		return fmt.Errorf("%w: producer %d: the marker belongs to the transaction before epoch %d", ErrInvalidProducerEpoch, p.id, p.epoch)
 	}

@@ -55,7 +55,7 @@ func (c Codec) CompressAt(level int, dst, src []byte) []byte {
 		return append(dst, src...)
 	case Gzip:
 		out := bytes.NewBuffer(dst)
-		pool := &gzipWriters[gzipSlot(level)]
+		pool := &gzipWriters[gzipPoolIndex(level)]
 		w, ok := pool.Get().(*gzip.Writer)
 		if !ok {
 			w = newGzipWriter(level)
@@ -68,7 +68,7 @@ func (c Codec) CompressAt(level int, dst, src []byte) []byte {
 		return appendXerial(dst, src)
 	case LZ4:
 		out := bytes.NewBuffer(dst)
-		pool := &lz4Writers[lz4Slot(level)]
+		pool := &lz4Writers[lz4PoolIndex(level)]
 		w, ok := pool.Get().(*lz4.Writer)
 		if !ok {
 			w = newLZ4Writer(level)

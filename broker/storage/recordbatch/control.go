@@ -28,13 +28,13 @@ func (b Batch) Marker() (Marker, bool, error) {
 	if !b.IsControl() || b.RecordCount() == 0 {
 		return Marker{}, false, nil
 	}
-	w := newWalk(b, b.Payload())
+	w := newRecordIterator(b, b.Payload())
 	if b.Compression() != None {
 		p, err := new(Decoder).Payload(b)
 		if err != nil {
 			return Marker{}, false, err
 		}
-		w = newWalk(b, p)
+		w = newRecordIterator(b, p)
 	}
 	if !w.next() {
 		return Marker{}, false, w.err

@@ -79,7 +79,7 @@ func (d *Decoder) checkedPayload(b Batch) ([]byte, error) {
 		return p, err
 	}
 	if err == nil {
-		w := newWalk(b, p)
+		w := newRecordIterator(b, p)
 		for more := true; more; {
 			more = w.next()
 		}
@@ -104,7 +104,7 @@ func (d *Decoder) Records(b Batch) iter.Seq2[Record, error] {
 		}
 		clear(d.headers)
 		d.headers = d.headers[:0]
-		w := newWalk(b, p)
+		w := newRecordIterator(b, p)
 		for w.next() {
 			first := len(d.headers)
 			d.headers = w.c.appendHeaders(d.headers)
@@ -129,8 +129,8 @@ func (d *Decoder) Records(b Batch) iter.Seq2[Record, error] {
 	}
 }
 
-// walk is a cursor that checks each record against its batch's header.
-type walk struct {
+// recordIterator is a cursor that checks each record against its batch's header.
+type recordIterator struct {
 	b     Batch
 	c     cursor
 	index int32
@@ -142,15 +142,15 @@ type walk struct {
 	lastDeltaMax int32
 }
 
-func newWalk(b Batch, payload []byte) walk {
-	return walk{
+func newRecordIterator(b Batch, payload []byte) recordIterator {
+	return recordIterator{
 		b: b, c: cursor{p: payload}, index: -1, count: b.RecordCount(),
 		times: timesOf(b), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
 	}
 }
 
 // next moves to the next record; false means the end, or err.
-func (w *walk) next() bool {
+func (w *recordIterator) next() bool {
 	if w.index+1 >= w.count {
 		if w.c.pos != len(w.c.p) {
 			w.err = tooManyRecords(w.count)
@@ -175,6 +175,8 @@ func (w *walk) next() bool {
 	return true
 }
 
-func (w *walk) offset() cluster.Offset { return w.b.BaseOffset() + cluster.Offset(w.c.offsetDelta) }
+func (w *recordIterator) offset() cluster.Offset {
+	return w.b.BaseOffset() + cluster.Offset(w.c.offsetDelta)
+}
 
-func (w *walk) timestamp() int64 { return w.times.at(w.c.timestampDelta) }
+func (w *recordIterator) timestamp() int64 { return w.times.at(w.c.timestampDelta) }

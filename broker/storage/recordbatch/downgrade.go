@@ -15,8 +15,8 @@ type Downgrader struct {
 	inner []byte
 }
 
-// Downgraded is the result of Downgrader.Append.
-type Downgraded struct {
+// DowngradeResult is the result of Downgrader.Append.
+type DowngradeResult struct {
 	Messages int
 	// Full is true if some of the batch's records did not fit the size limit.
 	Full bool
@@ -30,15 +30,15 @@ type Downgraded struct {
 // batches are skipped, and producer ids and transactions leave no trace. In v0
 // there are no timestamps. Of a batch with a damaged record plain messages stay in
 // dst up to that record, compressed ones not at all.
-func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, Downgraded, error) {
+func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, DowngradeResult, error) {
 	if b.IsControl() || b.RecordCount() == 0 || b.LastOffset() < from {
-		return dst, Downgraded{}, nil
+		return dst, DowngradeResult{}, nil
 	}
 	payload, err := g.d.Payload(b)
 	if err != nil {
-		return dst, Downgraded{}, err
+		return dst, DowngradeResult{}, err
 	}
-	w := newWalk(b, payload)
+	w := newRecordIterator(b, payload)
 	codec := b.Compression()
 	if codec == None || codec == Zstd {
 		return appendPlain(dst, &w, magic, from, bytesMax, oneAtLeast)
@@ -50,7 +50,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 		g.inner = nil
 	}
 	first := cluster.NoOffset
-	var done Downgraded
+	var done DowngradeResult
 	for w.next() {
 		if w.offset() < from {
 			continue
@@ -67,32 +67,32 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 		if magic > 0 {
 			o -= first
 		}
-		g.inner = appendMessage(g.inner, magic, w.flags(magic), o, w.timestamp(), key, value)
+		g.inner = appendMessage(g.inner, magic, w.messageAttributes(magic), o, w.timestamp(), key, value)
 		done.Messages++
 	}
 	if w.err != nil || done.Messages == 0 {
-		return dst, Downgraded{}, w.err
+		return dst, DowngradeResult{}, w.err
 	}
 	if magic == 0 {
 		first = 0 // the inner offsets are already absolute
 	}
 	at := len(dst)
 	for {
-		dst = appendWrapper(dst[:at], g.inner, magic, codec, w.flags(magic), first)
+		dst = appendWrapper(dst[:at], g.inner, magic, codec, w.messageAttributes(magic), first)
 		size := len(dst) - at
 		if size <= bytesMax || done.Messages == 1 {
 			if size > bytesMax && !oneAtLeast {
-				return dst[:at], Downgraded{Full: true}, nil
+				return dst[:at], DowngradeResult{Full: true}, nil
 			}
 			return dst, done, nil
 		}
 		done.Full = true
-		g.inner, done.Messages = shorten(g.inner, int(int64(len(g.inner))*int64(bytesMax)/int64(size)*9/10), done.Messages)
+		g.inner, done.Messages = truncateMessageSet(g.inner, int(int64(len(g.inner))*int64(bytesMax)/int64(size)*9/10), done.Messages)
 	}
 }
 
-// flags are the attributes of a message without its codec.
-func (w *walk) flags(magic int8) byte {
+// messageAttributes are the attributes of a message without its codec.
+func (w *recordIterator) messageAttributes(magic int8) byte {
 	if magic > 0 && w.times.logAppendTime {
 		return attrLogAppendTime
 	}
@@ -100,8 +100,8 @@ func (w *walk) flags(magic int8) byte {
 }
 
 // appendPlain appends records as messages that are not compressed.
-func appendPlain(dst []byte, w *walk, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, Downgraded, error) {
-	var done Downgraded
+func appendPlain(dst []byte, w *recordIterator, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, DowngradeResult, error) {
+	var done DowngradeResult
 	at := len(dst)
 	for w.next() {
 		if w.offset() < from {
@@ -112,7 +112,7 @@ func appendPlain(dst []byte, w *walk, magic int8, from cluster.Offset, bytesMax 
 			done.Full = true
 			break
 		}
-		dst = appendMessage(dst, magic, w.flags(magic), w.offset(), w.timestamp(), key, value)
+		dst = appendMessage(dst, magic, w.messageAttributes(magic), w.offset(), w.timestamp(), key, value)
 		done.Messages++
 	}
 	return dst, done, w.err
@@ -132,7 +132,7 @@ func appendWrapper(dst, inner []byte, magic int8, codec Codec, flags byte, base 
 	valueAt := len(dst)
 	dst = codec.Compress(dst, inner)
 	if codec == LZ4 && magic == 0 {
-		breakLZ4(dst[valueAt:])
+		setV0LZ4Checksum(dst[valueAt:])
 	}
 	be.PutUint32(dst[at+msgPosSize:], uint32(len(dst)-at-msgPosCRC))
 	be.PutUint32(dst[valueAt-4:], uint32(len(dst)-valueAt))
@@ -140,9 +140,9 @@ func appendWrapper(dst, inner []byte, magic int8, codec Codec, flags byte, base 
 	return dst
 }
 
-// shorten keeps the messages of a set that fit bytesMax, at least one of them
+// truncateMessageSet keeps the messages of a set that fit bytesMax, at least one of them
 // and fewer than count.
-func shorten(set []byte, bytesMax, count int) ([]byte, int) {
+func truncateMessageSet(set []byte, bytesMax, count int) ([]byte, int) {
 	end, kept := 0, 0
 	for kept < count-1 {
 		m := messageAt(set[end:])

@@ -40,6 +40,6 @@ func (g *Downgrader) SetLimit(bytesMax int) { g.d.SetLimit(bytesMax) }
 
 // VerifyProduced is the error of ValidateProduced without a topic's rules.
 func (b Batch) VerifyProduced() error {
-	_, err := b.Examine(Rules{})
+	_, err := b.ValidateProduced(ValidationRules{})
 	return err
 }

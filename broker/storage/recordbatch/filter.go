@@ -15,8 +15,8 @@ type Filter struct {
 	DeleteHorizon int64
 }
 
-// Filtered is the result of applying a Filter to a batch.
-type Filtered struct {
+// FilterResult is the result of applying a Filter to a batch.
+type FilterResult struct {
 	Kept, Dropped int // numbers of records
 	// KeptBytes is the size of the records that stayed, without compression.
 	KeptBytes int64
@@ -27,7 +27,7 @@ type Filtered struct {
 }
 
 // Unchanged reports whether the batch was appended as it was.
-func (f Filtered) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
+func (f FilterResult) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 
 // AppendFiltered appends what a filter leaves of a batch to dst: nothing where
 // no record stays, the very same bytes where all do and no horizon is stamped,
@@ -35,16 +35,16 @@ func (f Filtered) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 // which the records that stay are as they were (B5). The decompressed records of
 // one batch and those that stay are in memory at a time. An unreadable batch
 // (ErrUnreadable) is kept whole, and the filter sees none of its records.
-func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, Filtered, error) {
-	var f Filtered
+func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, FilterResult, error) {
+	var f FilterResult
 	payload, err := d.checkedPayload(b)
 	if errors.Is(err, ErrUnreadable) {
-		return append(dst, b...), Filtered{Kept: int(b.RecordCount()), KeptBytes: int64(len(b))}, nil
+		return append(dst, b...), FilterResult{Kept: int(b.RecordCount()), KeptBytes: int64(len(b))}, nil
 	}
 	if err != nil {
 		return dst, f, err
 	}
-	greatest, err := d.choose(b, payload, filter, &f)
+	greatest, err := d.collectKeptRecords(b, payload, filter, &f)
 	if err != nil || f.Kept == 0 {
 		return dst, f, err
 	}
@@ -55,7 +55,7 @@ func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, Fi
 	out := Batch(d.header[:])
 	copy(out, b)
 	if f.Stamped {
-		d.spare, d.kept = d.kept, rebase(d.spare[:0], d.kept, b.FirstTimestamp()-filter.DeleteHorizon)
+		d.spare, d.kept = d.kept, shiftTimestampDeltas(d.spare[:0], d.kept, b.FirstTimestamp()-filter.DeleteHorizon)
 		binary.BigEndian.PutUint16(out[posAttributes:], uint16(b.Attributes()|attrDeleteHorizon))
 		binary.BigEndian.PutUint64(out[posFirstTimestamp:], uint64(filter.DeleteHorizon))
 	}
@@ -70,17 +70,17 @@ func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, Fi
 	return dst, f, nil
 }
 
-// choose gathers the records that stay in d.kept, as they are, and returns their
+// collectKeptRecords gathers the records that stay in d.kept, as they are, and returns their
 // greatest timestamp.
-func (d *Decoder) choose(b Batch, payload []byte, filter Filter, f *Filtered) (int64, error) {
+func (d *Decoder) collectKeptRecords(b Batch, payload []byte, filter Filter, f *FilterResult) (int64, error) {
 	if cap(d.kept) > retainedBytesMax || cap(d.spare) > retainedBytesMax {
 		d.kept, d.spare = nil, nil
 	}
 	d.kept = d.kept[:0]
 	greatest := NoTimestamp
-	w := newWalk(b, payload)
+	w := newRecordIterator(b, payload)
 	for start := 0; w.next(); start = w.c.pos {
-		r := w.keyed(start)
+		r := w.keyedRecord(start)
 		if !filter.Keep(r) {
 			f.Dropped++
 			continue
@@ -96,8 +96,8 @@ func (d *Decoder) choose(b Batch, payload []byte, filter Filter, f *Filtered) (i
 	return greatest, w.err
 }
 
-// rebase appends well-formed records to dst with their timestamp deltas moved.
-func rebase(dst, records []byte, by int64) []byte {
+// shiftTimestampDeltas appends well-formed records to dst with their timestamp deltas moved.
+func shiftTimestampDeltas(dst, records []byte, by int64) []byte {
 	for len(records) > 0 {
 		size, n := binary.Varint(records)
 		body := records[n : n+int(size)]

@@ -181,7 +181,7 @@ func TestKeys(t *testing.T) {
 	for seed := range uint64(300) {
 		b := randomBatch(rand.New(rand.NewPCG(seed, 2)))
 		all := recordsOf(t, b)
-		plain, err := b.AppendRewritten(nil, Findings{}, None, 0)
+		plain, err := b.AppendRewritten(nil, ValidationResult{}, None, 0)
 		require.NoError(t, err)
 		bytes := 0
 		for r, err := range new(Decoder).Keys(b) {

@@ -149,7 +149,7 @@ func TestBatchWithoutRecordsIsNotCompressed(t *testing.T) {
 		require.Empty(t, rest)
 		require.Len(t, got, recordbatch.HeaderBytes)
 	}
-	_, err := recordbatch.PeekBytes(make([]byte, 16))
+	_, err := recordbatch.PeekSize(make([]byte, 16))
 	require.ErrorIs(t, err, recordbatch.ErrBadLength, "the format is not in these bytes")
 }
 
@@ -159,7 +159,7 @@ func TestUpgradeKeepsAppendTime(t *testing.T) {
 	set = append(set, message(1, flag, 2, 7, nil, []byte("c"))...)
 	out, done, err := new(recordbatch.Decoder).AppendUpgraded(nil, set, 1<<20)
 	require.NoError(t, err)
-	require.Equal(t, recordbatch.Upgraded{Messages: 3}, done)
+	require.Equal(t, recordbatch.UpgradeResult{Messages: 3}, done)
 	require.True(t, recordbatch.Batch(out).LogAppendTime())
 	require.EqualValues(t, 9, recordbatch.Batch(out).MaxTimestamp())
 }
@@ -194,7 +194,7 @@ func TestCompressedMessagesOfOldFormats(t *testing.T) {
 			}
 			set, done, err := new(recordbatch.Downgrader).Append([]byte("head"), b.Build(), int8(magic), 102, 1<<20, false)
 			require.NoError(t, err)
-			require.Equal(t, recordbatch.Downgraded{Messages: 3}, done)
+			require.Equal(t, recordbatch.DowngradeResult{Messages: 3}, done)
 			set = set[4:]
 			be := binary.BigEndian
 			require.EqualValues(t, 104, be.Uint64(set))

@@ -26,9 +26,9 @@ func (d *Decoder) Keys(b Batch) iter.Seq2[KeyedRecord, error] {
 			yield(KeyedRecord{}, err)
 			return
 		}
-		w := newWalk(b, p)
+		w := newRecordIterator(b, p)
 		for start := 0; w.next(); start = w.c.pos {
-			if !yield(w.keyed(start), nil) {
+			if !yield(w.keyedRecord(start), nil) {
 				return
 			}
 		}
@@ -38,7 +38,7 @@ func (d *Decoder) Keys(b Batch) iter.Seq2[KeyedRecord, error] {
 	}
 }
 
-// keyed returns the iterator's current record, which begins at the position start.
-func (w *walk) keyed(start int) KeyedRecord {
+// keyedRecord returns the iterator's current record, which begins at the position start.
+func (w *recordIterator) keyedRecord(start int) KeyedRecord {
 	return KeyedRecord{Offset: w.offset(), Key: w.c.key(), Bytes: w.c.pos - start, Tombstone: w.c.valueBytes < 0}
 }

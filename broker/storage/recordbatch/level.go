@@ -37,21 +37,21 @@ func (c Codec) DefaultLevel() int {
 	return 0
 }
 
-func gzipSlot(level int) int {
+func gzipPoolIndex(level int) int {
 	return min(max(level, gzip.DefaultCompression), gzip.BestCompression) - gzip.DefaultCompression
 }
 
 func newGzipWriter(level int) *gzip.Writer {
-	w, err := gzip.NewWriterLevel(nil, gzipSlot(level)+gzip.DefaultCompression)
+	w, err := gzip.NewWriterLevel(nil, gzipPoolIndex(level)+gzip.DefaultCompression)
 	if err != nil {
 		panic(err)
 	}
 	return w
 }
 
-// lz4Slot maps a Kafka lz4 level to a compressor. The default level gives 0, the fast
+// lz4PoolIndex maps a Kafka lz4 level to a compressor. The default level gives 0, the fast
 // compressor. Other levels give the high-compression levels 1 to 9, capped at 9.
-func lz4Slot(level int) int {
+func lz4PoolIndex(level int) int {
 	switch {
 	case level == lz4LevelDefault:
 		return 0
@@ -70,7 +70,7 @@ func newLZ4Writer(level int) *lz4.Writer {
 	// Match Kafka's clients: independent 64 KiB blocks and no content checksum,
 	// since the batch has its own.
 	err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1),
-		lz4.CompressionLevelOption(lz4Levels[lz4Slot(level)]))
+		lz4.CompressionLevelOption(lz4Levels[lz4PoolIndex(level)]))
 	if err != nil {
 		panic(err)
 	}

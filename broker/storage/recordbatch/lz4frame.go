@@ -26,7 +26,7 @@ func lz4DescriptorEnd(frame []byte) int {
 
 // withStandardLZ4Checksum returns a frame of message format v0 with the standard LZ4 descriptor
 // checksum. It copies the frame if the checksum must change.
-func repairLZ4(frame []byte) []byte {
+func withStandardLZ4Checksum(frame []byte) []byte {
 	end := lz4DescriptorEnd(frame)
 	if end == 0 {
 		return frame
@@ -41,7 +41,7 @@ func repairLZ4(frame []byte) []byte {
 }
 
 // setV0LZ4Checksum gives a frame the checksum that readers of format v0 expect.
-func breakLZ4(frame []byte) {
+func setV0LZ4Checksum(frame []byte) {
 	if end := lz4DescriptorEnd(frame); end > 0 {
 		frame[end] = descriptorSum(frame[:end])
 	}

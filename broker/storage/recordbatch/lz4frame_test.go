@@ -16,22 +16,22 @@ func TestLZ4FramesOfV0(t *testing.T) {
 		require.NoError(t, err)
 		m, _, err := firstMessage(set)
 		require.NoError(t, err)
-		_, pos := m.field(m.keyAt())
+		_, pos := m.field(m.keyPosition())
 		frame, _ := m.field(pos)
-		right := repairLZ4(frame)
+		right := withStandardLZ4Checksum(frame)
 		require.Equal(t, repaired, !bytes.Equal(frame, right), name)
 		_, err = LZ4.Decompress(nil, right, 1<<20)
 		require.NoError(t, err, name)
 		if repaired {
 			_, err = LZ4.Decompress(nil, frame, 1<<20)
 			require.Error(t, err, "the library checks it")
-			breakLZ4(right)
+			setV0LZ4Checksum(right)
 			require.Equal(t, frame, right)
 		}
 	}
 	for _, short := range [][]byte{nil, {4}, {4, 0x22, 0x4d, 0x18}, {4, 0x22, 0x4d, 0x18, 0x68, 0x40}} {
-		require.Equal(t, short, repairLZ4(short))
-		breakLZ4(short)
+		require.Equal(t, short, withStandardLZ4Checksum(short))
+		setV0LZ4Checksum(short)
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 	// msgBytesMin is a message of v0 with neither key nor value.
 	msgBytesMin = 26
 	// msgTimestampBytes is the size of the timestamp that v1 adds to a message.
-	stampBytes = 8
+	msgTimestampBytes = 8
 )
 
 // Message is one message of format v0 or v1. Its slices are views.
@@ -70,7 +70,7 @@ func (d *Decoder) Messages(set []byte) iter.Seq2[Message, error] {
 				return
 			}
 			left -= len(inner)
-			if !inside(m, inner, yield) {
+			if !yieldInnerMessages(m, inner, yield) {
 				return
 			}
 		}
@@ -106,7 +106,7 @@ func firstMessage(set []byte) (message, []byte, error) {
 	if m.codec() == Zstd {
 		return nil, set, fmt.Errorf("%w: zstd needs format v2", ErrUnknownCodec)
 	}
-	if !m.framed() {
+	if !m.lengthsValid() {
 		return nil, set, fmt.Errorf("%w: key and value do not fill the message", ErrBadRecord)
 	}
 	return m, set[len(m):], nil
@@ -120,7 +120,7 @@ func messageAt(set []byte) message {
 func (m message) magic() int8            { return int8(m[msgPosMagic]) }
 func (m message) codec() Codec           { return Codec(m[msgPosAttributes] & attrCodecMask) }
 func (m message) offset() cluster.Offset { return cluster.Offset(binary.BigEndian.Uint64(m)) }
-func (m message) stamped() bool {
+func (m message) hasLogAppendTime() bool {
 	return m.magic() > 0 && m[msgPosAttributes]&attrLogAppendTime != 0
 }
 
@@ -131,16 +131,16 @@ func (m message) timestamp() int64 {
 	return int64(binary.BigEndian.Uint64(m[msgPosTimestamp:]))
 }
 
-func (m message) keyAt() int {
+func (m message) keyPosition() int {
 	if m.magic() == 0 {
 		return msgPosTimestamp
 	}
-	return msgPosTimestamp + stampBytes
+	return msgPosTimestamp + msgTimestampBytes
 }
 
-// framed reports whether the key and value exactly fill the message.
-func (m message) framed() bool {
-	pos := m.keyAt()
+// lengthsValid reports whether the key and value exactly fill the message.
+func (m message) lengthsValid() bool {
+	pos := m.keyPosition()
 	for range 2 {
 		if pos > len(m)-4 {
 			return false
@@ -158,20 +158,20 @@ func (m message) framed() bool {
 func (m message) field(pos int) ([]byte, int) {
 	n := int(int32(binary.BigEndian.Uint32(m[pos:])))
 	pos += 4
-	return cut(m, pos, n), pos + max(n, 0)
+	return sliceOrNil(m, pos, n), pos + max(n, 0)
 }
 
 func (m message) decode() Message {
-	key, pos := m.field(m.keyAt())
+	key, pos := m.field(m.keyPosition())
 	value, _ := m.field(pos)
 	return Message{
-		Offset: m.offset(), Timestamp: m.timestamp(), LogAppendTime: m.stamped(), Magic: m.magic(), Key: key, Value: value,
+		Offset: m.offset(), Timestamp: m.timestamp(), LogAppendTime: m.hasLogAppendTime(), Magic: m.magic(), Key: key, Value: value,
 	}
 }
 
 // unwrap decompresses a compressed message into the decoder's buffer.
 func (d *Decoder) unwrap(m message, bytesMax int) ([]byte, error) {
-	_, pos := m.field(m.keyAt())
+	_, pos := m.field(m.keyPosition())
 	value, _ := m.field(pos)
 	if value == nil {
 		return nil, invalid(fmt.Errorf("%w: compressed message without a value", ErrBadRecord))
@@ -180,7 +180,7 @@ func (d *Decoder) unwrap(m message, bytesMax int) ([]byte, error) {
 		d.buf = nil
 	}
 	if m.codec() == LZ4 && m.magic() == 0 {
-		value = repairLZ4(value)
+		value = withStandardLZ4Checksum(value)
 	}
 	buf, err := m.codec().Decompress(d.buf[:0], value, bytesMax)
 	if err != nil {
@@ -190,9 +190,9 @@ func (d *Decoder) unwrap(m message, bytesMax int) ([]byte, error) {
 	return buf, nil
 }
 
-// inside yields the messages inside a compressed message. It returns false to stop.
-func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool {
-	base, err := innerBase(wrapper, inner)
+// yieldInnerMessages yields the messages inside a compressed message. It returns false to stop.
+func yieldInnerMessages(wrapper message, inner []byte, yield func(Message, error) bool) bool {
+	base, err := innerBaseOffset(wrapper, inner)
 	if err != nil {
 		yield(Message{}, err)
 		return false
@@ -203,7 +203,7 @@ func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool
 		out := m.decode()
 		out.Offset += base
 		out.Codec = wrapper.codec()
-		if wrapper.stamped() {
+		if wrapper.hasLogAppendTime() {
 			out.Timestamp, out.LogAppendTime = wrapper.timestamp(), true
 		}
 		if !yield(out, nil) {
@@ -215,7 +215,7 @@ func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool
 
 // innerBaseOffset checks the messages within a compressed one and returns the base of
 // their offsets.
-func innerBase(wrapper message, inner []byte) (cluster.Offset, error) {
+func innerBaseOffset(wrapper message, inner []byte) (cluster.Offset, error) {
 	if len(inner) == 0 {
 		return 0, invalid(fmt.Errorf("%w: compressed message of no messages", ErrBadCount))
 	}
@@ -268,7 +268,7 @@ func appendField(dst, b []byte) []byte {
 func messageBytes(magic int8, key, value []byte) int {
 	n := msgBytesMin + len(key) + len(value)
 	if magic > 0 {
-		n += stampBytes
+		n += msgTimestampBytes
 	}
 	return n
 }

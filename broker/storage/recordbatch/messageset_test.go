@@ -86,7 +86,7 @@ func TestMessageSetsOfClients(t *testing.T) {
 
 			b, up, err := d.AppendUpgraded([]byte("before"), set, 1<<20)
 			require.NoError(t, err)
-			require.Equal(t, recordbatch.Upgraded{Messages: 7, Codec: codec}, up)
+			require.Equal(t, recordbatch.UpgradeResult{Messages: 7, Codec: codec}, up)
 			batch := recordbatch.Batch(bytes.TrimPrefix(b, []byte("before")))
 			require.NoError(t, batch.VerifyProduced())
 			records := decode(t, batch)
@@ -103,7 +103,7 @@ func TestMessageSetsOfClients(t *testing.T) {
 			stored.SetBaseOffset(100)
 			back, done, err := g.Append(nil, stored, magic, 0, 1<<20, false)
 			require.NoError(t, err)
-			require.Equal(t, recordbatch.Downgraded{Messages: 7}, done)
+			require.Equal(t, recordbatch.DowngradeResult{Messages: 7}, done)
 			got, err = messages(&d, back)
 			require.NoError(t, err)
 			for i := range want {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Rules are a topic's requirements for produced records. The zero value allows
+// ValidationRules are a topic's requirements for produced records. The zero value allows
 // missing keys and only refuses timestamps marked as the broker's.
-type Rules struct {
+type ValidationRules struct {
 	// KeysRequired refuses null keys: the topic is compacted.
 	KeysRequired bool
 	// LogAppendTime: the broker will set the timestamps (message.timestamp.type).
@@ -26,8 +26,8 @@ type Rules struct {
 	RecordBytesMax int
 }
 
-// Findings is what ValidateProduced learned about a batch.
-type Findings struct {
+// ValidationResult is what ValidateProduced learned about a batch.
+type ValidationResult struct {
 	// MaxTimestamp is the highest timestamp of the records.
 	MaxTimestamp int64
 	// Irregular means that the compressed framing has a flaw that Java overlooks
@@ -52,35 +52,35 @@ type Findings struct {
 //
 // Keys and timestamps that break the rules give a *RejectedError. So does a key or
 // value length below -1.
-func (b Batch) Examine(rules Rules) (Findings, error) {
+func (b Batch) ValidateProduced(rules ValidationRules) (ValidationResult, error) {
 	if err := b.Verify(); err != nil {
-		return Findings{}, err
+		return ValidationResult{}, err
 	}
 	if err := b.verifyProducedHeader(); err != nil {
-		return Findings{}, invalid(err)
+		return ValidationResult{}, invalid(err)
 	}
-	e := examination{
-		Findings: Findings{MaxTimestamp: NoTimestamp}, times: timesOf(b),
+	e := validator{
+		ValidationResult: ValidationResult{MaxTimestamp: NoTimestamp}, times: timesOf(b),
 		bounds: newTimestampBounds(b, &rules), keysRequired: rules.KeysRequired,
 	}
 	var err error
 	if b.Compression() != None {
-		err = e.compressed(b, rules.RecordBytesMax)
-	} else if err = e.records(b.Payload(), b.RecordCount()); err == nil && e.Misnumbered {
+		err = e.checkCompressed(b, rules.RecordBytesMax)
+	} else if err = e.checkRecords(b.Payload(), b.RecordCount()); err == nil && e.Misnumbered {
 		err = fmt.Errorf("%w: the offset deltas are not 0, 1, 2 and so on", ErrBadRecord)
 	}
 	switch {
 	case err != nil:
-		return Findings{}, invalid(err)
+		return ValidationResult{}, invalid(err)
 	case e.rejected != nil:
-		return Findings{}, e.rejected
+		return ValidationResult{}, e.rejected
 	}
-	return e.Findings, nil
+	return e.ValidationResult, nil
 }
 
-// examination is the state of ValidateProduced while it reads the records.
-type examination struct {
-	Findings
+// validator is the state of ValidateProduced while it reads the records.
+type validator struct {
+	ValidationResult
 	times        recordTimes
 	bounds       timestampBounds
 	keysRequired bool
@@ -88,14 +88,14 @@ type examination struct {
 	rejected     *RejectedError
 }
 
-func (e *examination) compressed(b Batch, recordBytesMax int) error {
-	err := e.inMemory(b)
+func (e *validator) checkCompressed(b Batch, recordBytesMax int) error {
+	err := e.checkInMemory(b)
 	if errors.Is(err, ErrTooLarge) {
 		bytesMax := streamBytesMax
 		if e.keysRequired {
 			bytesMax = DecodedBytesMax // compaction holds a whole batch in memory
 		}
-		err = streamRecords(b, bytesMax, e.record)
+		err = streamRecords(b, bytesMax, e.checkRecord)
 	}
 	if err == nil && recordBytesMax > 0 && e.largestBytes > recordBytesMax {
 		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d", ErrTooLarge, e.largestBytes, recordBytesMax)
@@ -103,21 +103,21 @@ func (e *examination) compressed(b Batch, recordBytesMax int) error {
 	return err
 }
 
-func (e *examination) inMemory(b Batch) error {
-	w := acquireWorkspace(usualSlots)
-	defer w.release(usualSlots)
+func (e *validator) checkInMemory(b Batch) error {
+	w := acquireWorkspace(normalBatchSlots)
+	defer w.release(normalBatchSlots)
 	records, irregular, err := w.records(b, workspaceBytesMax)
 	if err != nil {
 		return err
 	}
 	e.Irregular = irregular
-	return e.records(records, b.RecordCount())
+	return e.checkRecords(records, b.RecordCount())
 }
 
-func (e *examination) records(p []byte, count int32) error {
+func (e *validator) checkRecords(p []byte, count int32) error {
 	c := cursor{p: p}
 	for index := int32(0); ; index++ {
-		if c.pos, index = e.skim(p, c.pos, index, count); index == count {
+		if c.pos, index = e.checkRecordsFast(p, c.pos, index, count); index == count {
 			break
 		}
 		start := c.pos
@@ -127,7 +127,7 @@ func (e *examination) records(p []byte, count int32) error {
 		if !c.next() {
 			return badRecord(index, start)
 		}
-		e.record(index, c.outline())
+		e.checkRecord(index, c.summary())
 	}
 	if c.pos != len(p) {
 		return tooManyRecords(count)
@@ -135,7 +135,7 @@ func (e *examination) records(p []byte, count int32) error {
 	return nil
 }
 
-func (e *examination) record(index int32, r outline) {
+func (e *validator) checkRecord(index int32, r recordSummary) {
 	ts := e.times.at(r.timestampDelta)
 	e.MaxTimestamp, e.largestBytes = max(e.MaxTimestamp, ts), max(e.largestBytes, r.bytes)
 	if r.offsetDelta != index {
@@ -188,7 +188,7 @@ type timestampBounds struct {
 	brokerOnly bool // the client set the flag that only brokers may set
 }
 
-func newTimestampBounds(b Batch, rules *Rules) timestampBounds {
+func newTimestampBounds(b Batch, rules *ValidationRules) timestampBounds {
 	t := timestampBounds{low: math.MinInt64, high: math.MaxInt64}
 	t.brokerOnly = b.LogAppendTime()
 	if rules.LogAppendTime || !rules.CheckTimestamps {

@@ -77,7 +77,7 @@ func TestVerifyProducedRefusesWhatKafkaRefuses(t *testing.T) {
 			}
 			err := b.VerifyProduced()
 			require.ErrorIs(t, err, c.want)
-			_, examined := b.Examine(recordbatch.Rules{})
+			_, examined := b.ValidateProduced(recordbatch.ValidationRules{})
 			require.Equal(t, err, examined)
 		})
 	}
@@ -109,11 +109,11 @@ func TestCompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
 		builder.Add(5, nil, nil)
 		b := builder.Build()
 
-		found, err := b.Examine(recordbatch.Rules{})
+		found, err := b.ValidateProduced(recordbatch.ValidationRules{})
 		require.NoError(t, err)
 		require.EqualValues(t, 5, found.MaxTimestamp)
 
-		_, err = b.Examine(recordbatch.Rules{KeysRequired: true})
+		_, err = b.ValidateProduced(recordbatch.ValidationRules{KeysRequired: true})
 		require.ErrorIs(t, err, recordbatch.ErrInvalid)
 		require.NotErrorIs(t, err, recordbatch.ErrInvalidTimestamp)
 		var rejected *recordbatch.RejectedError
@@ -127,22 +127,22 @@ func TestCompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
 
 func TestTimestampBounds(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	rules := recordbatch.Rules{CheckTimestamps: true, Now: now, TimestampBefore: 1000 * time.Millisecond, TimestampAfter: 500 * time.Millisecond}
+	rules := recordbatch.ValidationRules{CheckTimestamps: true, Now: now, TimestampBefore: 1000 * time.Millisecond, TimestampAfter: 500 * time.Millisecond}
 	for _, codec := range codecs {
 		o := recordbatch.Options{Codec: codec}
-		_, err := build(o, stamped(999_000, 1_000_500, 1_000_000, -1)...).Examine(rules)
+		_, err := build(o, stamped(999_000, 1_000_500, 1_000_000, -1)...).ValidateProduced(rules)
 		require.NoError(t, err, "the bounds themselves, and no timestamp, are taken")
 
-		_, err = build(o, stamped(998_999, 1_000_000, 1_000_501)...).Examine(rules)
+		_, err = build(o, stamped(998_999, 1_000_000, 1_000_501)...).ValidateProduced(rules)
 		requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 2)
 
 		unbounded := rules
 		unbounded.TimestampBefore, unbounded.TimestampAfter = math.MaxInt64, math.MaxInt64
-		_, err = build(o, stamped(0, math.MaxInt64)...).Examine(unbounded)
+		_, err = build(o, stamped(0, math.MaxInt64)...).ValidateProduced(unbounded)
 		require.NoError(t, err)
 
 		unbounded.LogAppendTime = true
-		_, err = build(o, stamped(0, 5)...).Examine(unbounded)
+		_, err = build(o, stamped(0, 5)...).ValidateProduced(unbounded)
 		require.NoError(t, err, "the client's timestamps do not matter then")
 	}
 
@@ -152,35 +152,35 @@ func TestTimestampBounds(t *testing.T) {
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	builder.Add(1_000_000, nil, nil)
 	builder.Add(1, []byte("k"), nil)
-	_, err := builder.Build().Examine(both)
+	_, err := builder.Build().ValidateProduced(both)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 1)
 }
 
 func TestHiddenTimestampOfACompressedBatchIsFound(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	rules := recordbatch.Rules{CheckTimestamps: true, Now: now, TimestampBefore: time.Second, TimestampAfter: time.Second}
+	rules := recordbatch.ValidationRules{CheckTimestamps: true, Now: now, TimestampBefore: time.Second, TimestampAfter: time.Second}
 	records := stamped(1_000_000, 5, 1_000_000)
-	_, err := build(recordbatch.Options{}, records...).Examine(rules)
+	_, err := build(recordbatch.Options{}, records...).ValidateProduced(rules)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
-	_, err = build(recordbatch.Options{Codec: recordbatch.Gzip}, records...).Examine(rules)
+	_, err = build(recordbatch.Options{Codec: recordbatch.Gzip}, records...).ValidateProduced(rules)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
 }
 
 func TestClientsMayNotSetLogAppendTime(t *testing.T) {
 	b := build(recordbatch.Options{LogAppendTime: true, AppendTimestamp: 7}, stamped(1, 2)...)
-	_, err := b.Examine(recordbatch.Rules{LogAppendTime: true})
+	_, err := b.ValidateProduced(recordbatch.ValidationRules{LogAppendTime: true})
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 1)
 
 	require.ErrorContains(t, err, "LogAppendTime")
 	none := build(recordbatch.Options{LogAppendTime: true, AppendTimestamp: recordbatch.NoTimestamp}, stamped(1)...)
-	_, err = none.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
+	_, err = none.ValidateProduced(recordbatch.ValidationRules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0)
 	require.ErrorContains(t, err, "LogAppendTime")
-	_, err = b.Examine(recordbatch.Rules{})
+	_, err = b.ValidateProduced(recordbatch.ValidationRules{})
 	require.NoError(t, err, "nothing is asked of timestamps")
 
 	// Kafka takes it where the topic has create times, and clears the flag.
-	found, err := b.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
+	found, err := b.ValidateProduced(recordbatch.ValidationRules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
 	require.NoError(t, err)
 	b.SetCreateTime(found.MaxTimestamp)
 	require.NoError(t, b.Verify())
@@ -193,7 +193,7 @@ func TestExamineCorrectsTheHighestTimestamp(t *testing.T) {
 	for _, claimed := range []uint64{1, 10} {
 		binary.BigEndian.PutUint64(b[35:], claimed)
 		seal(b)
-		found, err := b.Examine(recordbatch.Rules{})
+		found, err := b.ValidateProduced(recordbatch.ValidationRules{})
 		require.NoError(t, err)
 		require.EqualValues(t, 9, found.MaxTimestamp)
 		b.SetCreateTime(found.MaxTimestamp)
@@ -206,7 +206,7 @@ func TestRejectedRecordsAreBounded(t *testing.T) {
 	for range recordbatch.RecordErrorsMax + 10 {
 		builder.Add(1, nil, nil)
 	}
-	_, err := builder.Build().Examine(recordbatch.Rules{KeysRequired: true})
+	_, err := builder.Build().ValidateProduced(recordbatch.ValidationRules{KeysRequired: true})
 	var rejected *recordbatch.RejectedError
 	require.ErrorAs(t, err, &rejected)
 	require.Len(t, rejected.Records, recordbatch.RecordErrorsMax)
@@ -243,10 +243,10 @@ func FuzzVerifyProduced(f *testing.F) {
 			t.Fatalf("a sealed batch: %v", err)
 		}
 		d := recordbatch.NewDecoder(1 << 20)
-		_, _ = b.Examine(recordbatch.Rules{KeysRequired: true, CheckTimestamps: true})
+		_, _ = b.ValidateProduced(recordbatch.ValidationRules{KeysRequired: true, CheckTimestamps: true})
 		_, _, _ = b.Marker()
 		_, _, _, _ = recordbatch.OffsetForTimestamp(b, b.MaxTimestamp(), d)
-		if found, err := b.Examine(recordbatch.Rules{}); err != nil || found.Irregular || found.Misnumbered {
+		if found, err := b.ValidateProduced(recordbatch.ValidationRules{}); err != nil || found.Irregular || found.Misnumbered {
 			for range d.Records(b) {
 			}
 			return

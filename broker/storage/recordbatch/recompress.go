@@ -5,7 +5,7 @@ import "encoding/binary"
 // AppendRewritten appends a batch that passed ValidateProduced to dst, compressed anew
 // with the given codec. The records of a misnumbered batch get the offset deltas
 // 0, 1, 2 ... Records of more than DecodedBytesMax give ErrInvalid.
-func (b Batch) AppendRewritten(dst []byte, found Findings, c Codec, level int) ([]byte, error) {
+func (b Batch) AppendRewritten(dst []byte, found ValidationResult, c Codec, level int) ([]byte, error) {
 	at := len(dst)
 	err := withRecords(b, func(records []byte) error {
 		if found.Misnumbered {

@@ -48,14 +48,14 @@ type cursor struct {
 	headersPos     int
 }
 
-func (c *cursor) key() []byte   { return cut(c.p, c.keyPos, c.keyBytes) }
-func (c *cursor) value() []byte { return cut(c.p, c.valuePos, c.valueBytes) }
+func (c *cursor) key() []byte   { return sliceOrNil(c.p, c.keyPos, c.keyBytes) }
+func (c *cursor) value() []byte { return sliceOrNil(c.p, c.valuePos, c.valueBytes) }
 
-func (c *cursor) outline() outline {
-	return outline{timestampDelta: c.timestampDelta, bytes: c.bytes, offsetDelta: c.offsetDelta, keyed: c.keyBytes >= 0, oddNull: min(c.keyBytes, c.valueBytes) < -1}
+func (c *cursor) summary() recordSummary {
+	return recordSummary{timestampDelta: c.timestampDelta, bytes: c.bytes, offsetDelta: c.offsetDelta, keyed: c.keyBytes >= 0, oddNull: min(c.keyBytes, c.valueBytes) < -1}
 }
 
-func cut(p []byte, pos, n int) []byte {
+func sliceOrNil(p []byte, pos, n int) []byte {
 	if n < 0 {
 		return nil
 	}
@@ -136,9 +136,9 @@ func (c *cursor) appendHeaders(dst []Header) []Header {
 	p, pos := c.p[:c.end], c.headersPos
 	for range c.headerCount {
 		n, at := varint(p, pos)
-		key := string(cut(p, at, int(n)))
+		key := string(sliceOrNil(p, at, int(n)))
 		n, at = varint(p, at+int(n))
-		dst = append(dst, Header{Key: key, Value: cut(p, at, int(n))})
+		dst = append(dst, Header{Key: key, Value: sliceOrNil(p, at, int(n))})
 		pos = at + int(max(n, 0))
 	}
 	return dst

@@ -19,8 +19,8 @@ const (
 	streamBufferBytes = 64 << 10
 )
 
-// outline is what the checks and lookups need to know about a record.
-type outline struct {
+// recordSummary is what the checks and lookups need to know about a record.
+type recordSummary struct {
 	timestampDelta int64
 	bytes          int // without the length field
 	offsetDelta    int32
@@ -32,9 +32,9 @@ type outline struct {
 
 // streamRecords visits the records of a compressed batch without holding any of
 // them in memory. It reads at most bytesMax.
-func streamRecords(b Batch, bytesMax int, visit func(index int32, r outline)) error {
-	w := acquireWorkspace(hugeSlot)
-	defer w.release(hugeSlot)
+func streamRecords(b Batch, bytesMax int, visit func(index int32, r recordSummary)) error {
+	w := acquireWorkspace(hugeBatchSlot)
+	defer w.release(hugeBatchSlot)
 	r, err := w.reader(b.Compression(), b.Payload())
 	if err != nil {
 		return badCompression(b.Compression(), err)
@@ -63,14 +63,14 @@ func (w *workspace) reader(codec Codec, src []byte) (io.ReadCloser, error) {
 		}
 		return d.IOReadCloser(), nil
 	}
-	f := w.blocks(codec)
+	f := w.blockDecoder(codec)
 	return io.NopCloser(&blockReader{w: w, blocks: f}), f.open(src)
 }
 
 // blockReader decompresses one block at a time.
 type blockReader struct {
 	w      *workspace
-	blocks blocks
+	blocks blockDecoder
 	unread []byte
 	err    error
 }
@@ -101,7 +101,7 @@ type recordStream struct {
 	readErr  error // the first error of r other than io.EOF, or ErrTooLarge
 }
 
-func (s *recordStream) each(count int32, visit func(int32, outline)) error {
+func (s *recordStream) each(count int32, visit func(int32, recordSummary)) error {
 	for index := range count {
 		if len(s.peek()) == 0 {
 			return tooFewRecords(index, count)
@@ -119,8 +119,8 @@ func (s *recordStream) each(count int32, visit func(int32, outline)) error {
 	return nil
 }
 
-func (s *recordStream) next() outline {
-	r := outline{bytes: int(s.varint())}
+func (s *recordStream) next() recordSummary {
+	r := recordSummary{bytes: int(s.varint())}
 	start := s.pos
 	s.skip(1) // attributes
 	delta, n := varlong(s.peek(), 0)
@@ -151,7 +151,7 @@ func (s *recordStream) varint() int32 {
 
 func (s *recordStream) peek() []byte {
 	p, err := s.r.Peek(binary.MaxVarintLen64)
-	s.note(err)
+	s.recordReadError(err)
 	return p
 }
 
@@ -162,15 +162,15 @@ func (s *recordStream) skip(n int) {
 		s.broken = true
 	case n > s.bytesMax-s.pos:
 		s.broken = true
-		s.note(tooLarge(s.bytesMax))
+		s.recordReadError(tooLarge(s.bytesMax))
 	default:
 		_, err := s.r.Discard(n)
 		s.pos, s.broken = s.pos+n, err != nil
-		s.note(err)
+		s.recordReadError(err)
 	}
 }
 
-func (s *recordStream) note(err error) {
+func (s *recordStream) recordReadError(err error) {
 	if err != nil && s.readErr == nil && !errors.Is(err, io.EOF) {
 		s.readErr = err
 	}

@@ -39,9 +39,9 @@ func TestStreamAndMemoryGiveTheSameVerdict(t *testing.T) {
 			records[r.IntN(len(records))] ^= 1 << r.IntN(8)
 		}
 		b = withPayload(b, codec, codec.Compress(nil, records))
-		memory := examination{times: timesOf(b), keysRequired: true}
+		memory := validator{times: timesOf(b), keysRequired: true}
 		stream := memory
-		require.Equal(t, memory.inMemory(b), streamRecords(b, streamBytesMax, stream.record))
+		require.Equal(t, memory.checkInMemory(b), streamRecords(b, streamBytesMax, stream.checkRecord))
 		require.Equal(t, memory, stream)
 	}
 }
@@ -70,7 +70,7 @@ func TestEveryFlippedBitAndCutOfAFraming(t *testing.T) {
 			payload := bytes.Clone(good.Payload())
 			payload[bit/8] ^= 1 << (bit % 8)
 			b := withPayload(good, codec, payload)
-			found, err := b.Examine(Rules{})
+			found, err := b.ValidateProduced(ValidationRules{})
 			if err != nil {
 				continue
 			}
@@ -110,12 +110,12 @@ func TestHugeBatchIsCheckedInBoundedMemory(t *testing.T) {
 	b := withPayload(batchAt(None, nil, make([]int64, count)...), Zstd, bytes.Repeat(frame, count))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	found, err := b.Examine(Rules{})
+	found, err := b.ValidateProduced(ValidationRules{})
 	runtime.ReadMemStats(&after)
 	require.NoError(t, err)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(5*workspaceBytesMax))
 
-	_, err = b.Examine(Rules{KeysRequired: true})
+	_, err = b.ValidateProduced(ValidationRules{KeysRequired: true})
 	require.ErrorIs(t, err, ErrTooLarge, "compaction could not read it")
 	out, err := b.AppendRewritten([]byte("head"), found, None, 0)
 	require.ErrorIs(t, err, ErrTooLarge)

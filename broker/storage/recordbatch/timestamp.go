@@ -51,7 +51,7 @@ func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) 
 	if err != nil {
 		return cluster.NoOffset, NoTimestamp, false, err
 	}
-	w := newWalk(b, p)
+	w := newRecordIterator(b, p)
 	for w.next() {
 		if t := w.timestamp(); t >= ts && w.offset() >= from {
 			return w.offset(), t, true, nil
@@ -65,7 +65,7 @@ func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) 
 // removes records from such a batch, so a record's index gives its offset.
 func searchStream(b Batch, ts int64, from cluster.Offset) (o cluster.Offset, timestamp int64, ok bool) {
 	times := timesOf(b)
-	err := streamRecords(b, streamBytesMax, func(index int32, r outline) {
+	err := streamRecords(b, streamBytesMax, func(index int32, r recordSummary) {
 		if !ok {
 			o, timestamp = b.BaseOffset()+cluster.Offset(index), times.at(r.timestampDelta)
 			ok = o >= from && timestamp >= ts

@@ -1,7 +1,7 @@
 package recordbatch
 
-// Upgraded is the result of AppendUpgraded.
-type Upgraded struct {
+// UpgradeResult is the result of AppendUpgraded.
+type UpgradeResult struct {
 	Messages int
 	// Codec is that of the last compressed message, None where there was none.
 	Codec Codec
@@ -12,16 +12,16 @@ type Upgraded struct {
 // the set do not matter. A batch ends before it would be larger than bytesMax,
 // one message always fitting. Messages without a timestamp have NoTimestamp. The
 // errors are those of Messages; dst is then unchanged.
-func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgraded, error) {
+func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, UpgradeResult, error) {
 	var (
-		done Upgraded
+		done UpgradeResult
 		b    Builder
 		at   = len(dst)
 	)
 	b.Reset(Options{})
 	for m, err := range d.Messages(set) {
 		if err != nil {
-			return dst[:at], Upgraded{}, err
+			return dst[:at], UpgradeResult{}, err
 		}
 		if b.count > 0 && b.UncompressedBytes()+b.nextBytes(m) > bytesMax {
 			dst = b.AppendTo(dst)

@@ -9,7 +9,7 @@ import (
 // PrefixBytes, without looking at the rest: for readers that have only so much
 // of a file in memory. It returns ErrTruncated for fewer bytes and ErrBadLength
 // for a size that no batch has.
-func PeekBytes(b []byte) (int, error) {
+func PeekSize(b []byte) (int, error) {
 	if len(b) < PrefixBytes {
 		return 0, ErrTruncated
 	}
@@ -28,7 +28,7 @@ func PeekBytes(b []byte) (int, error) {
 // for Verify. It returns ErrTruncated where b has fewer bytes than the batch,
 // b being empty included.
 func First(b []byte) (batch Batch, rest []byte, err error) {
-	size, err := PeekBytes(b)
+	size, err := PeekSize(b)
 	if err != nil {
 		return nil, b, err
 	}

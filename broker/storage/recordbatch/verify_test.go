@@ -53,7 +53,7 @@ func TestFirstRefusesLengthsAndMagics(t *testing.T) {
 		_, _, err = recordbatch.First(b[:32])
 		require.ErrorIs(t, err, recordbatch.ErrBadMagic, "magic %d in a small message", magic)
 	}
-	_, err := recordbatch.PeekBytes(kafkaBatch(t, "none")[:recordbatch.PrefixBytes])
+	_, err := recordbatch.PeekSize(kafkaBatch(t, "none")[:recordbatch.PrefixBytes])
 	require.NoError(t, err)
 }
 
@@ -122,12 +122,12 @@ func TestPatchingKeepsTheChecksum(t *testing.T) {
 
 func TestVerifyAllocatesNothing(t *testing.T) {
 	plain, packed := build(recordbatch.Options{}, stamped(1, 2, 3)...), build(recordbatch.Options{Codec: recordbatch.LZ4}, stamped(1, 2, 3)...)
-	rules := recordbatch.Rules{KeysRequired: true, CheckTimestamps: true, Now: time.UnixMilli(2), TimestampBefore: time.Second, TimestampAfter: time.Second}
+	rules := recordbatch.ValidationRules{KeysRequired: true, CheckTimestamps: true, Now: time.UnixMilli(2), TimestampBefore: time.Second, TimestampAfter: time.Second}
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, _, _ = recordbatch.First(plain)
 		_ = plain.Verify()
 		_ = plain.VerifyProduced()
-		_, _ = plain.Examine(rules)
+		_, _ = plain.ValidateProduced(rules)
 		_ = packed.Verify()
 	}))
 }

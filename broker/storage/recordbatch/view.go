@@ -6,9 +6,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// View is a record that decodes its headers on demand. Its slices are valid until the
+// RecordView is a record that decodes its headers on demand. Its slices are valid until the
 // Decoder's next call.
-type View struct {
+type RecordView struct {
 	Offset     cluster.Offset
 	Timestamp  int64
 	Key, Value []byte // nil where they are null
@@ -19,13 +19,13 @@ type View struct {
 }
 
 // Headers yields the name and the value of each header. A null value is nil.
-func (v View) Headers() iter.Seq2[[]byte, []byte] {
+func (v RecordView) Headers() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		pos := 0
 		next := func() []byte {
 			n, at := varint(v.headers, pos)
 			pos = at + int(max(n, 0))
-			return cut(v.headers, at, int(n))
+			return sliceOrNil(v.headers, at, int(n))
 		}
 		for range v.HeaderCount {
 			if name := next(); !yield(name, next()) {
@@ -37,16 +37,16 @@ func (v View) Headers() iter.Seq2[[]byte, []byte] {
 
 // Views is Records without memory for headers, which can take twenty times their
 // encoded size.
-func (d *Decoder) Views(b Batch) iter.Seq2[View, error] {
-	return func(yield func(View, error) bool) {
+func (d *Decoder) Views(b Batch) iter.Seq2[RecordView, error] {
+	return func(yield func(RecordView, error) bool) {
 		p, err := d.Payload(b)
 		if err != nil {
-			yield(View{}, err)
+			yield(RecordView{}, err)
 			return
 		}
-		w := newWalk(b, p)
+		w := newRecordIterator(b, p)
 		for w.next() {
-			v := View{Offset: w.offset(), Timestamp: w.timestamp(), Key: w.c.key(), Value: w.c.value(), Bytes: w.c.bytes, HeaderCount: int(w.c.headerCount)}
+			v := RecordView{Offset: w.offset(), Timestamp: w.timestamp(), Key: w.c.key(), Value: w.c.value(), Bytes: w.c.bytes, HeaderCount: int(w.c.headerCount)}
 			if v.HeaderCount > 0 {
 				v.headers = p[w.c.headersPos:w.c.end]
 			}
@@ -55,7 +55,7 @@ func (d *Decoder) Views(b Batch) iter.Seq2[View, error] {
 			}
 		}
 		if w.err != nil {
-			yield(View{}, w.err)
+			yield(RecordView{}, w.err)
 		}
 	}
 }

@@ -26,8 +26,8 @@ const (
 // connections send them (B6). A caller holds a slot only while it computes. Huge
 // batches have their own slot, so they never block the others.
 var (
-	usualSlots = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
-	hugeSlot   = make(chan struct{}, 1)
+	normalBatchSlots = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+	hugeBatchSlot    = make(chan struct{}, 1)
 
 	workspaces = sync.Pool{New: func() any { return new(workspace) }}
 )
@@ -70,10 +70,10 @@ func withRecords(b Batch, use func(records []byte) error) error {
 		}
 		return use(records)
 	}
-	if err := try(usualSlots, workspaceBytesMax); !errors.Is(err, ErrTooLarge) {
+	if err := try(normalBatchSlots, workspaceBytesMax); !errors.Is(err, ErrTooLarge) {
 		return err
 	}
-	return try(hugeSlot, DecodedBytesMax)
+	return try(hugeBatchSlot, DecodedBytesMax)
 }
 
 // grow replaces the buffer with a larger one, unless it has bytesMax already.
@@ -116,7 +116,7 @@ func (w *workspace) decompress(codec Codec, src []byte) (size int, irregular boo
 		size, err = w.unzstd(src)
 		return size, false, err
 	}
-	f := w.blocks(codec)
+	f := w.blockDecoder(codec)
 	if err := f.open(src); err != nil {
 		return 0, false, err
 	}
@@ -145,8 +145,8 @@ func (w *workspace) unzstd(src []byte) (size int, err error) {
 	return len(out), err
 }
 
-// blocks is a framing whose blocks decompress independently: snappy or lz4.
-type blocks interface {
+// blockDecoder is a framing whose blocks decompress independently: snappy or lz4.
+type blockDecoder interface {
 	open(src []byte) error
 	// next decompresses one block into dst. It returns io.EOF after the last
 	// block. After io.ErrShortBuffer it may be called again with more room.
@@ -156,14 +156,14 @@ type blocks interface {
 	irregular() bool
 }
 
-func (w *workspace) blocks(codec Codec) blocks {
+func (w *workspace) blockDecoder(codec Codec) blockDecoder {
 	if codec == LZ4 {
 		return &w.lz4
 	}
 	return &w.snappy
 }
 
-func readBlocks(f blocks, dst []byte) (size int, err error) {
+func readBlocks(f blockDecoder, dst []byte) (size int, err error) {
 	for err == nil {
 		var n int
 		n, err = f.next(dst[size:])

@@ -18,7 +18,7 @@ func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster
 		dst, complete = producerstate.AppendOverlapping(dst, st.txns, from, to)
 		return dst, complete, nil
 	}
-	h, err := s.cached(s.txnName)
+	h, err := s.openCached(s.txnName)
 	if err != nil {
 		return nil, false, indexError(s.txnName, err)
 	}

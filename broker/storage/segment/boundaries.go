@@ -66,9 +66,9 @@ func (w *writeMarks) add(position, total int64) {
 	w.marks = append(w.marks, writeMark{position, total})
 }
 
-// Resident reports whether the file from position on was written recently: after the
+// InPageCache reports whether the file from position on was written recently: after the
 // running total of written bytes had reached since.
-func (s *Segment) Resident(position, since int64) bool {
+func (s *Segment) InPageCache(position, since int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i := len(s.mu.marks.marks) - 1; i >= 0; i-- {

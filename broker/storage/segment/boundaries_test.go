@@ -32,7 +32,7 @@ func TestResidentIsWhatWasWrittenLast(t *testing.T) {
 	const batchBytes = writeMarkBytes / 4
 	s, err := Create(testWhere(t), 0, time.UnixMilli(1))
 	require.NoError(t, err)
-	require.False(t, s.Resident(0, 0), "nothing was written")
+	require.False(t, s.InPageCache(0, 0), "nothing was written")
 	const appends = 4 * (writeMarksKept + 3)
 	for i := range int64(appends) {
 		// Another segment is written as much in between.
@@ -40,15 +40,15 @@ func TestResidentIsWhatWasWrittenLast(t *testing.T) {
 	}
 	require.Len(t, s.mu.marks.marks, writeMarksKept)
 	const oldest = int64(appends/4-writeMarksKept) * writeMarkBytes
-	require.False(t, s.Resident(oldest-1, 0), "no mark tells")
-	require.True(t, s.Resident(oldest, 2*oldest))
-	require.False(t, s.Resident(oldest, 2*oldest+1), "written before")
+	require.False(t, s.InPageCache(oldest-1, 0), "no mark tells")
+	require.True(t, s.InPageCache(oldest, 2*oldest))
+	require.False(t, s.InPageCache(oldest, 2*oldest+1), "written before")
 	last := int64(appends-1) * batchBytes
 	for _, position := range []int64{oldest, oldest + 1, oldest + writeMarkBytes - 1, oldest + writeMarkBytes, last, last + 1<<30} {
 		// Bytes after a mark were written at that mark or later.
 		at := min(position/writeMarkBytes*writeMarkBytes, last/writeMarkBytes*writeMarkBytes)
-		require.True(t, s.Resident(position, 2*at), "position %d", position)
-		require.False(t, s.Resident(position, 2*at+1), "position %d", position)
+		require.True(t, s.InPageCache(position, 2*at), "position %d", position)
+		require.False(t, s.InPageCache(position, 2*at+1), "position %d", position)
 	}
 }
 
@@ -59,8 +59,8 @@ func TestCommitMarksWhereItWrote(t *testing.T) {
 	require.NoError(t, err)
 	b := batchAtOffset(0, 3, 10)
 	require.NoError(t, s.Write(b))
-	s.Expose(b, testInterval, time.UnixMilli(2), 70)
-	require.True(t, s.Resident(0, 70))
-	require.True(t, s.Resident(s.Bytes(), 70))
-	require.False(t, s.Resident(0, 71))
+	s.PublishBatches(b, testInterval, time.UnixMilli(2), 70)
+	require.True(t, s.InPageCache(0, 70))
+	require.True(t, s.InPageCache(s.Bytes(), 70))
+	require.False(t, s.InPageCache(0, 71))
 }

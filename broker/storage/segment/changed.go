@@ -16,14 +16,14 @@ var (
 	// ErrChanged: something other than this process has changed a file of the log.
 	ErrChanged = errors.New("a file of the log was changed")
 	// ErrFileGrew is an ErrChanged that has left the segment's batches in place.
-	ErrLonger = fmt.Errorf("%w: it is longer", ErrChanged)
+	ErrFileGrew = fmt.Errorf("%w: it is longer", ErrChanged)
 	// ErrReplaced is an ErrChanged after which the file holds other bytes.
 	ErrReplaced = fmt.Errorf("%w: it does not hold the batch that was written last", ErrChanged)
 )
 
-// Changed reports whether an error shows that a log's files are not as this process left
+// IsFileChanged reports whether an error shows that a log's files are not as this process left
 // them. The disk itself may be sound.
-func Changed(err error) bool {
+func IsFileChanged(err error) bool {
 	return errors.Is(err, ErrChanged) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrExist) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
@@ -39,7 +39,7 @@ func (s *Segment) Check() error {
 	if s.FileOpen() {
 		return nil
 	}
-	f, err := s.where.FS.OpenReadOnly(s.logName)
+	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *Segment) checkLog(f disk.File) error {
 		}
 	}
 	if st = s.state(); size > st.bytes && st.handle == nil {
-		return fmt.Errorf("%s: %w, with %d bytes instead of %d", s.logName, ErrLonger, size, st.bytes)
+		return fmt.Errorf("%s: %w, with %d bytes instead of %d", s.logName, ErrFileGrew, size, st.bytes)
 	}
 	return nil
 }

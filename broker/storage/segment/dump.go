@@ -22,8 +22,8 @@ import (
 var ErrUnknownFile = errors.New("not a file of a log directory: want a base offset of 20 digits and " +
 	strings.Join([]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix}, ", ") + ", or " + EpochsName)
 
-// Item is one batch, record or entry of a dumped file. At most one pointer is set.
-type Item struct {
+// DumpItem is one batch, record or entry of a dumped file. At most one pointer is set.
+type DumpItem struct {
 	// Position is the item's byte position in the file; a record has its batch's position.
 	Position int64
 	Batch    recordbatch.Batch
@@ -41,7 +41,7 @@ type Item struct {
 // item in order. If deep is set, it also decodes the records of a .log file, and
 // checks an index against its .log file, if present. It stops at the first
 // *CorruptError or error from emit.
-func Dump(fs disk.FS, name string, deep bool, emit func(Item) error) error {
+func Dump(fs disk.FS, name string, deep bool, emit func(DumpItem) error) error {
 	bare := strings.TrimSuffix(path.Base(name), DeletedSuffix)
 	if bare == EpochsName {
 		return dumpEpochs(fs, name, emit)
@@ -65,7 +65,7 @@ func Dump(fs disk.FS, name string, deep bool, emit func(Item) error) error {
 	case TxnIndexSuffix:
 		txns, err := ParseTxnIndex(data, name)
 		for i := range txns {
-			if err := emit(Item{Position: int64(i) * TxnEntryBytes, Txn: &txns[i]}); err != nil {
+			if err := emit(DumpItem{Position: int64(i) * TxnEntryBytes, Txn: &txns[i]}); err != nil {
 				return err
 			}
 		}
@@ -74,7 +74,7 @@ func Dump(fs disk.FS, name string, deep bool, emit func(Item) error) error {
 	return dumpSnapshot(name, data, emit)
 }
 
-func dumpLog(fs disk.FS, name string, base cluster.Offset, deep bool, emit func(Item) error) error {
+func dumpLog(fs disk.FS, name string, base cluster.Offset, deep bool, emit func(DumpItem) error) error {
 	f, err := fs.OpenReadOnly(name)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func dumpLog(fs disk.FS, name string, base cluster.Offset, deep bool, emit func(
 	if err == nil {
 		for b, batchErr := range Batches(f, size, 0, base, name) {
 			if err = batchErr; err == nil {
-				err = emit(Item{Position: b.Position, Batch: b.Batch})
+				err = emit(DumpItem{Position: b.Position, Batch: b.Batch})
 			}
 			if err == nil && deep {
 				err = dumpRecords(name, b, &d, emit)
@@ -97,21 +97,21 @@ func dumpLog(fs disk.FS, name string, base cluster.Offset, deep bool, emit func(
 	return errors.Join(err, f.Close())
 }
 
-func dumpRecords(name string, b Located, d *recordbatch.Decoder, emit func(Item) error) error {
+func dumpRecords(name string, b LocatedBatch, d *recordbatch.Decoder, emit func(DumpItem) error) error {
 	for r, err := range d.Records(b.Batch) {
 		if err != nil {
 			return &CorruptError{name, b.Position, err}
 		}
-		if err := emit(Item{Position: b.Position, Batch: b.Batch, Record: &r}); err != nil {
+		if err := emit(DumpItem{Position: b.Position, Batch: b.Batch, Record: &r}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(Item) error) error {
+func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(DumpItem) error) error {
 	entries, parseErr := ParseOffsetIndex(data, base, name)
-	err := besideLog(fs, name, base, deep, func(v *view) error {
+	err := withLogView(fs, name, base, deep, func(v *view) error {
 		for i := range entries {
 			pos := int64(i) * OffsetEntryBytes
 			if v != nil {
@@ -119,7 +119,7 @@ func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep
 					return entryError(name, pos, err)
 				}
 			}
-			if err := emit(Item{Position: pos, Offset: &entries[i]}); err != nil {
+			if err := emit(DumpItem{Position: pos, Offset: &entries[i]}); err != nil {
 				return err
 			}
 		}
@@ -128,9 +128,9 @@ func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep
 	return errors.Join(err, parseErr)
 }
 
-func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(Item) error) error {
+func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(DumpItem) error) error {
 	entries, parseErr := ParseTimeIndex(data, base, name)
-	err := besideLog(fs, name, base, deep, func(v *view) error {
+	err := withLogView(fs, name, base, deep, func(v *view) error {
 		for i := range entries {
 			pos := int64(i) * TimeEntryBytes
 			if v != nil {
@@ -138,7 +138,7 @@ func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep b
 					return entryError(name, pos, err)
 				}
 			}
-			if err := emit(Item{Position: pos, Time: &entries[i]}); err != nil {
+			if err := emit(DumpItem{Position: pos, Time: &entries[i]}); err != nil {
 				return err
 			}
 		}
@@ -149,11 +149,11 @@ func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep b
 
 // withLogView calls fn with a view of the .log file that belongs to an index; the view
 // ignores the index. fn gets nil if the file is missing or deep is false.
-func besideLog(fs disk.FS, name string, base cluster.Offset, deep bool, fn func(v *view) error) error {
+func withLogView(fs disk.FS, name string, base cluster.Offset, deep bool, fn func(v *view) error) error {
 	if !deep {
 		return fn(nil)
 	}
-	s := newSegment(Where{FS: fs, Dir: path.Dir(name)}, base)
+	s := newSegment(Location{FS: fs, Dir: path.Dir(name)}, base)
 	f, err := fs.OpenReadOnly(s.logName)
 	if errors.Is(err, os.ErrNotExist) {
 		return fn(nil)
@@ -171,7 +171,7 @@ func besideLog(fs disk.FS, name string, base cluster.Offset, deep bool, fn func(
 // entryError is the error of an index entry that the log contradicts. A read that
 // failed says nothing of the index.
 func entryError(name string, position int64, err error) error {
-	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrPastLog) || errors.Is(err, errIndexLies) {
+	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrPastLog) || errors.Is(err, errOffsetIndexMismatch) {
 		return &CorruptError{name, position, err}
 	}
 	return err
@@ -182,20 +182,20 @@ func (v *view) checkOffset(e OffsetEntry) error {
 	if e.Position >= v.bytes {
 		return fmt.Errorf("position %d of %d bytes: %w", e.Position, v.bytes, ErrPastLog)
 	}
-	w := v.walk(e.Position)
+	w := v.walkHeaders(e.Position)
 	defer w.close()
 	if !w.next() {
 		return w.err
 	}
 	if w.h.Next-1 != e.Offset {
-		return fmt.Errorf("offset %d, the batch at position %d ends at %d: %w", e.Offset, e.Position, w.h.Next-1, errIndexLies)
+		return fmt.Errorf("offset %d, the batch at position %d ends at %d: %w", e.Offset, e.Position, w.h.Next-1, errOffsetIndexMismatch)
 	}
 	return nil
 }
 
 // checkTime compares a time index entry with the batches up to its offset (S2).
 func (v *view) checkTime(e TimeEntry) error {
-	w := v.walk(0)
+	w := v.walkHeaders(0)
 	defer w.close()
 	greatest := noTimestamp
 	for w.next() {
@@ -207,12 +207,12 @@ func (v *view) checkTime(e TimeEntry) error {
 		return w.err
 	}
 	if greatest != e.Timestamp {
-		return fmt.Errorf("timestamp %d, the greatest up to offset %d is %d: %w", e.Timestamp, e.Offset, greatest, errIndexLies)
+		return fmt.Errorf("timestamp %d, the greatest up to offset %d is %d: %w", e.Timestamp, e.Offset, greatest, errOffsetIndexMismatch)
 	}
 	return nil
 }
 
-func dumpSnapshot(name string, data []byte, emit func(Item) error) error {
+func dumpSnapshot(name string, data []byte, emit func(DumpItem) error) error {
 	m := producerstate.New(producerstate.Config{ProducersMax: len(data) + 1})
 	if err := m.Load(data, time.Time{}); err != nil {
 		var where *producerstate.SnapshotError
@@ -222,14 +222,14 @@ func dumpSnapshot(name string, data []byte, emit func(Item) error) error {
 		return &CorruptError{name, 0, err}
 	}
 	for _, e := range m.Entries() {
-		if err := emit(Item{Producer: &e}); err != nil {
+		if err := emit(DumpItem{Producer: &e}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func dumpEpochs(fs disk.FS, name string, emit func(Item) error) error {
+func dumpEpochs(fs disk.FS, name string, emit func(DumpItem) error) error {
 	data, err := disk.ReadFile(fs, name)
 	if err != nil {
 		return err
@@ -239,7 +239,7 @@ func dumpEpochs(fs disk.FS, name string, emit func(Item) error) error {
 		return &CorruptError{name, lineStart(data, err), err}
 	}
 	for _, e := range list.Entries() {
-		if err := emit(Item{Epoch: &e}); err != nil {
+		if err := emit(DumpItem{Epoch: &e}); err != nil {
 			return err
 		}
 	}
@@ -269,7 +269,7 @@ type Field struct {
 
 // Fields describes the item under Kafka's names, in the order in which its
 // dump-log tool prints them.
-func (i Item) Fields() []Field {
+func (i DumpItem) Fields() []Field {
 	switch {
 	case i.Record != nil:
 		return recordFields(i.Record)
@@ -359,7 +359,7 @@ func oneLine(text string) string {
 }
 
 // String is the item on one line.
-func (i Item) String() string {
+func (i DumpItem) String() string {
 	var b strings.Builder
 	if i.Record != nil {
 		b.WriteString("| ")

@@ -28,7 +28,7 @@ func TestDumpOfKafkasFiles(t *testing.T) {
 		data, err := disk.ReadFile(disk.OS(), name)
 		require.NoError(t, err)
 		var out strings.Builder
-		emit := func(i Item) error {
+		emit := func(i DumpItem) error {
 			fmt.Fprintf(&out, "%d: %s\n", i.Position, i)
 			return nil
 		}
@@ -68,7 +68,7 @@ func TestItemsOnOneLine(t *testing.T) {
 	name := testDir + "/" + Name(7, LogSuffix) + DeletedSuffix
 	require.NoError(t, disk.WriteFileUnsynced(w.FS, name, b.Build()))
 	var lines []string
-	require.NoError(t, Dump(w.FS, name, true, func(i Item) error {
+	require.NoError(t, Dump(w.FS, name, true, func(i DumpItem) error {
 		lines = append(lines, i.String())
 		return nil
 	}))
@@ -77,15 +77,15 @@ func TestItemsOnOneLine(t *testing.T) {
 	require.Contains(t, lines[0], " LogAppendTime: 99 ")
 	require.Equal(t, `| offset: 7 timestamp: 99 keySize: -1 valueSize: 1 payload: "v" header.h: 1`, lines[1])
 	require.Equal(t, `| offset: 8 timestamp: 99 keySize: 0 valueSize: -1 key: ""`, lines[2])
-	require.Empty(t, Item{}.Fields())
+	require.Empty(t, DumpItem{}.Fields())
 	require.NotContains(t, lines[0], "deleteHorizonMs")
 
 	marked := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7, DeleteHorizon: 1234})
 	marked.Add(5, []byte("k"), nil)
 	batch := recordbatch.Batch(marked.Build())
-	require.Contains(t, Item{Batch: batch}.String(), " isControl: false deleteHorizonMs: 1234 position: 0 CreateTime: 5 ")
+	require.Contains(t, DumpItem{Batch: batch}.String(), " isControl: false deleteHorizonMs: 1234 position: 0 CreateTime: 5 ")
 
-	odd := Item{Record: &recordbatch.Record{Key: []byte("\n\xff"), Headers: []recordbatch.Header{{Key: "a\tb", Value: []byte("\x1b[31m")}}}}
+	odd := DumpItem{Record: &recordbatch.Record{Key: []byte("\n\xff"), Headers: []recordbatch.Header{{Key: "a\tb", Value: []byte("\x1b[31m")}}}}
 	require.Equal(t, `| offset: 0 timestamp: 0 keySize: 2 valueSize: -1 key: "\n\xff" "header.a\tb": "\x1b[31m"`, odd.String())
 }
 
@@ -97,10 +97,10 @@ func TestDumpEndsWithItsReader(t *testing.T) {
 		Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(64, TxnIndexSuffix), Name(56, SnapshotSuffix), EpochsName,
 	} {
 		total := 0
-		require.NoError(t, Dump(disk.OS(), filepath.Join(sample, name), true, func(Item) error { total++; return nil }))
+		require.NoError(t, Dump(disk.OS(), filepath.Join(sample, name), true, func(DumpItem) error { total++; return nil }))
 		for most := 1; most <= total; most++ {
 			n := 0
-			err := Dump(disk.OS(), filepath.Join(sample, name), true, func(Item) error {
+			err := Dump(disk.OS(), filepath.Join(sample, name), true, func(DumpItem) error {
 				if n++; n == most {
 					return enough
 				}
@@ -125,7 +125,7 @@ func TestDumpOfRecordsThatAreNone(t *testing.T) {
 	name := testDir + "/" + Name(7, LogSuffix)
 	require.NoError(t, disk.WriteFileUnsynced(w.FS, name, append(first, second...)))
 	n := 0
-	count := func(Item) error { n++; return nil }
+	count := func(DumpItem) error { n++; return nil }
 	requireCorrupt(t, Dump(w.FS, name, true, count), name, len(first), recordbatch.ErrBadRecord)
 	require.Equal(t, 2+2+0, n)
 	n = 0
@@ -136,7 +136,7 @@ func TestDumpOfRecordsThatAreNone(t *testing.T) {
 // TestDeepDumpComparesIndexesWithTheLog: entry by entry, and where there is no log
 // or it is not asked for, not.
 func TestDeepDumpComparesIndexesWithTheLog(t *testing.T) {
-	ignore := func(Item) error { return nil }
+	ignore := func(DumpItem) error { return nil }
 	for _, suffix := range []string{IndexSuffix, TimeIndexSuffix} {
 		w := testWhere(t)
 		s := sealedAndSynced(t, w)
@@ -161,8 +161,8 @@ func TestDeepDumpComparesIndexesWithTheLog(t *testing.T) {
 			}
 			require.NoError(t, disk.WriteFileUnsynced(w.FS, name, bad))
 			err := Dump(w.FS, name, true, ignore)
-			require.ErrorIs(t, err, errIndexLies)
-			requireCorrupt(t, err, name, at, errIndexLies)
+			require.ErrorIs(t, err, errOffsetIndexMismatch)
+			requireCorrupt(t, err, name, at, errOffsetIndexMismatch)
 			if suffix == IndexSuffix {
 				e, last := decodeOffsetEntry(bad[at:], 0), decodeOffsetEntry(good[at:], 0).Offset
 				require.ErrorContains(t, err, fmt.Sprintf("offset %d, the batch at position %d ends at %d:", e.Offset, e.Position, last))

@@ -18,14 +18,14 @@ import (
 // onFailingDisk prepares a segment on a good disk and then runs something, once
 // for each call that it makes of the disk, which fails. after looks at what is
 // left, on the disk that is good again.
-func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Where) T, run func(w Where, v T) error, after func(t *testing.T, w Where, v T, op disktest.Op)) {
+func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Location) T, run func(w Location, v T) error, after func(t *testing.T, w Location, v T, op disktest.Op)) {
 	t.Helper()
 	for step := int64(0); ; step++ {
 		crash := disktest.NewCrash(1)
 		require.NoError(t, crash.MkdirAll(testDir))
 		fault := disktest.NewFault(crash, nil)
 		files := &openFiles{FS: fault}
-		w := Where{FS: files, Dir: testDir, Handles: disk.NewHandleCache(files, 8)}
+		w := Location{FS: files, Dir: testDir, Handles: disk.NewHandleCache(files, 8)}
 		v := prepare(t, w)
 		var hit *disktest.Op
 		open := files.open.Load()
@@ -58,13 +58,13 @@ func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Where) T, r
 	}
 }
 
-func written(t *testing.T, w Where) *Segment {
+func written(t *testing.T, w Location) *Segment {
 	s, _ := write(t, w, 0, 40)
 	s.AddAborted(producerstate.AbortedTxn{ProducerID: 1, First: 1, Last: 2, LastStableOffset: 3})
 	return s
 }
 
-func sealedAndSynced(t *testing.T, w Where) *Segment {
+func sealedAndSynced(t *testing.T, w Location) *Segment {
 	s := written(t, w)
 	require.NoError(t, s.Seal(5000))
 	_, err := s.SyncLog()
@@ -74,26 +74,26 @@ func sealedAndSynced(t *testing.T, w Where) *Segment {
 	return s
 }
 
-func closed(t *testing.T, w Where) *Segment {
+func closed(t *testing.T, w Location) *Segment {
 	s := written(t, w)
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	s.Close()
 	return s
 }
 
 func TestCreateOnAFailingDisk(t *testing.T) {
-	onFailingDisk(t, func(t *testing.T, w Where) struct{} {
+	onFailingDisk(t, func(t *testing.T, w Location) struct{} {
 		for _, suffix := range []string{IndexSuffix, TimeIndexSuffix, TxnIndexSuffix} {
 			require.NoError(t, disk.WriteFileUnsynced(w.FS, testDir+"/"+Name(9, suffix), []byte("leftover")))
 		}
 		return struct{}{}
-	}, func(w Where, _ struct{}) error {
+	}, func(w Location, _ struct{}) error {
 		s, err := Create(w, 9, time.UnixMilli(1))
 		if err == nil {
 			s.Close()
 		}
 		return err
-	}, func(t *testing.T, w Where, _ struct{}, op disktest.Op) {
+	}, func(t *testing.T, w Location, _ struct{}, op disktest.Op) {
 		if op.Kind == disktest.OpClose {
 			return
 		}
@@ -123,7 +123,7 @@ func TestCreateOnAFailingDisk(t *testing.T) {
 // taken for an index that must be rebuilt.
 func TestOpeningOnAFailingDisk(t *testing.T) {
 	const interval = 1 // so that the tail is looked at, too
-	long := func(t *testing.T, w Where) *Segment {
+	long := func(t *testing.T, w Location) *Segment {
 		var f files
 		for i, n := range []int{100, 100, shortIndexBytes + 16*interval} {
 			f.log = append(f.log, sized(t, cluster.Offset(i), n, int64(i+1))...)
@@ -133,13 +133,13 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 		f.write(t, w, 0)
 		return newSegment(w, 0)
 	}
-	for name, prepare := range map[string]func(t *testing.T, w Where) *Segment{"entries": closed, "a long tail": long} {
-		for form, open := range map[string]func(w Where) (*Segment, error){
-			"sealed": func(w Where) (*Segment, error) { return OpenSealed(w, 0, 5000, interval) },
-			"active": func(w Where) (*Segment, error) { return OpenActive(w, 0, interval) },
+	for name, prepare := range map[string]func(t *testing.T, w Location) *Segment{"entries": closed, "a long tail": long} {
+		for form, open := range map[string]func(w Location) (*Segment, error){
+			"sealed": func(w Location) (*Segment, error) { return OpenSealed(w, 0, 5000, interval) },
+			"active": func(w Location) (*Segment, error) { return OpenActive(w, 0, interval) },
 		} {
 			t.Run(name+" "+form, func(t *testing.T) {
-				onFailingDisk(t, prepare, func(w Where, _ *Segment) error {
+				onFailingDisk(t, prepare, func(w Location, _ *Segment) error {
 					s, err := open(w)
 					if err != nil {
 						require.NotErrorIs(t, err, ErrNeedsRecovery)
@@ -147,7 +147,7 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 					}
 					s.Close()
 					return nil
-				}, func(t *testing.T, w Where, _ *Segment, _ disktest.Op) {
+				}, func(t *testing.T, w Location, _ *Segment, _ disktest.Op) {
 					s, err := open(w)
 					require.NoError(t, err)
 					s.Close()
@@ -159,10 +159,10 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 
 func TestRecoveryOnAFailingDisk(t *testing.T) {
 	for _, rewrite := range []bool{false, true} {
-		recovered := func(w Where) (*Segment, error) {
+		recovered := func(w Location) (*Segment, error) {
 			s, _, err := Recover(w, 0, RecoverOptions{
 				Rewrite: rewrite, IntervalBytes: testInterval,
-				Visit: func(b Located) (*producerstate.AbortedTxn, error) {
+				Visit: func(b LocatedBatch) (*producerstate.AbortedTxn, error) {
 					if b.Position == 0 {
 						return &producerstate.AbortedTxn{ProducerID: 1, First: 0, Last: 1, LastStableOffset: 2}, nil
 					}
@@ -171,7 +171,7 @@ func TestRecoveryOnAFailingDisk(t *testing.T) {
 			})
 			return s, err
 		}
-		onFailingDisk(t, func(t *testing.T, w Where) []byte {
+		onFailingDisk(t, func(t *testing.T, w Location) []byte {
 			s := closed(t, w)
 			log, err := disk.ReadFile(w.FS, s.logName)
 			require.NoError(t, err)
@@ -179,13 +179,13 @@ func TestRecoveryOnAFailingDisk(t *testing.T) {
 			require.NoError(t, disk.WriteFileUnsynced(w.FS, s.indexName, make([]byte, 9)))
 			require.NoError(t, w.FS.Remove(s.timeName))
 			return log
-		}, func(w Where, _ []byte) error {
+		}, func(w Location, _ []byte) error {
 			s, err := recovered(w)
 			if err == nil {
 				s.Close()
 			}
 			return err
-		}, func(t *testing.T, w Where, log []byte, _ disktest.Op) {
+		}, func(t *testing.T, w Location, log []byte, _ disktest.Op) {
 			s, err := recovered(w)
 			require.NoError(t, err)
 			kept, err := disk.ReadFile(w.FS, s.logName)
@@ -204,9 +204,9 @@ func TestRecoveryOnAFailingDisk(t *testing.T) {
 // TestSealingOnAFailingDisk: a seal that failed is done again, and the indexes are
 // whole after that.
 func TestSealingOnAFailingDisk(t *testing.T) {
-	onFailingDisk(t, written, func(_ Where, s *Segment) error {
+	onFailingDisk(t, written, func(_ Location, s *Segment) error {
 		return s.Seal(5000)
-	}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
+	}, func(t *testing.T, w Location, s *Segment, _ disktest.Op) {
 		require.NoError(t, s.Seal(5000))
 		require.True(t, s.Info().Sealed)
 		s.Close()
@@ -224,18 +224,18 @@ func TestSealingOnAFailingDisk(t *testing.T) {
 }
 
 func TestSyncsOnAFailingDisk(t *testing.T) {
-	onFailingDisk(t, func(t *testing.T, w Where) *Segment {
+	onFailingDisk(t, func(t *testing.T, w Location) *Segment {
 		s := written(t, w)
 		require.NoError(t, s.Seal(5000))
 		return s
-	}, func(_ Where, s *Segment) error {
+	}, func(_ Location, s *Segment) error {
 		next, err := s.SyncLog()
 		if err != nil {
 			return err
 		}
 		require.EqualValues(t, 5000, next)
 		return s.SyncIndexes()
-	}, func(t *testing.T, w Where, s *Segment, op disktest.Op) {
+	}, func(t *testing.T, w Location, s *Segment, op disktest.Op) {
 		if op.Name == s.logName {
 			s.Close()
 			return
@@ -259,8 +259,8 @@ func TestLookupsOnAFailingDisk(t *testing.T) {
 		"times":    func(s *Segment) error { _, err := s.TimeIndex(); return err },
 	} {
 		t.Run(name, func(t *testing.T) {
-			onFailingDisk(t, sealedAndSynced, func(_ Where, s *Segment) error { return look(s) },
-				func(t *testing.T, _ Where, s *Segment, _ disktest.Op) {
+			onFailingDisk(t, sealedAndSynced, func(_ Location, s *Segment) error { return look(s) },
+				func(t *testing.T, _ Location, s *Segment, _ disktest.Op) {
 					require.NoError(t, look(s))
 					s.Close()
 				})
@@ -269,14 +269,14 @@ func TestLookupsOnAFailingDisk(t *testing.T) {
 }
 
 func TestTruncationOnAFailingDisk(t *testing.T) {
-	for _, prepare := range []func(t *testing.T, w Where) *Segment{written, sealedAndSynced} {
-		onFailingDisk(t, prepare, func(_ Where, s *Segment) error {
+	for _, prepare := range []func(t *testing.T, w Location) *Segment{written, sealedAndSynced} {
+		onFailingDisk(t, prepare, func(_ Location, s *Segment) error {
 			h, _, err := s.FindBatch(90)
 			if err != nil {
 				return err
 			}
 			return s.TruncateFiles(h.Position, h.Base)
-		}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
+		}, func(t *testing.T, w Location, s *Segment, _ disktest.Op) {
 			s.Close()
 			again, _, err := Recover(w, 0, RecoverOptions{IntervalBytes: testInterval, Visit: visitAll})
 			require.NoError(t, err)
@@ -287,10 +287,10 @@ func TestTruncationOnAFailingDisk(t *testing.T) {
 }
 
 func TestRemovalOnAFailingDisk(t *testing.T) {
-	onFailingDisk(t, sealedAndSynced, func(_ Where, s *Segment) error {
+	onFailingDisk(t, sealedAndSynced, func(_ Location, s *Segment) error {
 		_, err := s.Remove(nil)
 		return err
-	}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
+	}, func(t *testing.T, w Location, s *Segment, _ disktest.Op) {
 		_, err := s.Remove(nil)
 		require.NoError(t, err)
 		left, err := w.FS.List(testDir)
@@ -303,11 +303,11 @@ func TestRemovalOnAFailingDisk(t *testing.T) {
 }
 
 func TestDumpOnAFailingDisk(t *testing.T) {
-	ignore := func(Item) error { return nil }
+	ignore := func(DumpItem) error { return nil }
 	for _, suffix := range []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix} {
-		onFailingDisk(t, sealedAndSynced, func(w Where, _ *Segment) error {
+		onFailingDisk(t, sealedAndSynced, func(w Location, _ *Segment) error {
 			return Dump(w.FS, testDir+"/"+Name(0, suffix), true, ignore)
-		}, func(_ *testing.T, _ Where, s *Segment, _ disktest.Op) { s.Close() })
+		}, func(_ *testing.T, _ Location, s *Segment, _ disktest.Op) { s.Close() })
 	}
 }
 
@@ -317,7 +317,7 @@ func TestWritesOnAFailingDisk(t *testing.T) {
 	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
 	fault := disktest.NewFault(crash, nil)
-	w := Where{FS: fault, Dir: testDir, Handles: disk.NewHandleCache(fault, 8)}
+	w := Location{FS: fault, Dir: testDir, Handles: disk.NewHandleCache(fault, 8)}
 	s, headers := write(t, w, 0, 10)
 	b := batchAtOffset(s.Next(), 5, 5000)
 	fault.SetInjector(func(op disktest.Op) error {
@@ -330,14 +330,14 @@ func TestWritesOnAFailingDisk(t *testing.T) {
 	info, err := fault.Stat(s.logName)
 	require.NoError(t, err)
 	require.Greater(t, info.Bytes, s.Bytes())
-	require.NoError(t, s.Restore())
+	require.NoError(t, s.UndoFailedWrite())
 	fault.SetInjector(nil)
 	info, err = fault.Stat(s.logName)
 	require.NoError(t, err)
 	require.Equal(t, s.Bytes(), info.Bytes)
 	requireLookups(t, s, headers)
 	require.NoError(t, s.Write(b))
-	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
+	s.PublishBatches(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, append(headers, headerOf(b, info.Bytes)))
 	s.Close()
 }

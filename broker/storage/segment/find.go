@@ -53,7 +53,7 @@ func (s *Segment) rangeIndexed(from cluster.Offset, lim Limits, useIndex bool) (
 		return Range{}, err
 	}
 	defer v.release()
-	start, ok, err := v.start(from)
+	start, ok, err := v.startPosition(from)
 	if err != nil || !ok {
 		return Range{Start: v.bytes, End: v.bytes, Next: from, AtEnd: true}, err
 	}
@@ -64,10 +64,10 @@ func (s *Segment) rangeIndexed(from cluster.Offset, lim Limits, useIndex bool) (
 	if limit == v.bytes && lim.Bound >= v.next {
 		return Range{start, limit, v.next, true}, nil
 	}
-	if end, ok := v.hint(lim.Bound); ok && end <= limit && end > start {
+	if end, ok := v.cachedPosition(lim.Bound); ok && end <= limit && end > start {
 		return Range{start, end, lim.Bound, end == v.bytes}, nil
 	}
-	r, err := v.cut(start, limit, from, lim)
+	r, err := v.rangeWithinLimits(start, limit, from, lim)
 	if err == nil && r.End > r.Start {
 		s.mu.Lock()
 		s.mu.hints.add(r.Next, r.End)
@@ -92,11 +92,11 @@ func (s *Segment) view(useIndex bool) (view, error) {
 		return view{}, err
 	}
 	v := view{s: s, state: s.state(), log: h.File(), useIndex: useIndex}
-	v.hold(h)
+	v.holdHandle(h)
 	return v, nil
 }
 
-func (v *view) hold(h *disk.Handle) {
+func (v *view) holdHandle(h *disk.Handle) {
 	v.held[v.heldNow] = h
 	v.heldNow++
 }
@@ -107,7 +107,7 @@ func (v *view) release() {
 	}
 }
 
-func (v *view) hint(next cluster.Offset) (int64, bool) {
+func (v *view) cachedPosition(next cluster.Offset) (int64, bool) {
 	if !v.useIndex {
 		return 0, false
 	}
@@ -116,17 +116,17 @@ func (v *view) hint(next cluster.Offset) (int64, bool) {
 	return v.s.mu.hints.find(next)
 }
 
-// table returns an index of the segment.
-func (v *view) table(name string, mem []byte, count, width int) (table, error) {
-	t := table{mem: mem, count: count, width: width}
+// indexTable returns an index of the segment.
+func (v *view) indexTable(name string, mem []byte, count, width int) (indexTable, error) {
+	t := indexTable{mem: mem, count: count, width: width}
 	if !v.sealed || count == 0 || mem != nil {
 		return t, nil
 	}
-	h, err := v.s.cached(name)
+	h, err := v.s.openCached(name)
 	if err != nil {
 		return t, indexError(name, err)
 	}
-	v.hold(h)
+	v.holdHandle(h)
 	t.src = h.File()
 	return t, nil
 }
@@ -138,7 +138,7 @@ func (v *view) lastEntry(guess float64, ok func(e OffsetEntry) bool) (OffsetEntr
 	if !v.useIndex {
 		return none, false, nil
 	}
-	t, err := v.table(v.s.indexName, v.index, v.indexCount, OffsetEntryBytes)
+	t, err := v.indexTable(v.s.indexName, v.index, v.indexCount, OffsetEntryBytes)
 	if err != nil {
 		return none, false, err
 	}
@@ -148,36 +148,36 @@ func (v *view) lastEntry(guess float64, ok func(e OffsetEntry) bool) (OffsetEntr
 	}
 	entry := decodeOffsetEntry(e[:], v.s.base)
 	if entry.Position < 0 {
-		return none, false, &CorruptError{v.s.indexName, 0, errIndexLies}
+		return none, false, &CorruptError{v.s.indexName, 0, errOffsetIndexMismatch}
 	}
 	return entry, true, nil
 }
 
-// start is the position of the first batch that holds or follows from; false where
+// startPosition is the position of the first batch that holds or follows from; false where
 // there is none.
-func (v *view) start(from cluster.Offset) (int64, bool, error) {
+func (v *view) startPosition(from cluster.Offset) (int64, bool, error) {
 	if from <= v.s.base && v.bytes > 0 {
 		return 0, true, nil
 	}
-	if pos, ok := v.hint(from); ok {
+	if pos, ok := v.cachedPosition(from); ok {
 		return pos, pos < v.bytes, nil
 	}
-	h, ok, err := v.find(from)
+	h, ok, err := v.findBatch(from)
 	return h.Position, ok, err
 }
 
-// find is the first batch that holds or follows o.
-func (v *view) find(o cluster.Offset) (Header, bool, error) {
+// findBatch is the first batch that holds or follows o.
+func (v *view) findBatch(o cluster.Offset) (Header, bool, error) {
 	if o >= v.next {
 		return Header{}, false, nil
 	}
-	e, indexed, err := v.lastEntry(share(int64(o-v.s.base), int64(v.next-v.s.base)), func(e OffsetEntry) bool { return e.Offset <= o })
+	e, indexed, err := v.lastEntry(fraction(int64(o-v.s.base), int64(v.next-v.s.base)), func(e OffsetEntry) bool { return e.Offset <= o })
 	if err != nil {
 		return Header{}, false, err
 	}
-	w := v.walk(e.Position)
+	w := v.walkHeaders(e.Position)
 	defer w.close()
-	if err := v.believe(e, indexed, &w); err != nil {
+	if err := v.verifyOffsetEntry(e, indexed, &w); err != nil {
 		return Header{}, false, err
 	}
 	for more := w.h.Bytes > 0 || w.next(); more; more = w.next() {
@@ -188,40 +188,40 @@ func (v *view) find(o cluster.Offset) (Header, bool, error) {
 	return Header{}, false, w.err
 }
 
-// believe reads the batch that an offset index entry points to, and checks that its
+// verifyOffsetEntry reads the batch that an offset index entry points to, and checks that its
 // last offset matches the entry (S1).
-func (v *view) believe(e OffsetEntry, indexed bool, w *headerWalk) error {
+func (v *view) verifyOffsetEntry(e OffsetEntry, indexed bool, w *headerWalk) error {
 	if !indexed {
 		return nil
 	}
 	if ok := w.next(); w.err != nil {
 		return w.err
 	} else if !ok || w.h.Next-1 != e.Offset {
-		return &CorruptError{v.s.indexName, 0, errIndexLies}
+		return &CorruptError{v.s.indexName, 0, errOffsetIndexMismatch}
 	}
 	return nil
 }
 
-var errIndexLies = errors.New("index names another batch than the one at its position")
+var errOffsetIndexMismatch = errors.New("index names another batch than the one at its position")
 
-func share(part, whole int64) float64 { return float64(part) / float64(max(whole, 1)) }
+func fraction(part, whole int64) float64 { return float64(part) / float64(max(whole, 1)) }
 
-func (v *view) walk(pos int64) headerWalk {
+func (v *view) walkHeaders(pos int64) headerWalk {
 	return headerWalk{src: v.log, name: v.s.logName, pos: pos, limit: v.bytes, from: v.s.base}
 }
 
-// cut finds the last batch boundary at or below limit and the bound, walking
+// rangeWithinLimits finds the last batch boundary at or below limit and the bound, walking
 // from the last index entry that is below both.
-func (v *view) cut(start, limit int64, from cluster.Offset, lim Limits) (Range, error) {
-	e, indexed, err := v.lastEntry(share(limit, v.bytes), func(e OffsetEntry) bool { return e.Position <= limit && e.Offset < lim.Bound })
+func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim Limits) (Range, error) {
+	e, indexed, err := v.lastEntry(fraction(limit, v.bytes), func(e OffsetEntry) bool { return e.Position <= limit && e.Offset < lim.Bound })
 	if err != nil {
 		return Range{}, err
 	}
 	indexed = indexed && e.Position >= start
 	r := Range{Start: start, End: max(start, e.Position), Next: from}
-	w := v.walk(r.End)
+	w := v.walkHeaders(r.End)
 	defer w.close()
-	if err := v.believe(e, indexed, &w); err != nil {
+	if err := v.verifyOffsetEntry(e, indexed, &w); err != nil {
 		return r, err
 	}
 	for more := w.h.Bytes > 0 || w.next(); more; more = w.next() {
@@ -243,7 +243,7 @@ func (s *Segment) FindBatch(o cluster.Offset) (Header, bool, error) {
 	var h Header
 	var ok bool
 	err := s.lookup(func(v *view) (err error) {
-		h, ok, err = v.find(o)
+		h, ok, err = v.findBatch(o)
 		return err
 	})
 	return h, ok, err
@@ -292,7 +292,7 @@ func (v *view) firstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Ba
 	// Skip to the last time index entry below ts: no earlier batch can match.
 	pos := int64(0)
 	if v.useIndex {
-		t, err := v.table(v.s.timeName, v.timeIndex, v.timeCount, TimeEntryBytes)
+		t, err := v.indexTable(v.s.timeName, v.timeIndex, v.timeCount, TimeEntryBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -302,18 +302,18 @@ func (v *view) firstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Ba
 		}
 		if place >= 0 {
 			entry := decodeTimeEntry(e[:], v.s.base)
-			if err := v.believeTime(entry); err != nil {
+			if err := v.verifyTimeEntry(entry); err != nil {
 				return nil, err
 			}
 			from = max(from, entry.Offset+1)
 		}
-		h, ok, err := v.find(from)
+		h, ok, err := v.findBatch(from)
 		if err != nil || !ok {
 			return nil, err
 		}
 		pos = h.Position
 	}
-	w := v.walk(pos)
+	w := v.walkHeaders(pos)
 	defer w.close()
 	for w.next() {
 		if w.h.Base >= bound {
@@ -378,7 +378,7 @@ func (s *Segment) Aborted() ([]producerstate.AbortedTxn, error) {
 	if st.txnCount == 0 || !st.sealed || st.txns != nil {
 		return st.txns, nil
 	}
-	h, err := s.cached(s.txnName)
+	h, err := s.openCached(s.txnName)
 	if err != nil {
 		return nil, indexError(s.txnName, err)
 	}
@@ -394,11 +394,11 @@ func (s *Segment) Aborted() ([]producerstate.AbortedTxn, error) {
 // from, until it returns false. Where an index is wrong it starts over.
 func (s *Segment) Headers(from cluster.Offset, visit func(h Header) bool) error {
 	return s.lookup(func(v *view) error {
-		h, ok, err := v.find(from)
+		h, ok, err := v.findBatch(from)
 		if err != nil || !ok {
 			return err
 		}
-		w := v.walk(h.Position)
+		w := v.walkHeaders(h.Position)
 		defer w.close()
 		for w.next() && visit(w.h) {
 		}
@@ -409,7 +409,7 @@ func (s *Segment) Headers(from cluster.Offset, visit func(h Header) bool) error 
 // OffsetIndex returns the entries of the offset index.
 func (s *Segment) OffsetIndex() ([]OffsetEntry, error) {
 	st := s.state()
-	data, err := s.image(s.indexName, st.index, st.indexCount*OffsetEntryBytes, st.sealed)
+	data, err := s.indexContents(s.indexName, st.index, st.indexCount*OffsetEntryBytes, st.sealed)
 	if err != nil {
 		return nil, err
 	}
@@ -419,18 +419,18 @@ func (s *Segment) OffsetIndex() ([]OffsetEntry, error) {
 // TimeIndex returns the entries of the time index.
 func (s *Segment) TimeIndex() ([]TimeEntry, error) {
 	st := s.state()
-	data, err := s.image(s.timeName, st.timeIndex, st.timeCount*TimeEntryBytes, st.sealed)
+	data, err := s.indexContents(s.timeName, st.timeIndex, st.timeCount*TimeEntryBytes, st.sealed)
 	if err != nil {
 		return nil, err
 	}
 	return ParseTimeIndex(data, s.base, s.timeName)
 }
 
-func (s *Segment) image(name string, mem []byte, bytes int, sealed bool) ([]byte, error) {
+func (s *Segment) indexContents(name string, mem []byte, bytes int, sealed bool) ([]byte, error) {
 	if !sealed || bytes == 0 || mem != nil {
 		return mem, nil
 	}
-	h, err := s.cached(name)
+	h, err := s.openCached(name)
 	if err != nil {
 		return nil, indexError(name, err)
 	}

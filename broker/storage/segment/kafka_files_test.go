@@ -22,14 +22,14 @@ func TestFilesOfKafka(t *testing.T) {
 		Name(0, LogSuffix): 68, Name(0, IndexSuffix): 1, Name(0, TimeIndexSuffix): 2, Name(34, SnapshotSuffix): 0, EpochsName: 1,
 	} {
 		n := 0
-		require.NoError(t, Dump(fs, filepath.Join(dir, name), true, func(Item) error {
+		require.NoError(t, Dump(fs, filepath.Join(dir, name), true, func(DumpItem) error {
 			n++
 			return nil
 		}), name)
 		require.Equal(t, want, n, name)
 	}
 	handles := disk.NewHandleCache(fs, 4)
-	w := Where{FS: fs, Dir: dir, Handles: handles}
+	w := Location{FS: fs, Dir: dir, Handles: handles}
 	s, err := OpenActive(w, 0, 4096)
 	require.NoError(t, err)
 	before := s.Info()
@@ -39,7 +39,7 @@ func TestFilesOfKafka(t *testing.T) {
 	}
 	s, r, err := Recover(w, 0, RecoverOptions{
 		IntervalBytes: 4096,
-		Visit:         func(Located) (*producerstate.AbortedTxn, error) { return nil, nil },
+		Visit:         func(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil },
 	})
 	require.NoError(t, err)
 	require.Zero(t, r.CutBytes)
@@ -69,7 +69,7 @@ func TestFilesOfKafkaWithTransactions(t *testing.T) {
 		Name(56, SnapshotSuffix): 5, Name(64, SnapshotSuffix): 6, Name(64, TxnIndexSuffix): 2, EpochsName: 1,
 	} {
 		n := 0
-		require.NoError(t, Dump(fs, filepath.Join(sample, name), true, func(i Item) error {
+		require.NoError(t, Dump(fs, filepath.Join(sample, name), true, func(i DumpItem) error {
 			n++
 			if i.Txn != nil {
 				aborted = append(aborted, *i.Txn)

@@ -57,7 +57,7 @@ const shortIndexBytes = 64 << 10
 // returns ErrNeedsRecovery.
 func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error) {
 	last := OffsetEntry{Offset: s.base}
-	x, err := readIndexEnd(s.where.FS, s.indexName, OffsetEntryBytes)
+	x, err := readIndexEnd(s.location.FS, s.indexName, OffsetEntryBytes)
 	if err != nil {
 		return last, err
 	}
@@ -67,7 +67,7 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 			return last, needsRecovery(s.indexName, "last entry (%d, %d) with %d bytes of log: %v", last.Offset, last.Position, st.bytes, ErrPastLog)
 		}
 	}
-	t, err := readIndexEnd(s.where.FS, s.timeName, TimeEntryBytes)
+	t, err := readIndexEnd(s.location.FS, s.timeName, TimeEntryBytes)
 	if err != nil {
 		return last, err
 	}
@@ -81,7 +81,7 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 		return last, needsRecovery(s.timeName, "no entry for %d bytes of log", st.bytes)
 	}
 	s.openedWith = TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}
-	s.timesDoubted.Store(true)
+	s.timeIndexSuspect.Store(true)
 	if st.txnCount, err = s.txnIndexCount(); err != nil {
 		return last, err
 	}
@@ -92,7 +92,7 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 }
 
 func (s *Segment) txnIndexCount() (int, error) {
-	info, err := s.where.FS.Stat(s.txnName)
+	info, err := s.location.FS.Stat(s.txnName)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
@@ -105,7 +105,7 @@ func (s *Segment) txnIndexCount() (int, error) {
 // checkTail looks whether the log after the last index entry is one large batch
 // or many that should have had entries.
 func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
-	f, err := s.where.FS.OpenReadOnly(s.logName)
+	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
 // reads the ends of the indexes, and of the log the headers after the last entry.
 // It returns ErrNeedsRecovery where those do not fit: where the file ends within
 // a batch, too.
-func OpenSealed(w Where, base, next cluster.Offset, intervalBytes int) (*Segment, error) {
+func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segment, error) {
 	s := newSegment(w, base)
 	info, err := w.FS.Stat(s.logName)
 	if err != nil {
@@ -162,7 +162,7 @@ func (s *Segment) sealedEnd(last OffsetEntry, st *state) (cluster.Offset, error)
 	if st.bytes == 0 {
 		return s.base, nil
 	}
-	f, err := s.where.FS.OpenReadOnly(s.logName)
+	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
 		return 0, err
 	}
@@ -188,7 +188,7 @@ func (s *Segment) DataEnd() cluster.Offset { return s.state().dataEnd }
 // OpenActive opens the last segment of a log, to be written, after a clean stop:
 // it reads the indexes, and of the log the headers after the last entry. It
 // returns ErrNeedsRecovery where those do not fit.
-func OpenActive(w Where, base cluster.Offset, intervalBytes int) (_ *Segment, err error) {
+func OpenActive(w Location, base cluster.Offset, intervalBytes int) (_ *Segment, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
 	if err != nil {
@@ -210,7 +210,7 @@ func OpenActive(w Where, base cluster.Offset, intervalBytes int) (_ *Segment, er
 	if err != nil {
 		return nil, err
 	}
-	if err := s.loadImages(&st); err != nil {
+	if err := s.loadIndexes(&st); err != nil {
 		return nil, err
 	}
 	if err := s.walkTail(f, &st, last, intervalBytes); err != nil {
@@ -222,15 +222,15 @@ func OpenActive(w Where, base cluster.Offset, intervalBytes int) (_ *Segment, er
 }
 
 // loadIndexes reads the indexes whole.
-func (s *Segment) loadImages(st *state) error {
+func (s *Segment) loadIndexes(st *state) error {
 	var err error
-	if st.index, err = disk.ReadFile(s.where.FS, s.indexName); err != nil {
+	if st.index, err = disk.ReadFile(s.location.FS, s.indexName); err != nil {
 		return err
 	}
 	if _, err := ParseOffsetIndex(st.index, s.base, s.indexName); err != nil {
 		return needsRecovery(s.indexName, "%v", err)
 	}
-	if st.timeIndex, err = disk.ReadFile(s.where.FS, s.timeName); err != nil {
+	if st.timeIndex, err = disk.ReadFile(s.location.FS, s.timeName); err != nil {
 		return err
 	}
 	if _, err := ParseTimeIndex(st.timeIndex, s.base, s.timeName); err != nil {
@@ -240,7 +240,7 @@ func (s *Segment) loadImages(st *state) error {
 	if st.txnCount == 0 {
 		return nil
 	}
-	data, err := disk.ReadFile(s.where.FS, s.txnName)
+	data, err := disk.ReadFile(s.location.FS, s.txnName)
 	if err != nil {
 		return err
 	}
@@ -262,21 +262,21 @@ func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalByt
 	if !first.next() {
 		return s.walkError(first.err)
 	}
-	st.datedBy(first.h.MaxTimestamp)
+	st.backdateCreation(first.h.MaxTimestamp)
 	w := headerWalk{src: f, name: s.logName, pos: last.Position, limit: bytes, from: s.base}
 	defer w.close()
 	for w.next() {
 		if w.h.Position == last.Position && st.indexCount > 0 && w.h.Next-1 != last.Offset {
 			return needsRecovery(s.indexName, "last entry (%d, %d) where a batch ends at offset %d", last.Offset, last.Position, w.h.Next-1)
 		}
-		s.take(st, w.h, intervalBytes)
+		s.indexBatch(st, w.h, intervalBytes)
 	}
 	return s.walkError(w.err)
 }
 
 // backdateCreation sets the segment's creation time to its first batch's timestamp, if that is
 // valid and earlier than the file's time.
-func (st *state) datedBy(firstTimestamp int64) {
+func (st *state) backdateCreation(firstTimestamp int64) {
 	st.firstTimestamp = firstTimestamp
 	if t := time.UnixMilli(firstTimestamp); firstTimestamp > 0 && t.Before(st.created) {
 		st.created = t
@@ -309,11 +309,11 @@ type RecoverOptions struct {
 	DurableBelow cluster.Offset
 	// Visit sees each good batch in order. The transaction that it returns, if
 	// any, goes into the transaction index. Its error makes the batch a bad one.
-	Visit func(b Located) (*producerstate.AbortedTxn, error)
+	Visit func(b LocatedBatch) (*producerstate.AbortedTxn, error)
 }
 
-// Recovered is the result of Recover.
-type Recovered struct {
+// RecoverResult is the result of Recover.
+type RecoverResult struct {
 	Next   cluster.Offset // one past the last good batch
 	Synced bool           // the whole segment is durable
 	// CutBytes were cut off because of Cause.
@@ -324,7 +324,7 @@ type Recovered struct {
 // Recover reads a whole segment, cuts it at the first bad batch, rebuilds its
 // indexes and syncs the result. The segment that it returns is open to be
 // written, or sealed. It allocates a bounded buffer, and the indexes.
-func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Recovered, err error) {
+func Recover(w Location, base cluster.Offset, o RecoverOptions) (_ *Segment, r RecoverResult, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
 	if err != nil {
@@ -353,7 +353,7 @@ func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Reco
 			return nil, r, err
 		}
 	}
-	st.datedBy(st.firstTimestamp)
+	st.backdateCreation(st.firstTimestamp)
 	r.Synced = !o.Unsynced || r.CutBytes > 0
 	if err := s.rewriteIndexes(&st, r.Synced); err != nil {
 		return nil, r, err
@@ -375,7 +375,7 @@ func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Reco
 	}
 	st.handle = disk.NewHandle(f, nil)
 	s.mu.state = st
-	s.abortedKnown.Store(true)
+	s.txnIndexVerified.Store(true)
 	return s, r, nil
 }
 
@@ -419,7 +419,7 @@ func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (ca
 		if err != nil {
 			return &CorruptError{s.logName, b.Position, err}, nil
 		}
-		s.take(st, headerOf(b.Batch, b.Position), o.IntervalBytes)
+		s.indexBatch(st, headerOf(b.Batch, b.Position), o.IntervalBytes)
 		if txn != nil {
 			st.txns = append(st.txns, *txn)
 			st.txnCount++
@@ -433,27 +433,27 @@ func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (ca
 func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	s.addTimeEntry(st)
 	s.indexesBehind.Store(!sync)
-	if err := s.replace(s.indexName, st.index, sync); err != nil {
+	if err := s.overwriteFile(s.indexName, st.index, sync); err != nil {
 		return err
 	}
-	if err := s.replace(s.timeName, st.timeIndex, sync); err != nil {
+	if err := s.overwriteFile(s.timeName, st.timeIndex, sync); err != nil {
 		return err
 	}
 	s.indexWritten, s.timeWritten, s.txnWritten = len(st.index), len(st.timeIndex), len(st.txns)*TxnEntryBytes
 	if len(st.txns) == 0 {
-		return removeIfThere(s.where.FS, s.txnName)
+		return removeIfThere(s.location.FS, s.txnName)
 	}
-	return s.replace(s.txnName, encodeTxns(st.txns), sync)
+	return s.overwriteFile(s.txnName, encodeTxns(st.txns), sync)
 }
 
-// replace writes image to the named file, even if the contents are already equal:
+// overwriteFile writes image to the named file, even if the contents are already equal:
 // after a failed sync they may exist only in the page cache.
-func (s *Segment) replace(name string, image []byte, sync bool) error {
-	f, err := openOrCreate(s.where.FS, name)
+func (s *Segment) overwriteFile(name string, image []byte, sync bool) error {
+	f, err := openOrCreate(s.location.FS, name)
 	if err != nil {
 		return err
 	}
-	same, err := holds(f, image)
+	same, err := fileEquals(f, image)
 	if err == nil && !same {
 		err = f.Truncate(0)
 	}
@@ -466,8 +466,8 @@ func (s *Segment) replace(name string, image []byte, sync bool) error {
 	return errors.Join(err, f.Close())
 }
 
-// holds tells whether a file's content is the image.
-func holds(f disk.File, image []byte) (bool, error) {
+// fileEquals tells whether a file's content is the image.
+func fileEquals(f disk.File, image []byte) (bool, error) {
 	size, err := f.Size()
 	if err != nil || size != int64(len(image)) || size == 0 {
 		return size == int64(len(image)), err
@@ -517,7 +517,7 @@ func (s *Segment) TruncateFiles(position int64, next cluster.Offset) error {
 		return err
 	}
 	if position == 0 { // a new file, so that older handles never see the next batches
-		if err := disk.WriteFileAtomic(s.where.FS, s.logName, nil); err != nil {
+		if err := disk.WriteFileAtomic(s.location.FS, s.logName, nil); err != nil {
 			return err
 		}
 	}
@@ -525,7 +525,7 @@ func (s *Segment) TruncateFiles(position int64, next cluster.Offset) error {
 }
 
 func (s *Segment) truncateLog(position int64) error {
-	f, err := s.where.FS.Open(s.logName)
+	f, err := s.location.FS.Open(s.logName)
 	if err != nil {
 		return err
 	}

@@ -28,12 +28,12 @@ func sized(t *testing.T, base cluster.Offset, bytes int, ts int64) recordbatch.B
 	return nil
 }
 
-func visitAll(Located) (*producerstate.AbortedTxn, error) { return nil, nil }
+func visitAll(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil }
 
 // files is a segment as it lies on disk.
 type files struct{ log, index, times, txns []byte }
 
-func (f files) write(t *testing.T, w Where, base cluster.Offset) {
+func (f files) write(t *testing.T, w Location, base cluster.Offset) {
 	t.Helper()
 	for suffix, data := range map[string][]byte{LogSuffix: f.log, IndexSuffix: f.index, TimeIndexSuffix: f.times} {
 		require.NoError(t, disk.WriteFileUnsynced(w.FS, testDir+"/"+Name(base, suffix), data))
@@ -119,7 +119,7 @@ func TestWhatOpeningBelieves(t *testing.T) {
 		{"magic of none", files{badHeader, nil, goodTimes, nil}, 103, LogSuffix, LogSuffix},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			verdict := func(form, want string, open func(w Where) (*Segment, error)) {
+			verdict := func(form, want string, open func(w Location) (*Segment, error)) {
 				w := testWhere(t)
 				c.files.write(t, w, base)
 				s, err := open(w)
@@ -134,8 +134,8 @@ func TestWhatOpeningBelieves(t *testing.T) {
 				require.ErrorIs(t, err, ErrNeedsRecovery, form)
 				require.ErrorContains(t, err, testDir+"/"+Name(base, want)+": ", form)
 			}
-			verdict("sealed", c.sealed, func(w Where) (*Segment, error) { return OpenSealed(w, base, c.next, testInterval) })
-			verdict("active", c.active, func(w Where) (*Segment, error) { return OpenActive(w, base, testInterval) })
+			verdict("sealed", c.sealed, func(w Location) (*Segment, error) { return OpenSealed(w, base, c.next, testInterval) })
+			verdict("active", c.active, func(w Location) (*Segment, error) { return OpenActive(w, base, testInterval) })
 		})
 	}
 	w := testWhere(t)
@@ -233,12 +233,12 @@ func TestCreatedIsTheFirstBatchOrTheFile(t *testing.T) {
 			b.Add(c.ts+int64(i), nil, []byte("v"))
 			p := b.Build()
 			require.NoError(t, s.Write(p))
-			s.Expose(p, testInterval, time.UnixMilli(int64(8+i)), 0)
+			s.PublishBatches(p, testInterval, time.UnixMilli(int64(8+i)), 0)
 		}
 		require.Equal(t, time.UnixMilli(8), s.Info().Created, "the first append")
 		require.Equal(t, time.UnixMilli(9), s.Info().Modified, "the last append")
 		require.Equal(t, c.ts, s.Info().FirstTimestamp)
-		require.NoError(t, s.Finish())
+		require.NoError(t, s.FinishIndexes())
 		s.Close()
 		file, err := w.FS.Stat(s.LogName())
 		require.NoError(t, err)
@@ -276,12 +276,12 @@ func TestTruncateFilesCutsTheIndexes(t *testing.T) {
 	for keep := range 40 {
 		crash := disktest.NewCrash(1)
 		require.NoError(t, crash.MkdirAll(testDir))
-		w := Where{FS: crash, Dir: testDir, Handles: disk.NewHandleCache(crash, 8)}
+		w := Location{FS: crash, Dir: testDir, Handles: disk.NewHandleCache(crash, 8)}
 		s, headers := write(t, w, 0, 40)
 		for _, h := range headers {
 			s.AddAborted(producerstate.AbortedTxn{ProducerID: 1, First: 0, Last: h.Base, LastStableOffset: h.Base + 1})
 		}
-		require.NoError(t, s.Finish())
+		require.NoError(t, s.FinishIndexes())
 		index, err := s.OffsetIndex()
 		require.NoError(t, err)
 		times, err := s.TimeIndex()
@@ -294,7 +294,7 @@ func TestTruncateFilesCutsTheIndexes(t *testing.T) {
 
 		after := crash.Clone(nil)
 		for range 12 {
-			w = Where{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}
+			w = Location{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}
 			s, err = OpenActive(w, 0, 1<<30)
 			require.NoError(t, err, "durable, whatever a power loss takes")
 			require.Equal(t, cut.Position, s.Bytes())
@@ -353,7 +353,7 @@ func TestTruncateFilesDropsTheOffsetItCutsAt(t *testing.T) {
 	bad.txns = append(bytes.Clone(f.txns[:TxnEntryBytes]), 0, 9)
 	bad.txns = append(bad.txns, f.txns[TxnEntryBytes+2:]...)
 	bad.write(t, w, 0)
-	s.drop(s.txnName)
+	s.evictHandle(s.txnName)
 	require.NoError(t, s.TruncateFiles(200, 2))
 	s, err = OpenActive(w, 0, testInterval)
 	require.NoError(t, err)

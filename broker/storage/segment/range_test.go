@@ -19,26 +19,26 @@ import (
 // forms are a segment's lives; each is made of one that is being written.
 var forms = []struct {
 	name string
-	make func(t *testing.T, w Where, s *Segment) *Segment
+	make func(t *testing.T, w Location, s *Segment) *Segment
 }{
-	{"written", func(_ *testing.T, _ Where, s *Segment) *Segment { return s }},
-	{"sealed", func(t *testing.T, _ Where, s *Segment) *Segment {
+	{"written", func(_ *testing.T, _ Location, s *Segment) *Segment { return s }},
+	{"sealed", func(t *testing.T, _ Location, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
 		return s
 	}},
-	{"synced", func(t *testing.T, _ Where, s *Segment) *Segment {
+	{"synced", func(t *testing.T, _ Location, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
 		s.CloseFile()
 		return s
 	}},
-	{"opened", func(t *testing.T, w Where, s *Segment) *Segment {
+	{"opened", func(t *testing.T, w Location, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
 		s.Close()
 		s, err := OpenSealed(w, s.Base(), 5000, testInterval)
 		require.NoError(t, err)
 		return s
 	}},
-	{"opened, with an index of lies", func(t *testing.T, w Where, s *Segment) *Segment {
+	{"opened, with an index of lies", func(t *testing.T, w Location, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
 		s.Close()
 		data, err := disk.ReadFile(w.FS, s.indexName)
@@ -51,7 +51,7 @@ var forms = []struct {
 		require.NoError(t, err)
 		return s
 	}},
-	{"opened, with an index of other batches' positions", func(t *testing.T, w Where, s *Segment) *Segment {
+	{"opened, with an index of other batches' positions", func(t *testing.T, w Location, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
 		s.Close()
 		data, err := disk.ReadFile(w.FS, s.indexName)
@@ -301,7 +301,7 @@ func TestLookupsInAnEmptySegment(t *testing.T) {
 }
 
 // even writes batches of one size, with an entry for each but the first.
-func even(t *testing.T, w Where, base cluster.Offset, count int) *Segment {
+func even(t *testing.T, w Location, base cluster.Offset, count int) *Segment {
 	t.Helper()
 	s, err := Create(w, base, time.UnixMilli(1000))
 	require.NoError(t, err)
@@ -312,7 +312,7 @@ func even(t *testing.T, w Where, base cluster.Offset, count int) *Segment {
 		all = append(all, b.Build()...)
 	}
 	require.NoError(t, s.Write(all))
-	s.Expose(all, 0, time.UnixMilli(2000), 0)
+	s.PublishBatches(all, 0, time.UnixMilli(2000), 0)
 	return s
 }
 
@@ -329,7 +329,7 @@ func TestReadsOfALookup(t *testing.T) {
 		}
 		return nil
 	})
-	w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+	w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 	const base cluster.Offset = 100_000
 	s := even(t, w, base, 4000)
 	require.NoError(t, s.Seal(base+4000))
@@ -392,7 +392,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 		}
 		return nil
 	})
-	w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+	w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 	s, err := Create(w, 0, time.UnixMilli(1))
 	require.NoError(t, err)
 	const size = 3 * headerChunkBytes
@@ -403,7 +403,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 		p := b.Build()
 		require.Equal(t, size, len(p))
 		require.NoError(t, s.Write(p))
-		s.Expose(p, 2*size+1000, time.UnixMilli(2), 0)
+		s.PublishBatches(p, 2*size+1000, time.UnixMilli(2), 0)
 	}
 	// A consumer at the end knows where what comes next starts.
 	reads = 0
@@ -460,7 +460,7 @@ func TestReadsOfALookupByTime(t *testing.T) {
 			}
 			return nil
 		})
-		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+		w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 		s, err := Create(w, 0, time.UnixMilli(1))
 		require.NoError(t, err)
 		const size = 3 * headerChunkBytes
@@ -471,7 +471,7 @@ func TestReadsOfALookupByTime(t *testing.T) {
 			}
 			p := b.Build()
 			require.NoError(t, s.Write(p))
-			s.Expose(p, 2*size+1000, time.UnixMilli(2), 0)
+			s.PublishBatches(p, 2*size+1000, time.UnixMilli(2), 0)
 		}
 		times, err := s.TimeIndex()
 		require.NoError(t, err)
@@ -501,7 +501,7 @@ func TestReadsOfALookupByTime(t *testing.T) {
 func TestLookupByTimeVerifiesWhatItAnswers(t *testing.T) {
 	w := testWhere(t)
 	s, headers := write(t, w, 0, 20)
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	s.Close()
 	log, err := disk.ReadFile(w.FS, s.logName)
 	require.NoError(t, err)

@@ -41,7 +41,7 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 				ops = append(ops, op)
 				return nil
 			})
-			w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+			w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 			s, headers := write(t, w, 0, 30)
 			s.Close()
 			require.NoError(t, crash.SyncDir("/"))
@@ -57,7 +57,7 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 			ops = nil
 			s, r, err := Recover(w, 0, RecoverOptions{
 				Rewrite: c.rewrite, Unsynced: c.unsynced, IntervalBytes: testInterval,
-				Visit: func(b Located) (*producerstate.AbortedTxn, error) {
+				Visit: func(b LocatedBatch) (*producerstate.AbortedTxn, error) {
 					if b.Position == headers[4].Position {
 						return txn, nil
 					}
@@ -96,7 +96,7 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 				require.NoError(t, err)
 				require.True(t, bytes.Equal(want, got), name)
 			}
-			w = Where{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}
+			w = Location{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}
 			again, err := OpenSealed(w, 0, 5000, testInterval)
 			require.NoError(t, err)
 			require.EqualValues(t, r.Next, again.DataEnd())
@@ -114,9 +114,9 @@ func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 		ops = append(ops, op)
 		return nil
 	})
-	w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+	w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 	s := closed(t, w)
-	visit := func(b Located) (*producerstate.AbortedTxn, error) {
+	visit := func(b LocatedBatch) (*producerstate.AbortedTxn, error) {
 		if b.Position == 0 {
 			return &producerstate.AbortedTxn{ProducerID: 1, First: 1, Last: 2, LastStableOffset: 3}, nil
 		}
@@ -161,7 +161,7 @@ func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 	s, err = OpenActive(w, 0, testInterval)
 	require.NoError(t, err)
 	ops = nil
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	require.NoError(t, s.SyncIndexes())
 	require.Empty(t, ops)
 	s.Close()
@@ -191,7 +191,7 @@ func TestRecoveryWritesOverWholeFiles(t *testing.T) {
 			}
 			return nil
 		})
-		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+		w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 		s, _, err := Recover(w, 0, RecoverOptions{Rewrite: true, IntervalBytes: testInterval, Visit: visitAll})
 		require.NoError(t, err)
 		s.Close()
@@ -208,12 +208,12 @@ func TestRecoveryHeedsItsVisitor(t *testing.T) {
 	w := testWhere(t)
 	s, headers := write(t, w, 0, 20)
 	s.AddAborted(producerstate.AbortedTxn{ProducerID: 1, First: 0, Last: 1, LastStableOffset: 2})
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	s.Close()
 	refused := errors.New("refused")
 	options := RecoverOptions{
 		IntervalBytes: testInterval,
-		Visit: func(b Located) (*producerstate.AbortedTxn, error) {
+		Visit: func(b LocatedBatch) (*producerstate.AbortedTxn, error) {
 			if b.Position == headers[15].Position {
 				return nil, refused
 			}
@@ -237,7 +237,7 @@ func TestRecoveryHeedsItsVisitor(t *testing.T) {
 	// The segment is open to be written.
 	b := batchAtOffset(s.Next(), 2, 5000)
 	require.NoError(t, s.Write(b))
-	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
+	s.PublishBatches(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, append(headers[:15:15], headerOf(b, headers[15].Position)))
 	s.Close()
 }
@@ -278,7 +278,7 @@ func TestBatchesOfEverySize(t *testing.T) {
 				break
 			}
 			require.Equal(t, len(sizes)+1, n, "it ends where it is told to")
-			last := Located{}
+			last := LocatedBatch{}
 			var end error
 			for b, err := range Batches(bytes.NewReader(log), int64(len(log)), from, headers[first].Base+1, "x.log") {
 				last, end = b, err

@@ -28,12 +28,12 @@ func (s *Segment) Reindex(cause error) error {
 		return err
 	}
 	defer h.Release()
-	fresh := newSegment(s.where, s.base)
+	fresh := newSegment(s.location, s.base)
 	st := fresh.mu.state
 	w := headerWalk{src: h.File(), name: s.logName, limit: s.Bytes(), from: s.base}
 	defer w.close()
 	for w.next() {
-		fresh.take(&st, w.h, reindexIntervalBytes)
+		fresh.indexBatch(&st, w.h, reindexIntervalBytes)
 	}
 	if w.err != nil {
 		return w.err
@@ -48,8 +48,8 @@ func (s *Segment) Reindex(cause error) error {
 	s.mu.timeIndex, s.mu.timeCount = st.timeIndex, st.timeCount
 	s.mu.maxTimestamp, s.mu.offsetOfMaxTimestamp = st.maxTimestamp, st.offsetOfMaxTimestamp
 	s.mu.Unlock()
-	if s.where.Reindexed != nil {
-		s.where.Reindexed(s.base, cause)
+	if s.location.Reindexed != nil {
+		s.location.Reindexed(s.base, cause)
 	}
 	return nil
 }
@@ -66,18 +66,18 @@ func (s *Segment) reindexOnce(cause error) bool {
 
 // TxnIndexDamaged reports whether an error is about a damaged transaction index of the
 // segment, which SetAborted repairs.
-func (s *Segment) AbortedDamaged(err error) bool {
+func (s *Segment) TxnIndexDamaged(err error) bool {
 	var corrupt *CorruptError
 	return errors.As(err, &corrupt) && corrupt.File == s.txnName
 }
 
 // TxnIndexVerified reports whether Aborted was derived from the batches, rather than
 // only read from the index file.
-func (s *Segment) AbortedKnown() bool { return s.abortedKnown.Load() }
+func (s *Segment) TxnIndexVerified() bool { return s.txnIndexVerified.Load() }
 
 // ErrTxnIndexOutdated is a cause for SetAborted that is no damage, and is not reported: compaction
 // has removed batches to which the index still refers.
-var ErrOutdated = errors.New("transaction index is older than a compaction")
+var ErrTxnIndexOutdated = errors.New("transaction index is older than a compaction")
 
 // SetAborted records the aborted transactions computed from a sealed segment's
 // batches. A nil cause means that the index file agrees. Otherwise cause goes to
@@ -88,12 +88,12 @@ func (s *Segment) SetAborted(txns []producerstate.AbortedTxn, cause error) {
 		s.mu.Lock()
 		s.mu.txns, s.mu.txnCount = txns, len(txns)
 		s.mu.Unlock()
-		s.abortedRemade.Store(true)
-		if s.where.Reindexed != nil && !errors.Is(cause, ErrOutdated) {
-			s.where.Reindexed(s.base, cause)
+		s.txnIndexRebuilt.Store(true)
+		if s.location.Reindexed != nil && !errors.Is(cause, ErrTxnIndexOutdated) {
+			s.location.Reindexed(s.base, cause)
 		}
 	}
-	s.abortedKnown.Store(true)
+	s.txnIndexVerified.Store(true)
 }
 
 // SaveIndexes writes the indexes that Reindex and SetAborted made to their files,
@@ -104,18 +104,18 @@ func (s *Segment) SaveIndexes() error {
 		return nil
 	}
 	if st.timeIndex != nil {
-		if err := s.replace(s.indexName, st.index, true); err != nil {
+		if err := s.overwriteFile(s.indexName, st.index, true); err != nil {
 			return err
 		}
-		if err := s.replace(s.timeName, st.timeIndex, true); err != nil {
+		if err := s.overwriteFile(s.timeName, st.timeIndex, true); err != nil {
 			return err
 		}
 	}
 	switch {
-	case !s.abortedRemade.Load():
+	case !s.txnIndexRebuilt.Load():
 		return nil
 	case len(st.txns) == 0:
-		return removeIfThere(s.where.FS, s.txnName)
+		return removeIfThere(s.location.FS, s.txnName)
 	}
-	return s.replace(s.txnName, encodeTxns(st.txns), true)
+	return s.overwriteFile(s.txnName, encodeTxns(st.txns), true)
 }

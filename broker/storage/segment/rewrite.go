@@ -19,7 +19,7 @@ func FileSuffixes() []string {
 // CleanedSuffix, and replace any leftovers. It supports writes but no lookups. Call
 // FinishCleaned after the last write, and SealRewritten once the files have their
 // final names.
-func CreateCleaned(w Where, base cluster.Offset, now time.Time) (*Segment, error) {
+func CreateCleaned(w Location, base cluster.Offset, now time.Time) (*Segment, error) {
 	s := newSegmentNamed(w, base, CleanedSuffix)
 	for _, name := range []string{s.indexName, s.timeName, s.txnName} {
 		if err := errors.Join(removeIfThere(w.FS, name), touch(w.FS, name)); err != nil {
@@ -40,7 +40,7 @@ func CreateCleaned(w Where, base cluster.Offset, now time.Time) (*Segment, error
 
 // FinishCleaned writes the indexes and makes all files' contents durable.
 func (s *Segment) FinishCleaned() error {
-	if err := s.Finish(); err != nil {
+	if err := s.FinishIndexes(); err != nil {
 		return err
 	}
 	if _, err := s.SyncLog(); err != nil {
@@ -55,24 +55,24 @@ func (s *Segment) RemoveCleaned() error {
 	s.Close()
 	var errs []error
 	for _, name := range []string{s.logName, s.indexName, s.timeName, s.txnName} {
-		errs = append(errs, removeIfThere(s.where.FS, name))
+		errs = append(errs, removeIfThere(s.location.FS, name))
 	}
 	return errors.Join(errs...)
 }
 
-// Rewritten closes the rewrite output s, whose files now have their final names, and
+// SealRewritten closes the rewrite output s, whose files now have their final names, and
 // returns a sealed segment for them. That segment ends at next and inherits the
 // creation and modification times of its sources.
-func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *Segment {
+func (s *Segment) SealRewritten(next cluster.Offset, created, modified time.Time) *Segment {
 	st := s.state()
 	s.Close()
-	fresh := newSegment(s.where, s.base)
-	st.handle, st.sealed, st.txnSum = nil, true, sumOfTxns(st.txns)
+	fresh := newSegment(s.location, s.base)
+	st.handle, st.sealed, st.txnSum = nil, true, txnIndexChecksum(st.txns)
 	st.dataEnd, st.next = st.next, next
 	st.created, st.modified = created, modified
 	st.index, st.timeIndex, st.txns = nil, nil, nil
 	fresh.mu.state = st
-	fresh.abortedKnown.Store(true)
+	fresh.txnIndexVerified.Store(true)
 	return fresh
 }
 
@@ -84,7 +84,7 @@ func (s *Segment) CleanedFits(bytes int, last cluster.Offset, indexBytes int) bo
 
 // RenameFiles gives those of a segment's files that are there another suffix,
 // the .log file last.
-func RenameFiles(w Where, base cluster.Offset, from, to string) error {
+func RenameFiles(w Location, base cluster.Offset, from, to string) error {
 	for _, suffix := range FileSuffixes() {
 		name := w.Dir + "/" + Name(base, suffix)
 		if err := w.FS.Rename(name+from, name+to); err != nil && !errors.Is(err, os.ErrNotExist) {

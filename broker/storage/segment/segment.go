@@ -28,8 +28,8 @@ const noTimestamp = recordbatch.NoTimestamp
 // appends is enough.
 const indexWriteBytes = 512 * OffsetEntryBytes
 
-// Where says where a log's files are and how to open them.
-type Where struct {
+// Location says where a log's files are and how to open them.
+type Location struct {
 	FS  disk.FS
 	Dir string
 	// Handles keeps the files open that are only read.
@@ -42,8 +42,8 @@ type Where struct {
 // in memory; once it is sealed they are read from their files. The .log file is open from
 // a Write until CloseFile. All other reads go through the handle cache.
 type Segment struct {
-	where Where
-	base  cluster.Offset
+	location Location
+	base     cluster.Offset
 
 	logName, indexName, timeName, txnName string
 	// version distinguishes this segment's cached handles from an earlier segment's of the same name.
@@ -54,12 +54,12 @@ type Segment struct {
 	reindexed atomic.Bool
 	// txnIndexVerified is true if the transaction index was derived from the batches since the
 	// segment was opened. txnIndexRebuilt is true if the index file differs from the result.
-	abortedKnown, abortedRemade atomic.Bool
+	txnIndexVerified, txnIndexRebuilt atomic.Bool
 	// timeIndexSuspect and txnIndexSuspect say that an index file is not verified yet.
-	timesDoubted, abortedDoubted atomic.Bool
+	timeIndexSuspect, txnIndexSuspect atomic.Bool
 	// summaryMissing says that Verify had no summary, markersSought that CheckForLostTxnIndex ran.
-	abortedUnstamped bool
-	markersSought    atomic.Bool
+	summaryMissing bool
+	markersSought  atomic.Bool
 	// decidedBelow is one more than DecidedBelow, or 0.
 	decidedBelow atomic.Int64
 	// openedWith is the last entry that the time index file had at opening.
@@ -114,12 +114,12 @@ type state struct {
 // versions counts the segments, for Segment.version.
 var versions atomic.Int64
 
-func newSegment(w Where, base cluster.Offset) *Segment { return newSegmentNamed(w, base, "") }
+func newSegment(w Location, base cluster.Offset) *Segment { return newSegmentNamed(w, base, "") }
 
 // newSegmentNamed is newSegment whose files' names end in a suffix.
-func newSegmentNamed(w Where, base cluster.Offset, suffix string) *Segment {
+func newSegmentNamed(w Location, base cluster.Offset, suffix string) *Segment {
 	s := &Segment{
-		where: w, base: base, version: versions.Add(1),
+		location: w, base: base, version: versions.Add(1),
 		logName:   path.Join(w.Dir, Name(base, LogSuffix)+suffix),
 		indexName: path.Join(w.Dir, Name(base, IndexSuffix)+suffix),
 		timeName:  path.Join(w.Dir, Name(base, TimeIndexSuffix)+suffix),
@@ -132,7 +132,7 @@ func newSegmentNamed(w Where, base cluster.Offset, suffix string) *Segment {
 
 // Create makes the files of a new segment, to be written. They are durable after
 // the folder was synced. On an error it removes the files again.
-func Create(w Where, base cluster.Offset, now time.Time) (*Segment, error) {
+func Create(w Location, base cluster.Offset, now time.Time) (*Segment, error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Create(s.logName)
 	if err != nil {
@@ -157,7 +157,7 @@ func Create(w Where, base cluster.Offset, now time.Time) (*Segment, error) {
 	}
 	s.mu.handle = disk.NewHandle(f, nil)
 	s.mu.created, s.mu.modified = now, now
-	s.abortedKnown.Store(true)
+	s.txnIndexVerified.Store(true)
 	return s, nil
 }
 
@@ -254,7 +254,7 @@ func (s *Segment) Acquire() (*disk.Handle, error) {
 	h := s.open()
 	if h == nil {
 		var err error
-		if h, err = s.cached(s.logName); err != nil {
+		if h, err = s.openCached(s.logName); err != nil {
 			return nil, err
 		}
 	}
@@ -274,13 +274,13 @@ func (s *Segment) open() *disk.Handle {
 	return s.mu.handle
 }
 
-// cached opens one of the segment's files through the handle cache. A
+// openCached opens one of the segment's files through the handle cache. A
 // segment that was removed in between leaves nothing in it.
-func (s *Segment) cached(name string) (*disk.Handle, error) {
+func (s *Segment) openCached(name string) (*disk.Handle, error) {
 	if s.removed.Load() || s.closed.Load() {
 		return nil, ErrRemoved
 	}
-	h, err := s.where.Handles.Get(disk.HandleKey{Name: name, Version: s.version})
+	h, err := s.location.Handles.Get(disk.HandleKey{Name: name, Version: s.version})
 	if err == nil {
 		err = s.checkCached(name, h)
 	}
@@ -289,15 +289,15 @@ func (s *Segment) cached(name string) (*disk.Handle, error) {
 	}
 	if err != nil && h != nil {
 		h.Release()
-		s.drop(name)
+		s.evictHandle(name)
 		return nil, err
 	}
 	return h, err
 }
 
-// drop makes the handle cache forget one of the segment's files.
-func (s *Segment) drop(name string) {
-	s.where.Handles.Drop(disk.HandleKey{Name: name, Version: s.version})
+// evictHandle makes the handle cache forget one of the segment's files.
+func (s *Segment) evictHandle(name string) {
+	s.location.Handles.Drop(disk.HandleKey{Name: name, Version: s.version})
 }
 
 // Fits reports whether an append of that many bytes up to that last offset can be
@@ -325,7 +325,7 @@ func (s *Segment) OpenFile() error {
 	if s.FileOpen() {
 		return nil
 	}
-	f, err := s.where.FS.Open(s.logName)
+	f, err := s.location.FS.Open(s.logName)
 	if err != nil {
 		return err
 	}
@@ -335,7 +335,7 @@ func (s *Segment) OpenFile() error {
 	s.mu.Lock()
 	s.mu.handle = disk.NewHandle(f, nil)
 	s.mu.Unlock()
-	s.drop(s.logName)
+	s.evictHandle(s.logName)
 	return nil
 }
 
@@ -353,8 +353,8 @@ func (s *Segment) Write(batches []byte) error {
 	return err
 }
 
-// Restore truncates any bytes left by a failed Write.
-func (s *Segment) Restore() error {
+// UndoFailedWrite truncates any bytes left by a failed Write.
+func (s *Segment) UndoFailedWrite() error {
 	s.mu.RLock()
 	h, at := s.mu.handle, s.mu.bytes
 	s.mu.RUnlock()
@@ -363,13 +363,13 @@ func (s *Segment) Restore() error {
 
 // PublishBatches indexes the written batches and makes them visible to readers atomically.
 // writtenTotal is a running count of bytes written, for InPageCache.
-func (s *Segment) Expose(batches []byte, intervalBytes int, now time.Time, writtenTotal int64) {
+func (s *Segment) PublishBatches(batches []byte, intervalBytes int, now time.Time, writtenTotal int64) {
 	st := s.state()
 	at := st.bytes
 	for rest := batches; len(rest) > 0; {
 		var b recordbatch.Batch
 		b, rest, _ = recordbatch.First(rest)
-		s.take(&st, headerOf(b, st.bytes), intervalBytes)
+		s.indexBatch(&st, headerOf(b, st.bytes), intervalBytes)
 	}
 	st.modified = now
 	s.mu.Lock()
@@ -390,9 +390,9 @@ func headerOf(b recordbatch.Batch, position int64) Header {
 	}
 }
 
-// take adds one batch to a state that is being built, as Kafka does: the
+// indexBatch adds one batch to a state that is being built, as Kafka does: the
 // indexes get an entry with the first batch after more than the interval.
-func (s *Segment) take(st *state, h Header, intervalBytes int) {
+func (s *Segment) indexBatch(st *state, h Header, intervalBytes int) {
 	if h.Position == 0 {
 		st.firstTimestamp = h.MaxTimestamp
 	}
@@ -462,7 +462,7 @@ func (s *Segment) writeIndex(name string, image []byte, written *int) error {
 		return nil
 	}
 	s.indexesBehind.Store(true)
-	f, err := openOrCreate(s.where.FS, name)
+	f, err := openOrCreate(s.location.FS, name)
 	if err != nil {
 		return err
 	}
@@ -487,9 +487,9 @@ func openOrCreate(fs disk.FS, name string) (disk.File, error) {
 	return f, err
 }
 
-// Finish adds the last time index entry and writes the indexes (S3), as
+// FinishIndexes adds the last time index entry and writes the indexes (S3), as
 // before sealing or an orderly close.
-func (s *Segment) Finish() error {
+func (s *Segment) FinishIndexes() error {
 	st := s.state()
 	s.addTimeEntry(&st)
 	s.mu.Lock()
@@ -501,12 +501,12 @@ func (s *Segment) Finish() error {
 // Seal ends the segment: next is the base of the one that follows. The file
 // stays open until CloseFile.
 func (s *Segment) Seal(next cluster.Offset) error {
-	if err := s.Finish(); err != nil {
+	if err := s.FinishIndexes(); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.sealed, s.mu.next, s.mu.txnSum = true, next, sumOfTxns(s.mu.txns)
+	s.mu.sealed, s.mu.next, s.mu.txnSum = true, next, txnIndexChecksum(s.mu.txns)
 	s.mu.index, s.mu.timeIndex, s.mu.txns = nil, nil, nil
 	return nil
 }
@@ -553,7 +553,7 @@ func (s *Segment) syncIndexFiles() error {
 		names = append(names, s.txnName)
 	}
 	for _, name := range names {
-		if err := syncFile(s.where.FS, name); err != nil && !errors.Is(err, os.ErrNotExist) { // a missing index is rebuilt (S4)
+		if err := syncFile(s.location.FS, name); err != nil && !errors.Is(err, os.ErrNotExist) { // a missing index is rebuilt (S4)
 			return err
 		}
 	}
@@ -576,7 +576,7 @@ func (s *Segment) CloseFile() {
 	s.mu.handle = nil
 	s.mu.Unlock()
 	if h != nil {
-		s.where.Handles.Disown(h)
+		s.location.Handles.Disown(h)
 	}
 }
 
@@ -586,7 +586,7 @@ func (s *Segment) Close() {
 	s.closed.Store(true)
 	s.CloseFile()
 	for _, name := range []string{s.logName, s.indexName, s.timeName, s.txnName} {
-		s.drop(name)
+		s.evictHandle(name)
 	}
 }
 
@@ -598,7 +598,7 @@ func (s *Segment) Remove(half func()) ([]string, error) {
 	s.removed.Store(true)
 	var gone []string
 	for _, name := range []string{s.logName, s.indexName, s.timeName, s.txnName} {
-		err := s.where.FS.Rename(name, name+DeletedSuffix)
+		err := s.location.FS.Rename(name, name+DeletedSuffix)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}

@@ -70,7 +70,7 @@ func TestIndexesAreWrittenByTheHundreds(t *testing.T) {
 		b.Add(int64(1000+i), nil, []byte("v"))
 		p := b.Build()
 		require.NoError(t, s.Write(p))
-		s.Expose(p, interval, time.UnixMilli(2), 0)
+		s.PublishBatches(p, interval, time.UnixMilli(2), 0)
 		require.NoError(t, s.WriteIndexes(false))
 	}
 	const timesAtOnce = (indexWriteBytes + TimeEntryBytes - 1) / TimeEntryBytes
@@ -100,12 +100,12 @@ func TestIndexesAreWrittenByTheHundreds(t *testing.T) {
 	require.Equal(t, 2, s.Info().AbortedCount)
 	before, err := s.TimeIndex()
 	require.NoError(t, err)
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	require.EqualValues(t, 1300*TimeEntryBytes, size(s.timeName), "with the greatest of all (S3)")
 	after, err := s.TimeIndex()
 	require.NoError(t, err)
 	require.Equal(t, append(before, TimeEntry{2300, 1300}), after)
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	require.EqualValues(t, 1300*TimeEntryBytes, size(s.timeName), "once")
 	require.EqualValues(t, 2*TxnEntryBytes, size(s.txnName))
 	require.NoError(t, s.Seal(1301))
@@ -136,7 +136,7 @@ func TestEntriesAfterTheInterval(t *testing.T) {
 		for i := range 6 {
 			b := sized(t, cluster.Offset(i), 100, []int64{50, 70, 70, 60, 80, 75}[i])
 			require.NoError(t, s.Write(b))
-			s.Expose(b, c.interval, time.UnixMilli(2), 0)
+			s.PublishBatches(b, c.interval, time.UnixMilli(2), 0)
 		}
 		index, err := s.OffsetIndex()
 		require.NoError(t, err)
@@ -162,7 +162,7 @@ func TestIndexesBehindAreSyncedOnce(t *testing.T) {
 		crash := disktest.NewCrash(5)
 		require.NoError(t, crash.MkdirAll(testDir))
 		fs := disktest.NewFault(crash, nil)
-		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
+		w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 		s, _ := write(t, w, 0, 40)
 		if aborted {
 			s.AddAborted(producerstate.AbortedTxn{ProducerID: 1, First: 1, Last: 2, LastStableOffset: 3})
@@ -182,7 +182,7 @@ func TestIndexesBehindAreSyncedOnce(t *testing.T) {
 		require.NoError(t, crash.SyncDir(testDir))
 		for seed := range 8 {
 			after := crash.Clone(nil)
-			again, err := OpenSealed(Where{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}, 0, 5000, testInterval)
+			again, err := OpenSealed(Location{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}, 0, 5000, testInterval)
 			require.NoError(t, err, "power loss %d", seed)
 			require.Equal(t, s.Info().AbortedCount, again.Info().AbortedCount)
 			require.Equal(t, s.Bytes(), again.Bytes())

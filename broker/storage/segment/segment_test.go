@@ -25,13 +25,13 @@ const (
 	testInterval = 300
 )
 
-func testWhere(t testing.TB) Where {
+func testWhere(t testing.TB) Location {
 	t.Helper()
 	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll(testDir))
 	handles := disk.NewHandleCache(fs, 8)
 	t.Cleanup(func() { require.NoError(t, handles.Close()) })
-	return Where{FS: fs, Dir: testDir, Handles: handles}
+	return Location{FS: fs, Dir: testDir, Handles: handles}
 }
 
 func batchAtOffset(base cluster.Offset, records int, ts int64) recordbatch.Batch {
@@ -44,7 +44,7 @@ func batchAtOffset(base cluster.Offset, records int, ts int64) recordbatch.Batch
 
 // write makes a segment of batches of various sizes, whose timestamps rise and
 // fall, and with holes between their offsets.
-func write(t testing.TB, w Where, base cluster.Offset, count int) (*Segment, []Header) {
+func write(t testing.TB, w Location, base cluster.Offset, count int) (*Segment, []Header) {
 	t.Helper()
 	s, err := Create(w, base, time.UnixMilli(1000))
 	require.NoError(t, err)
@@ -54,7 +54,7 @@ func write(t testing.TB, w Where, base cluster.Offset, count int) (*Segment, []H
 		b := batchAtOffset(s.Next()+cluster.Offset(rng.IntN(3)), 1+rng.IntN(9), int64(1000+10*i-rng.IntN(100)))
 		headers = append(headers, headerOf(b, s.Bytes()))
 		require.NoError(t, s.Write(b))
-		s.Expose(b, testInterval, time.UnixMilli(2000), 0)
+		s.PublishBatches(b, testInterval, time.UnixMilli(2000), 0)
 	}
 	return s, headers
 }
@@ -124,7 +124,7 @@ func TestOpenActiveGoesOnWhereItWas(t *testing.T) {
 	w := testWhere(t)
 	s, headers := write(t, w, 0, 60)
 	before := s.Info()
-	require.NoError(t, s.Finish())
+	require.NoError(t, s.FinishIndexes())
 	s.Close()
 	s, err := OpenActive(w, 0, testInterval)
 	require.NoError(t, err)
@@ -134,7 +134,7 @@ func TestOpenActiveGoesOnWhereItWas(t *testing.T) {
 	b := batchAtOffset(s.Next(), 3, 9000)
 	headers = append(headers, headerOf(b, s.Bytes()))
 	require.NoError(t, s.Write(b))
-	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
+	s.PublishBatches(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, headers)
 }
 
@@ -166,7 +166,7 @@ func TestBadIndexesAreFoundAndMadeAnew(t *testing.T) {
 
 				s, r, err := Recover(w, 0, RecoverOptions{
 					IntervalBytes: testInterval, DurableBelow: 5000,
-					Visit: func(Located) (*producerstate.AbortedTxn, error) { return nil, nil },
+					Visit: func(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil },
 				})
 				require.NoError(t, err)
 				require.Zero(t, r.CutBytes)
@@ -194,7 +194,7 @@ func TestIndexesThatLieAreNotBelieved(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x11
 		require.NoError(t, disk.WriteFileUnsynced(w.FS, file, bad))
-		s.drop(file)
+		s.evictHandle(file)
 		s, err := OpenSealed(w, 0, 5000, testInterval)
 		require.NoError(t, err)
 		for _, h := range headers {
@@ -213,7 +213,7 @@ func TestRecoverCutsAtEveryDamagedByte(t *testing.T) {
 	name := s.LogName()
 	good, err := disk.ReadFile(w.FS, name)
 	require.NoError(t, err)
-	visit := func(Located) (*producerstate.AbortedTxn, error) { return nil, nil }
+	visit := func(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil }
 	for i := 0; i < len(good); i += 3 {
 		in := 0
 		for headers[in].End() <= int64(i) {
@@ -258,7 +258,7 @@ func TestTruncatedFilesAreCutAtEveryLength(t *testing.T) {
 		require.NoError(t, disk.WriteFileUnsynced(w.FS, s.LogName(), good[:n]))
 		s, r, err := Recover(w, 0, RecoverOptions{
 			IntervalBytes: testInterval,
-			Visit:         func(Located) (*producerstate.AbortedTxn, error) { return nil, nil },
+			Visit:         func(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil },
 		})
 		require.NoError(t, err)
 		want := int64(0)
@@ -332,17 +332,17 @@ func TestTableSearchInFile(t *testing.T) {
 		for i := range n {
 			mem = AppendOffsetEntry(mem, 0, OffsetEntry{cluster.Offset(3 * i), int64(7 * i)})
 		}
-		inMemory := table{mem: mem, count: n, width: OffsetEntryBytes}
+		inMemory := indexTable{mem: mem, count: n, width: OffsetEntryBytes}
 		pages := (n*OffsetEntryBytes + tablePageBytes - 1) / tablePageBytes
 		counted := &countedReads{ReaderAt: bytes.NewReader(mem)}
-		inFile := table{src: counted, count: n, width: OffsetEntryBytes}
+		inFile := indexTable{src: counted, count: n, width: OffsetEntryBytes}
 		for o := cluster.Offset(-1); o < cluster.Offset(3*n+3); o += 1 + cluster.Offset(n/500) {
 			ok := func(p []byte) bool { return decodeOffsetEntry(p, 0).Offset <= o }
 			want := -1
 			if o >= 0 {
 				want = min(int(o/3), n-1)
 			}
-			for _, guess := range []float64{-1, 0, 0.5, share(int64(o), int64(3*n)), 1, 2} {
+			for _, guess := range []float64{-1, 0, 0.5, fraction(int64(o), int64(3*n)), 1, 2} {
 				*counted = countedReads{ReaderAt: counted.ReaderAt}
 				e, place, err := inFile.lastWhere(guess, ok)
 				require.NoError(t, err)
@@ -402,11 +402,11 @@ func FuzzLog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fs := disktest.NewCrash(1)
 		require.NoError(t, fs.MkdirAll(testDir))
-		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 4)}
+		w := Location{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 4)}
 		require.NoError(t, disk.WriteFileUnsynced(fs, testDir+"/"+Name(0, LogSuffix), data))
 		s, _, err := Recover(w, 0, RecoverOptions{
 			IntervalBytes: 64,
-			Visit:         func(Located) (*producerstate.AbortedTxn, error) { return nil, nil },
+			Visit:         func(LocatedBatch) (*producerstate.AbortedTxn, error) { return nil, nil },
 		})
 		require.NoError(t, err)
 		kept, err := disk.ReadFile(fs, s.LogName())
@@ -419,7 +419,7 @@ func FuzzLog(f *testing.F) {
 			next = b.Batch.NextOffset()
 		}
 		s.Close()
-		_ = Dump(fs, s.LogName(), true, func(i Item) error { _ = i.String(); return nil })
+		_ = Dump(fs, s.LogName(), true, func(i DumpItem) error { _ = i.String(); return nil })
 	})
 }
 
@@ -436,8 +436,8 @@ func TestDump(t *testing.T) {
 	epochs := leaderepoch.FromEntries([]leaderepoch.Entry{{Epoch: 3, Start: 0}, {Epoch: 4, Start: 17}})
 	require.NoError(t, disk.WriteFileUnsynced(w.FS, testDir+"/"+EpochsName, epochs.Marshal()))
 
-	count := func(name string, deep bool) (n int, last Item) {
-		require.NoError(t, Dump(w.FS, testDir+"/"+name, deep, func(i Item) error {
+	count := func(name string, deep bool) (n int, last DumpItem) {
+		require.NoError(t, Dump(w.FS, testDir+"/"+name, deep, func(i DumpItem) error {
 			n++
 			last = i
 			require.NotEmpty(t, i.Fields())
@@ -466,7 +466,7 @@ func TestDump(t *testing.T) {
 	require.Equal(t, 2, n)
 
 	require.ErrorIs(t, Dump(w.FS, testDir+"/meta.properties", true, nil), ErrUnknownFile)
-	ignore := func(Item) error { return nil }
+	ignore := func(DumpItem) error { return nil }
 	for _, name := range []string{Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(0, TxnIndexSuffix), Name(5000, SnapshotSuffix), EpochsName} {
 		full := testDir + "/" + name
 		good, err := disk.ReadFile(w.FS, full)
@@ -484,7 +484,7 @@ func TestDump(t *testing.T) {
 	lie := AppendOffsetEntry(nil, 0, OffsetEntry{headers[5].Next, headers[5].Position})
 	require.NoError(t, disk.WriteFileUnsynced(w.FS, testDir+"/"+Name(0, IndexSuffix), lie))
 	require.NoError(t, Dump(w.FS, testDir+"/"+Name(0, IndexSuffix), false, ignore))
-	require.ErrorIs(t, Dump(w.FS, testDir+"/"+Name(0, IndexSuffix), true, ignore), errIndexLies)
+	require.ErrorIs(t, Dump(w.FS, testDir+"/"+Name(0, IndexSuffix), true, ignore), errOffsetIndexMismatch)
 }
 
 func recordbatchOf(id cluster.ProducerID) recordbatch.Batch {

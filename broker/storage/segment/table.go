@@ -11,8 +11,8 @@ const tablePageBytes = 4096
 
 var tablePages = sync.Pool{New: func() any { return new([tablePageBytes]byte) }}
 
-// table is an index as entries of one width, in memory or in a file.
-type table struct {
+// indexTable is an index as entries of one width, in memory or in a file.
+type indexTable struct {
 	mem   []byte      // the entries, if src is nil
 	src   io.ReaderAt // the index file, if the entries are not in memory
 	count int
@@ -22,7 +22,7 @@ type table struct {
 // lastWhere returns a copy of the last entry that satisfies ok, and its index, or -1
 // if none does. ok must be true for a prefix of the entries and false afterwards.
 // guess estimates where that prefix ends, as a fraction from 0 to 1.
-func (t table) lastWhere(guess float64, ok func(entry []byte) bool) (entry [16]byte, place int, err error) {
+func (t indexTable) lastWhere(guess float64, ok func(entry []byte) bool) (entry [16]byte, place int, err error) {
 	if t.src == nil {
 		lo, hi := 0, t.count
 		for lo < hi {
@@ -41,7 +41,7 @@ func (t table) lastWhere(guess float64, ok func(entry []byte) bool) (entry [16]b
 	return t.lastWhereInFile(guess, ok)
 }
 
-func (t table) lastWhereInFile(guess float64, ok func(entry []byte) bool) (entry [16]byte, place int, err error) {
+func (t indexTable) lastWhereInFile(guess float64, ok func(entry []byte) bool) (entry [16]byte, place int, err error) {
 	page := tablePages.Get().(*[tablePageBytes]byte)
 	defer tablePages.Put(page)
 	perPage := tablePageBytes / t.width
@@ -55,7 +55,7 @@ func (t table) lastWhereInFile(guess float64, ok func(entry []byte) bool) (entry
 		if err := readFull(t.src, p, int64(first)*int64(t.width)); err != nil {
 			return entry, -1, err
 		}
-		in := table{mem: p, count: n, width: t.width}
+		in := indexTable{mem: p, count: n, width: t.width}
 		e, i, _ := in.lastWhere(0, ok)
 		if i >= 0 {
 			entry, lo = e, first+i+1

@@ -23,7 +23,7 @@ type Summary struct {
 // with batches, where the indexes are unverified or unreadable.
 func (s *Segment) Summary() Summary {
 	sum, err := s.summary()
-	if err != nil || s.timesDoubted.Load() || s.AbortedDoubted() {
+	if err != nil || s.timeIndexSuspect.Load() || s.TxnIndexSuspect() {
 		return Summary{}
 	}
 	return sum
@@ -32,19 +32,21 @@ func (s *Segment) Summary() Summary {
 func (s *Segment) summary() (Summary, error) {
 	st := s.state()
 	txns, err := s.Aborted()
-	return Summary{s.base, st.bytes, TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}, sumOfTxns(txns)}, err
+	return Summary{s.base, st.bytes, TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}, txnIndexChecksum(txns)}, err
 }
 
-func sumOfTxns(txns []producerstate.AbortedTxn) uint32 { return crc32.ChecksumIEEE(encodeTxns(txns)) }
+func txnIndexChecksum(txns []producerstate.AbortedTxn) uint32 {
+	return crc32.ChecksumIEEE(encodeTxns(txns))
+}
 
-var errTimesLie = errors.New("time index does not match the batches")
+var errTimeIndexMismatch = errors.New("time index does not match the batches")
 
 // Verify compares a segment that was just opened with its stored summary. A
 // summary of other contents counts as none. A sealed segment repairs its indexes,
 // now or at their first use. An active one returns ErrNeedsRecovery.
 func (s *Segment) Verify(stored Summary) error {
 	got, err := s.summary()
-	if err != nil && !s.AbortedDamaged(err) {
+	if err != nil && !s.TxnIndexDamaged(err) {
 		return err
 	}
 	s.mu.Lock()
@@ -55,18 +57,18 @@ func (s *Segment) Verify(stored Summary) error {
 	if !known {
 		stored = Summary{} // any aborted transaction is then in doubt
 	}
-	s.abortedDoubted.Store(err != nil || got.AbortedChecksum != stored.AbortedChecksum)
-	s.abortedUnstamped = !known && got.Bytes > 0
+	s.txnIndexSuspect.Store(err != nil || got.AbortedChecksum != stored.AbortedChecksum)
+	s.summaryMissing = !known && got.Bytes > 0
 	if !st.sealed {
-		if err := s.CheckAborted(); err != nil {
+		if err := s.CheckForLostTxnIndex(); err != nil {
 			return err
 		}
 	}
 	switch {
-	case !st.sealed && s.AbortedDoubted():
+	case !st.sealed && s.TxnIndexSuspect():
 		return needsRecovery(s.txnName, "no stored checksum confirms it")
 	case known && got.Max == stored.Max:
-		s.timesDoubted.Store(false)
+		s.timeIndexSuspect.Store(false)
 	case known:
 		return s.repairTimes()
 	case !st.sealed: // appends would build on a wrong maximum
@@ -77,13 +79,13 @@ func (s *Segment) Verify(stored Summary) error {
 
 // TxnIndexSuspect reports whether the transaction index must be compared with the
 // batches before it is used.
-func (s *Segment) AbortedDoubted() bool { return s.abortedDoubted.Load() && !s.AbortedKnown() }
+func (s *Segment) TxnIndexSuspect() bool { return s.txnIndexSuspect.Load() && !s.TxnIndexVerified() }
 
 // CheckForLostTxnIndex looks for markers in a segment that has neither a summary nor aborted
 // transactions, once. If it has any, its transaction index may have been lost and is in
 // doubt from then on.
-func (s *Segment) CheckAborted() error {
-	if !s.abortedUnstamped || s.markersSought.Load() || s.AbortedKnown() || s.AbortedDoubted() {
+func (s *Segment) CheckForLostTxnIndex() error {
+	if !s.summaryMissing || s.markersSought.Load() || s.TxnIndexVerified() || s.TxnIndexSuspect() {
 		return nil
 	}
 	found := false
@@ -94,7 +96,7 @@ func (s *Segment) CheckAborted() error {
 	if err != nil && !errors.As(err, new(*CorruptError)) { // reads of a damaged batch will report it
 		return err
 	}
-	s.abortedDoubted.Store(found)
+	s.txnIndexSuspect.Store(found)
 	s.markersSought.Store(true)
 	return nil
 }
@@ -103,12 +105,12 @@ func (s *Segment) CheckAborted() error {
 // once. It reads the batch headers from the last time index entry on. Those are
 // few where timestamps rise.
 func (s *Segment) CheckTimes() error {
-	if !s.timesDoubted.Load() {
+	if !s.timeIndexSuspect.Load() {
 		return nil
 	}
 	s.checkingTimes.Lock()
 	defer s.checkingTimes.Unlock()
-	if !s.timesDoubted.Load() {
+	if !s.timeIndexSuspect.Load() {
 		return nil
 	}
 	last, greatest := s.openedWith, s.state().maxTimestamp
@@ -121,33 +123,33 @@ func (s *Segment) CheckTimes() error {
 	if err == nil && (!found || exceeded) {
 		return s.repairTimes()
 	}
-	return s.timesChecked(err)
+	return s.finishTimeCheck(err)
 }
 
 func (e TimeEntry) describes(h Header) bool { return e == TimeEntry{h.MaxTimestamp, h.Next - 1} }
 
 func (s *Segment) repairTimes() error {
 	if !s.state().sealed {
-		return needsRecovery(s.timeName, "%v", errTimesLie)
+		return needsRecovery(s.timeName, "%v", errTimeIndexMismatch)
 	}
-	return s.timesChecked(s.Reindex(&CorruptError{s.timeName, 0, errTimesLie}))
+	return s.finishTimeCheck(s.Reindex(&CorruptError{s.timeName, 0, errTimeIndexMismatch}))
 }
 
 // finishTimeCheck records the outcome of a time index check. A damaged batch counts as
 // checked: readers of that batch get the error, and retention must go on.
-func (s *Segment) timesChecked(err error) error {
+func (s *Segment) finishTimeCheck(err error) error {
 	if err != nil && !errors.As(err, new(*CorruptError)) {
 		return err
 	}
-	s.timesDoubted.Store(false)
+	s.timeIndexSuspect.Store(false)
 	return nil
 }
 
 // verifyTimeEntry compares a time index entry with its batch (S2).
-func (v *view) believeTime(e TimeEntry) error {
-	h, ok, err := v.find(e.Offset)
+func (v *view) verifyTimeEntry(e TimeEntry) error {
+	h, ok, err := v.findBatch(e.Offset)
 	if err == nil && (!ok || !e.describes(h)) {
-		return &CorruptError{v.s.timeName, 0, errTimesLie}
+		return &CorruptError{v.s.timeName, 0, errTimeIndexMismatch}
 	}
 	return err
 }

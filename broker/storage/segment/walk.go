@@ -38,7 +38,7 @@ const (
 var headerChunks = sync.Pool{New: func() any { return new([headerChunkBytes]byte) }}
 
 // segmentOffsetsMax is how many offsets a segment has at most: relative ones have 31 bits.
-const spanMax = math.MaxInt32 + 1
+const segmentOffsetsMax = math.MaxInt32 + 1
 
 // headerWalk steps from batch to batch reading headers only. It checks that
 // offsets rise, as far as they may in one segment, and that batches end within the
@@ -64,19 +64,19 @@ func (w *headerWalk) next() bool {
 		return false
 	}
 	if w.limit-w.pos < recordbatch.HeaderBytes {
-		return w.corrupt(ErrTornTail)
+		return w.failCorrupt(ErrTornTail)
 	}
-	if !w.fill() {
+	if !w.bufferHeader() {
 		return false
 	}
 	p := w.chunk[w.pos-w.chunkStart : w.chunkBytes]
-	size, err := recordbatch.PeekBytes(p)
+	size, err := recordbatch.PeekSize(p)
 	if err != nil {
-		return w.corrupt(err)
+		return w.failCorrupt(err)
 	}
 	b := recordbatch.Batch(p[:recordbatch.HeaderBytes])
 	if b.Magic() != 2 {
-		return w.corrupt(fmt.Errorf("%w %d", recordbatch.ErrBadMagic, b.Magic()))
+		return w.failCorrupt(fmt.Errorf("%w %d", recordbatch.ErrBadMagic, b.Magic()))
 	}
 	h := Header{
 		Position: w.pos, Bytes: int64(size), Base: b.BaseOffset(), Next: b.NextOffset(),
@@ -84,13 +84,13 @@ func (w *headerWalk) next() bool {
 		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0, crc: b.CRC(),
 	}
 	if h.End() > w.limit {
-		return w.corrupt(fmt.Errorf("%w: %d bytes of %d", ErrTornTail, w.limit-w.pos, h.Bytes))
+		return w.failCorrupt(fmt.Errorf("%w: %d bytes of %d", ErrTornTail, w.limit-w.pos, h.Bytes))
 	}
 	if w.past == 0 {
-		w.past = w.from + spanMax
+		w.past = w.from + segmentOffsetsMax
 	}
-	if err := inOrder(h.Base, h.Next, w.from, w.past); err != nil {
-		return w.corrupt(err)
+	if err := checkOffsetOrder(h.Base, h.Next, w.from, w.past); err != nil {
+		return w.failCorrupt(err)
 	}
 	w.h, w.pos, w.from = h, h.End(), h.Next
 	return true
@@ -98,7 +98,7 @@ func (w *headerWalk) next() bool {
 
 // checkOffsetOrder checks that a batch's offsets are within [from, past). No checksum
 // covers the base offset.
-func inOrder(base, next, from, past cluster.Offset) error {
+func checkOffsetOrder(base, next, from, past cluster.Offset) error {
 	if base < from || next <= base || next > past {
 		return fmt.Errorf("offsets %d to %d, want from %d, below %d: %w", base, next-1, from, past, ErrUnordered)
 	}
@@ -113,9 +113,9 @@ func txnProducer(b recordbatch.Batch) cluster.ProducerID {
 	return cluster.NoProducerID
 }
 
-// fill reads the next batch header into the chunk buffer. Among large batches it reads
+// bufferHeader reads the next batch header into the chunk buffer. Among large batches it reads
 // only the header.
-func (w *headerWalk) fill() bool {
+func (w *headerWalk) bufferHeader() bool {
 	if w.chunk == nil {
 		w.chunk = headerChunks.Get().(*[headerChunkBytes]byte)
 	} else if at := w.pos - w.chunkStart; at >= 0 && at+recordbatch.HeaderBytes <= int64(w.chunkBytes) {
@@ -134,7 +134,7 @@ func (w *headerWalk) fill() bool {
 	return true
 }
 
-func (w *headerWalk) corrupt(cause error) bool {
+func (w *headerWalk) failCorrupt(cause error) bool {
 	w.err = &CorruptError{w.name, w.pos, cause}
 	return false
 }
@@ -146,8 +146,8 @@ func (w *headerWalk) close() {
 	}
 }
 
-// Located is a batch and where it lies in its file.
-type Located struct {
+// LocatedBatch is a batch and where it lies in its file.
+type LocatedBatch struct {
 	Position int64
 	Batch    recordbatch.Batch
 }
@@ -156,27 +156,27 @@ type Located struct {
 // verifies each checksum, and that offsets rise from base and fit one segment. A batch
 // is valid until the next iteration. An error ends the sequence: a read error, or a
 // *CorruptError with the file and position of the bad batch.
-func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name string) iter.Seq2[Located, error] {
-	return func(yield func(Located, error) bool) {
+func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name string) iter.Seq2[LocatedBatch, error] {
+	return func(yield func(LocatedBatch, error) bool) {
 		buf := make([]byte, 0, min(batchChunkBytes, max(size-from, 0)))
 		bufStart := from
-		past := base + spanMax
+		past := base + segmentOffsetsMax
 		for pos := from; pos < size; {
 			b, err := batchAt(src, size, pos, &buf, &bufStart)
 			if err == nil {
 				err = b.Verify()
 			}
 			if err == nil {
-				err = inOrder(b.BaseOffset(), b.NextOffset(), base, past)
+				err = checkOffsetOrder(b.BaseOffset(), b.NextOffset(), base, past)
 			}
 			if err != nil {
 				if !errors.As(err, new(readError)) {
 					err = &CorruptError{name, pos, err}
 				}
-				yield(Located{Position: pos}, err)
+				yield(LocatedBatch{Position: pos}, err)
 				return
 			}
-			if !yield(Located{pos, b}, nil) {
+			if !yield(LocatedBatch{pos, b}, nil) {
 				return
 			}
 			pos += int64(len(b))
@@ -211,7 +211,7 @@ func batchAt(src io.ReaderAt, size, pos int64, buf *[]byte, bufStart *int64) (re
 			}
 		}
 		p := (*buf)[at:]
-		bytes, err := recordbatch.PeekBytes(p)
+		bytes, err := recordbatch.PeekSize(p)
 		if err != nil {
 			return nil, err
 		}

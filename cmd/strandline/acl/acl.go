@@ -27,7 +27,7 @@ authorizer.class.name.
 
 // Command returns `strandline acl` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
 	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c), newImport(c), newExplain(c), newSuggest(c))
 	return cmd
@@ -48,13 +48,13 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 		return output.PrintJSON(rows)
 	}
 	if verb != "" {
-		fmt.Fprintf(output.Stdout, "%s %s\n", verb, output.Counted(int64(len(rows)), "ACL"))
+		fmt.Fprintf(output.Stdout, "%s %s\n", verb, output.Pluralize(int64(len(rows)), "ACL"))
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "principal\tpermission\toperation\tresource\tname\tpattern\thost")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-			output.Shown(r.Principal), r.Permission, r.Operation, r.Resource, output.Shown(r.Name), r.Pattern, output.Shown(r.Host))
+			output.SafeName(r.Principal), r.Permission, r.Operation, r.Resource, output.SafeName(r.Name), r.Pattern, output.SafeName(r.Host))
 	}
 	return w.Flush()
 }

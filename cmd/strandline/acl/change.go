@@ -36,7 +36,7 @@ Other ACLs may still give the same right, such as those with a prefix or for Use
 
 func newGrant(c *client.Flags) *cobra.Command {
 	var (
-		r      rights
+		r      grantFlags
 		dryRun bool
 	)
 	cmd := &cobra.Command{
@@ -78,14 +78,14 @@ func create(ctx context.Context, conn *client.Connection, acls []access.ACL) err
 		return err
 	}
 	for _, r := range resp.Results {
-		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
 
 func newRevoke(c *client.Flags) *cobra.Command {
 	var (
-		r   rights
+		r   grantFlags
 		all bool
 	)
 	cmd := &cobra.Command{
@@ -114,7 +114,7 @@ func newRevoke(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (r *rights) revokeFilters(all bool) (filters []access.Filter, _ error) {
+func (r *grantFlags) revokeFilters(all bool) (filters []access.Filter, _ error) {
 	if !all {
 		acls, err := r.acls()
 		for _, a := range acls {
@@ -122,11 +122,11 @@ func (r *rights) revokeFilters(all bool) (filters []access.Filter, _ error) {
 		}
 		return filters, err
 	}
-	if r.principals == nil || !reflect.DeepEqual(*r, rights{selection: selection{principals: r.principals}}) {
+	if r.principals == nil || !reflect.DeepEqual(*r, grantFlags{selectionFlags: selectionFlags{principals: r.principals}}) {
 		return nil, usage.Errorf("--all needs --principal, and takes no other flag that selects ACLs")
 	}
 	for _, p := range r.principals {
-		f := ops.Everything
+		f := ops.MatchAll
 		f.Principal, f.AnyPrincipal = principalOf(p), false
 		filters = append(filters, f)
 	}
@@ -143,9 +143,9 @@ func remove(ctx context.Context, conn *client.Connection, filters []access.Filte
 		return nil, err
 	}
 	for _, r := range resp.Results {
-		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.ResponseError(r.ErrorCode, r.ErrorMessage))
 		for _, a := range r.MatchingACLs {
-			err = cmp.Or(err, client.Answered(a.ErrorCode, a.ErrorMessage))
+			err = cmp.Or(err, client.ResponseError(a.ErrorCode, a.ErrorMessage))
 			deleted = append(deleted, access.ACL{
 				Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
 				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),

@@ -28,19 +28,19 @@ count only with --host.
 
 func newExplain(c *client.Flags) *cobra.Command {
 	var (
-		s               selection
+		s               selectionFlags
 		operation, host string
 	)
 	cmd := &cobra.Command{
 		Use: "explain", Short: "Name the rule that allows or denies a right", Long: explainHelp, Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			q, err := s.question(operation, host)
+			q, err := s.authorizerQuestion(operation, host)
 			if err != nil {
 				return err
 			}
 			if q.Principal == "" {
 				var me report.Whoami
-				if err := c.GetPage(cmd.Context(), report.WhoamiPath, &me); err != nil {
+				if err := c.GetStatus(cmd.Context(), report.WhoamiPath, &me); err != nil {
 					return err
 				}
 				q.Principal = me.Principal
@@ -50,8 +50,8 @@ func newExplain(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var e report.Explanation
-			if err := c.GetPage(cmd.Context(), report.ExplainPath+"?question="+url.QueryEscape(string(question)), &e); err != nil {
+			var e report.ACLDecision
+			if err := c.GetStatus(cmd.Context(), report.ExplainPath+"?question="+url.QueryEscape(string(question)), &e); err != nil {
 				return err
 			}
 			return printExplanation(c, q, e)
@@ -63,7 +63,7 @@ func newExplain(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s *selection) question(operation, host string) (q authorizer.Question, err error) {
+func (s *selectionFlags) authorizerQuestion(operation, host string) (q authorizer.Question, err error) {
 	resources := s.resources()
 	op, known := access.ParseOperation(operation)
 	switch {
@@ -83,28 +83,28 @@ func (s *selection) question(operation, host string) (q authorizer.Question, err
 	return q, nil
 }
 
-func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanation) error {
+func printExplanation(c *client.Flags, q authorizer.Question, e report.ACLDecision) error {
 	verdict, remedy := "allowed", ""
 	switch {
 	case e.Allowed:
 	case e.ACL != nil:
 		verdict, remedy = "denied", commandFor(c, "revoke", *e.ACL)
 	default:
-		verdict, remedy = "denied", commandFor(c, "grant", allowing(q))
+		verdict, remedy = "denied", commandFor(c, "grant", allowACLFor(q))
 	}
 	if c.JSON() {
 		return output.PrintJSON([]struct {
-			report.Explanation
+			report.ACLDecision
 			ACL     *ops.Row `json:"acl,omitempty"`
 			Command string   `json:"command,omitempty"`
 		}{{e, ops.RowOf(e.ACL), remedy}})
 	}
-	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n", verdict, output.Shown(q.Principal), q.Operation, q.Resource, output.Shown(q.Name), output.Shown(e.Reason))
+	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n", verdict, output.SafeName(q.Principal), q.Operation, q.Resource, output.SafeName(q.Name), output.SafeName(e.Reason))
 	switch {
 	case e.Allowed:
 		return nil
 	case e.ACL != nil:
-		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, commandFor(c, "grant", allowing(q)))
+		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, commandFor(c, "grant", allowACLFor(q)))
 	default:
 		fmt.Fprintf(output.Stdout, "To grant it:\n  %s\n", remedy)
 	}
@@ -114,8 +114,8 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 	return nil
 }
 
-// allowing returns the ACL that grants a right from every host.
-func allowing(q authorizer.Question) access.ACL {
+// allowACLFor returns the ACL that grants a right from every host.
+func allowACLFor(q authorizer.Question) access.ACL {
 	return access.ACL{
 		Resource: q.Resource, Pattern: access.Literal, Name: q.Name, Principal: q.Principal, Host: access.Wildcard, Operation: q.Operation, Permission: access.Allow,
 	}
@@ -123,9 +123,9 @@ func allowing(q authorizer.Question) access.ACL {
 
 // commandFor returns the command line that grants or revokes an ACL.
 func commandFor(c *client.Flags, verb string, a access.ACL) string {
-	args := fmt.Sprintf("acl %s --principal %s --operation %s", verb, output.ShellWord(a.Principal), a.Operation)
+	args := fmt.Sprintf("acl %s --principal %s --operation %s", verb, output.ShellQuote(a.Principal), a.Operation)
 	if flag := map[access.ResourceType]string{access.Topic: "topic", access.Group: "group", access.TransactionalID: "transactional-id"}[a.Resource]; flag != "" {
-		args += " --" + flag + " " + output.ShellWord(a.Name)
+		args += " --" + flag + " " + output.ShellQuote(a.Name)
 	} else {
 		args += " --cluster"
 	}
@@ -133,7 +133,7 @@ func commandFor(c *client.Flags, verb string, a access.ACL) string {
 		args += " --prefixed"
 	}
 	if a.Host != access.Wildcard {
-		args += " --host " + output.ShellWord(a.Host)
+		args += " --host " + output.ShellQuote(a.Host)
 	}
 	if a.Permission == access.Deny {
 		args += " --deny"

@@ -43,7 +43,7 @@ func newImport(c *client.Flags) *cobra.Command {
 			}
 			acls, err := readList(in)
 			if err != nil {
-				return usage.Errorf("%s: %w", output.Shown(in.Name()), err)
+				return usage.Errorf("%s: %w", output.SafeName(in.Name()), err)
 			}
 			return grant(cmd.Context(), c, acls, dryRun)
 		},
@@ -84,8 +84,8 @@ func readList(in io.Reader) ([]access.ACL, error) {
 
 func aclOf(r ops.Row) (access.ACL, error) {
 	a := access.ACL{
-		Resource: named(r.Resource, access.Topic, access.User), Pattern: named(r.Pattern, access.Literal, access.Prefixed),
-		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),
+		Resource: enumByName(r.Resource, access.Topic, access.User), Pattern: enumByName(r.Pattern, access.Literal, access.Prefixed),
+		Operation: enumByName(r.Operation, access.All, access.TwoPhaseCommit), Permission: enumByName(r.Permission, access.Deny, access.Allow),
 		Name: r.Name, Principal: r.Principal, Host: r.Host,
 	}
 	_, notRange := netip.ParsePrefix(r.Host)
@@ -108,8 +108,8 @@ func aclOf(r ops.Row) (access.ACL, error) {
 	return a, nil
 }
 
-// named returns the enum value between first and last whose String matches name, or 0.
-func named[T interface {
+// enumByName returns the enum value between first and last whose String matches name, or 0.
+func enumByName[T interface {
 	~int8
 	fmt.Stringer
 }](name string, first, last T) T {

@@ -17,7 +17,7 @@ With a resource, the list has every ACL that applies to it: literal, wildcard an
 prefixed. With a principal, it also has the ACLs of User:*.`
 
 func newList(c *client.Flags) *cobra.Command {
-	var s selection
+	var s selectionFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List ACLs", Long: listHelp, Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -43,15 +43,15 @@ func newList(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s *selection) listFilters() (filters []access.Filter) {
+func (s *selectionFlags) listFilters() (filters []access.Filter) {
 	var ofResources []access.Filter
 	for _, r := range s.resources() {
-		f := ops.Everything
+		f := ops.MatchAll
 		f.Resource, f.Pattern, f.Name, f.AnyName = r.Resource, access.Match, r.Name, false
 		ofResources = append(ofResources, f)
 	}
 	if ofResources == nil {
-		ofResources = []access.Filter{ops.Everything}
+		ofResources = []access.Filter{ops.MatchAll}
 	}
 	if s.principals == nil {
 		return ofResources

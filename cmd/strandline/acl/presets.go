@@ -10,7 +10,7 @@ import (
 
 // clientPreset gives the ACLs of --producer and --consumer in Kafka's kafka-acls, and
 // those of --transactions and --table.
-func (r *rights) clientPreset() (acls []access.ACL, _ error) {
+func (r *grantFlags) clientPreset() (acls []access.ACL, _ error) {
 	switch {
 	case r.table && r.topics == nil:
 		return nil, usage.Errorf("--table needs --topic")
@@ -26,47 +26,47 @@ func (r *rights) clientPreset() (acls []access.ACL, _ error) {
 		return nil, usage.Errorf("--transactional-id needs --producer or --transactions")
 	}
 	if r.producer {
-		acls = on(access.Topic, r.pattern(), r.topics, access.Write, access.Describe, access.Create)
+		acls = aclsFor(access.Topic, r.pattern(), r.topics, access.Write, access.Describe, access.Create)
 	}
 	if r.consumer {
-		acls = append(acls, on(access.Topic, r.pattern(), r.topics, access.Read, access.Describe)...)
+		acls = append(acls, aclsFor(access.Topic, r.pattern(), r.topics, access.Read, access.Describe)...)
 	}
 	if r.table {
 		acls = append(acls, r.tablePreset()...)
 	}
-	return slices.Concat(acls, on(access.Group, r.pattern(), r.groups, access.Read),
-		on(access.TransactionalID, r.pattern(), r.txnIDs, access.Write, access.Describe)), nil
+	return slices.Concat(acls, aclsFor(access.Group, r.pattern(), r.groups, access.Read),
+		aclsFor(access.TransactionalID, r.pattern(), r.txnIDs, access.Write, access.Describe)), nil
 }
 
 // tablePreset lets a table's writer read the topics and their schemas, see whether they are
 // compacted, and show its position in their groups.
-func (r *rights) tablePreset() []access.ACL {
-	acls := on(access.Topic, r.pattern(), r.topics, access.Read, access.Describe, access.DescribeConfigs)
+func (r *grantFlags) tablePreset() []access.ACL {
+	acls := aclsFor(access.Topic, r.pattern(), r.topics, access.Read, access.Describe, access.DescribeConfigs)
 	for _, topic := range r.topics {
 		pattern := r.pattern()
 		if topic == access.Wildcard {
 			topic, pattern = "", access.Prefixed
 		}
-		acls = append(acls, on(access.Group, pattern, []string{client.TableGroup(topic)}, access.Read)...)
+		acls = append(acls, aclsFor(access.Group, pattern, []string{client.TableGroup(topic)}, access.Read)...)
 	}
 	return acls
 }
 
 // streamsPreset covers the internal topics and the transactional ids by prefix. The prefix
 // ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
-func (r *rights) streamsPreset() []access.ACL {
+func (r *grantFlags) streamsPreset() []access.ACL {
 	own := []string{r.streams + "-"}
 	return slices.Concat(
-		on(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete, access.DescribeConfigs),
-		on(access.Group, access.Literal, []string{r.streams}, access.Read),
-		on(access.TransactionalID, access.Prefixed, own, access.Write),
-		on(access.Topic, r.pattern(), r.inputs, access.Read),
-		on(access.Topic, r.pattern(), r.outputs, access.Write),
+		aclsFor(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete, access.DescribeConfigs),
+		aclsFor(access.Group, access.Literal, []string{r.streams}, access.Read),
+		aclsFor(access.TransactionalID, access.Prefixed, own, access.Write),
+		aclsFor(access.Topic, r.pattern(), r.inputs, access.Read),
+		aclsFor(access.Topic, r.pattern(), r.outputs, access.Write),
 	)
 }
 
 // connectPreset covers the workers and their connectors, with exactly-once sources.
-func (r *rights) connectPreset() ([]access.ACL, error) {
+func (r *grantFlags) connectPreset() ([]access.ACL, error) {
 	switch {
 	case len(r.storage) < 3:
 		return nil, usage.Errorf("--connect needs --storage-topic three times: for config.storage.topic, offset.storage.topic and status.storage.topic")
@@ -74,20 +74,20 @@ func (r *rights) connectPreset() ([]access.ACL, error) {
 		return nil, usage.Errorf("--input needs --connector, because each sink connector has its own group")
 	}
 	acls := slices.Concat(
-		on(access.Topic, access.Literal, r.storage, access.Read, access.Write, access.Create, access.DescribeConfigs),
-		on(access.Group, access.Literal, []string{r.connect}, access.Read),
-		on(access.TransactionalID, access.Literal, []string{"connect-cluster-" + r.connect}, access.Write),
-		on(access.Topic, r.pattern(), r.inputs, access.Read),
-		on(access.Topic, r.pattern(), r.outputs, access.Write, access.Create),
+		aclsFor(access.Topic, access.Literal, r.storage, access.Read, access.Write, access.Create, access.DescribeConfigs),
+		aclsFor(access.Group, access.Literal, []string{r.connect}, access.Read),
+		aclsFor(access.TransactionalID, access.Literal, []string{"connect-cluster-" + r.connect}, access.Write),
+		aclsFor(access.Topic, r.pattern(), r.inputs, access.Read),
+		aclsFor(access.Topic, r.pattern(), r.outputs, access.Write, access.Create),
 	)
 	for _, name := range r.connectors {
 		// Resetting a sink's offsets deletes its group. A source's tasks add their number to
 		// its transactional id, and a change of its offsets uses the id without one.
 		id := r.connect + "-" + name
 		acls = slices.Concat(acls,
-			on(access.Group, access.Literal, []string{"connect-" + name}, access.Read, access.Delete),
-			on(access.TransactionalID, access.Literal, []string{id}, access.Write),
-			on(access.TransactionalID, access.Prefixed, []string{id + "-"}, access.Write))
+			aclsFor(access.Group, access.Literal, []string{"connect-" + name}, access.Read, access.Delete),
+			aclsFor(access.TransactionalID, access.Literal, []string{id}, access.Write),
+			aclsFor(access.TransactionalID, access.Prefixed, []string{id + "-"}, access.Write))
 	}
 	return acls, nil
 }

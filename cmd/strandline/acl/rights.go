@@ -13,13 +13,13 @@ import (
 	"strandline/metadata/access"
 )
 
-// selection holds the flags that name principals and resources.
-type selection struct {
+// selectionFlags holds the flags that name principals and resources.
+type selectionFlags struct {
 	principals, topics, groups, txnIDs []string
 	cluster                            bool
 }
 
-func (s *selection) addTo(fl *pflag.FlagSet) {
+func (s *selectionFlags) addTo(fl *pflag.FlagSet) {
 	fl.StringArrayVar(&s.principals, "principal", nil, "a `principal` such as User:alice, or just alice; '*' is every user; may be repeated")
 	fl.StringArrayVar(&s.topics, "topic", nil, "a topic's `name`; '*' is every topic; may be repeated")
 	fl.StringArrayVar(&s.groups, "group", nil, "a group's `id`; '*' is every group; may be repeated")
@@ -28,16 +28,16 @@ func (s *selection) addTo(fl *pflag.FlagSet) {
 }
 
 // resources returns ACLs that have only a resource type and a name.
-func (s *selection) resources() []access.ACL {
-	all := slices.Concat(on(access.Topic, 0, s.topics, 0), on(access.Group, 0, s.groups, 0), on(access.TransactionalID, 0, s.txnIDs, 0))
+func (s *selectionFlags) resources() []access.ACL {
+	all := slices.Concat(aclsFor(access.Topic, 0, s.topics, 0), aclsFor(access.Group, 0, s.groups, 0), aclsFor(access.TransactionalID, 0, s.txnIDs, 0))
 	if s.cluster {
 		all = append(all, access.ACL{Resource: access.Cluster, Name: access.ClusterName})
 	}
 	return all
 }
 
-// on returns an ACL for each name and operation, without principal, host and permission.
-func on(resource access.ResourceType, pattern access.PatternType, names []string, operations ...access.Operation) (acls []access.ACL) {
+// aclsFor returns an ACL for each name and operation, without principal, host and permission.
+func aclsFor(resource access.ResourceType, pattern access.PatternType, names []string, operations ...access.Operation) (acls []access.ACL) {
 	for _, name := range names {
 		for _, o := range operations {
 			acls = append(acls, access.ACL{Resource: resource, Pattern: pattern, Name: name, Operation: o})
@@ -46,9 +46,9 @@ func on(resource access.ResourceType, pattern access.PatternType, names []string
 	return acls
 }
 
-// rights holds the flags that grant and revoke share.
-type rights struct {
-	selection
+// grantFlags holds the flags that grant and revoke share.
+type grantFlags struct {
+	selectionFlags
 	hosts, operations                    []string
 	deny, prefixed                       bool
 	producer, consumer, transactions     bool
@@ -57,9 +57,9 @@ type rights struct {
 	inputs, outputs, storage, connectors []string
 }
 
-func (r *rights) addTo(cmd *cobra.Command) {
+func (r *grantFlags) addTo(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	r.selection.addTo(fl)
+	r.selectionFlags.addTo(fl)
 	fl.StringArrayVar(&r.hosts, "host", nil, "from this IP `address` or CIDR range only; may be repeated")
 	fl.StringSliceVar(&r.operations, "operation", nil, "an `operation` such as Read, Write, Describe or All; comma-separated or repeated")
 	fl.BoolVar(&r.deny, "deny", false, "an ACL that denies the operation")
@@ -74,11 +74,11 @@ func (r *rights) addTo(cmd *cobra.Command) {
 	fl.StringArrayVar(&r.outputs, "output-topic", nil, "a `topic` that --streams or --connect writes; may be repeated")
 	fl.StringArrayVar(&r.storage, "storage-topic", nil, "a config, offset or status `topic` of --connect; give all three")
 	fl.StringArrayVar(&r.connectors, "connector", nil, "the `name` of a connector of --connect; may be repeated")
-	usage.OneValue(fl, "streams", "connect")
+	usage.RejectConflictingRepeats(fl, "streams", "connect")
 }
 
 // acls returns the ACLs that the flags describe.
-func (r *rights) acls() ([]access.ACL, error) {
+func (r *grantFlags) acls() ([]access.ACL, error) {
 	if r.principals == nil || slices.Contains(r.principals, "") {
 		return nil, usage.Errorf("want --principal, as in --principal User:alice")
 	}
@@ -86,7 +86,7 @@ func (r *rights) acls() ([]access.ACL, error) {
 	if hosts == nil {
 		hosts = []string{access.Wildcard}
 	}
-	if i := slices.IndexFunc(hosts, notHost); i >= 0 {
+	if i := slices.IndexFunc(hosts, isInvalidHost); i >= 0 {
 		return nil, usage.Errorf("--host %q: want an IP address, a CIDR range or '*'", hosts[i])
 	}
 	patterns, err := r.patterns()
@@ -116,16 +116,16 @@ func (r *rights) acls() ([]access.ACL, error) {
 			}
 		}
 	}
-	return ops.Sorted(acls), nil
+	return ops.SortUnique(acls), nil
 }
 
-func notHost(host string) bool {
+func isInvalidHost(host string) bool {
 	_, notAddress := netip.ParseAddr(host)
 	_, notRange := netip.ParsePrefix(host)
 	return host != access.Wildcard && notAddress != nil && notRange != nil
 }
 
-func (r *rights) pattern() access.PatternType {
+func (r *grantFlags) pattern() access.PatternType {
 	if r.prefixed {
 		return access.Prefixed
 	}
@@ -133,7 +133,7 @@ func (r *rights) pattern() access.PatternType {
 }
 
 // patterns returns the resources and operations, from a preset or from --operation.
-func (r *rights) patterns() (acls []access.ACL, _ error) {
+func (r *grantFlags) patterns() (acls []access.ACL, _ error) {
 	application, plainClient := r.streams != "" || r.connect != "", r.producer || r.consumer || r.transactions || r.table
 	switch {
 	case r.connect == "" && len(r.storage)+len(r.connectors) > 0:

@@ -30,7 +30,7 @@ func newSuggest(c *client.Flags) *cobra.Command {
 		Use: "suggest", Short: "Print the ACLs that denied requests would need", Long: suggestHelp, Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var missing report.MissingRights
-			if err := c.GetPage(cmd.Context(), report.MissingPath, &missing); err != nil {
+			if err := c.GetStatus(cmd.Context(), report.MissingRightsPath, &missing); err != nil {
 				return err
 			}
 			if missing.ACLs == report.NoAuthorizer {
@@ -40,7 +40,7 @@ func newSuggest(c *client.Flags) *cobra.Command {
 				c.Notef("warning: broker %d did not answer, so its denials are not included: %s", u.Broker, u.Error)
 			}
 			if missing.Dropped > 0 {
-				c.Notef("warning: %s did not fit into the brokers' lists; grant these rights and ask again", output.Counted(missing.Dropped, "denial"))
+				c.Notef("warning: %s did not fit into the brokers' lists; grant these rights and ask again", output.Pluralize(missing.Dropped, "denial"))
 			}
 			return printSuggestions(c, suggestions(c, missing.Rights))
 		},
@@ -61,7 +61,7 @@ type suggestion struct {
 func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion {
 	counts, denies := map[access.ACL]int64{}, map[access.ACL]string{}
 	for _, r := range rights {
-		a := allowing(r.Question)
+		a := allowACLFor(r.Question)
 		if counts[a] += r.Count; r.Deny != nil {
 			denies[a] = r.Deny.String()
 		}
@@ -76,7 +76,7 @@ func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion
 		return false
 	}
 	list := []suggestion{}
-	for _, a := range slices.DeleteFunc(ops.Sorted(slices.Collect(maps.Keys(counts))), implied) {
+	for _, a := range slices.DeleteFunc(ops.SortUnique(slices.Collect(maps.Keys(counts))), implied) {
 		list = append(list, suggestion{*ops.RowOf(&a), counts[a], commandFor(c, "grant", a), denies[a]})
 	}
 	return list
@@ -92,9 +92,9 @@ func printSuggestions(c *client.Flags, list []suggestion) error {
 	}
 	for _, s := range list {
 		if s.DeniedBy != "" {
-			fmt.Fprintf(output.Stdout, "# %s  # no use while this ACL exists: %s\n", s.Command, output.Shown(s.DeniedBy))
+			fmt.Fprintf(output.Stdout, "# %s  # no use while this ACL exists: %s\n", s.Command, output.SafeName(s.DeniedBy))
 		} else {
-			fmt.Fprintf(output.Stdout, "%s  # %s\n", s.Command, output.Counted(s.Denials, "denial"))
+			fmt.Fprintf(output.Stdout, "%s  # %s\n", s.Command, output.Pluralize(s.Denials, "denial"))
 		}
 	}
 	return nil

@@ -19,14 +19,14 @@ func Whoami(c *client.Flags) *cobra.Command {
 		Long: "Print your principal and address as the broker sees them. ACLs must name these.\n\nThe command needs no right.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var me report.Whoami
-			if err := c.GetPage(cmd.Context(), report.WhoamiPath, &me); err != nil {
+			if err := c.GetStatus(cmd.Context(), report.WhoamiPath, &me); err != nil {
 				return err
 			}
 			if c.JSON() {
 				return output.PrintJSON([]report.Whoami{me})
 			}
 			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
-			fmt.Fprintf(w, "principal\t%s\nhost\t%s\nlistener\t%s\nsuper user\t%t\nACLs\t%s\n", output.Shown(me.Principal), me.Host, me.Listener, me.SuperUser, me.ACLs)
+			fmt.Fprintf(w, "principal\t%s\nhost\t%s\nlistener\t%s\nsuper user\t%t\nACLs\t%s\n", output.SafeName(me.Principal), me.Host, me.Listener, me.SuperUser, me.ACLs)
 			return w.Flush()
 		},
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members"})
 	c.AddTo(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c), newRemoveVoter(c), newForget(c), newLogLevel(c))
 	return cmd
@@ -43,7 +43,7 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 					status.Nodes[i].BadObjects, status.Nodes[i].BundleDeletionFails = 0, false
 				}
 			}
-			return unhealthy(status)
+			return healthError(status)
 		},
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync, none is moving and the object store needs no recovery and has no known bad object or undeletable bundle")
@@ -52,7 +52,7 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 }
 
 func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
-	get := c.GetPage
+	get := c.GetStatus
 	if c.Admin != "" {
 		get = c.GetFromAdmin
 	}
@@ -62,7 +62,7 @@ func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error
 func statusFrom(ctx context.Context, c *client.Flags, get func(context.Context, string, any) error) (*report.Cluster, error) {
 	var status report.Cluster
 	switch err := get(ctx, report.ClusterPath, &status); {
-	case errors.Is(err, client.ErrNoPage):
+	case errors.Is(err, client.ErrStatusUnsupported):
 		return nil, fmt.Errorf("%s has no cluster status: it is an older Strandline or another kind of broker", c.Bootstrap)
 	case err != nil:
 		return nil, err
@@ -73,15 +73,15 @@ func statusFrom(ctx context.Context, c *client.Flags, get func(context.Context, 
 // confirmedStatus is clusterStatus for commands that change the cluster.
 func confirmedStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
 	// The change goes to the bootstrap server, so the status has to come from there.
-	s, err := statusFrom(ctx, c, c.GetPage)
+	s, err := statusFrom(ctx, c, c.GetStatus)
 	if err == nil && !s.Quorum {
-		err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "nothing was changed: " + noQuorum(s)}
+		err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "nothing was changed: " + noQuorumText(s)}
 	}
 	return s, err
 }
 
-func unhealthy(s *report.Cluster) error {
-	if t := ops.FirstTrouble(s); t != nil {
+func healthError(s *report.Cluster) error {
+	if t := ops.FirstProblem(s); t != nil {
 		return errors.New("not healthy: " + t.Cause)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 )
 
 func newDrain(c *client.Flags) *cobra.Command {
-	m := &mover{Flags: c}
+	m := &moveCommand{Flags: c}
 	cmd := &cobra.Command{
 		Use: "drain ID", Short: "Move all replicas and the vote off a node, so that its machine may go", Args: usage.ExactArgs(1, "one node id"),
 		Long: "Move all replicas and the vote off a node, so that its machine may go.\n\n" +
@@ -29,12 +29,12 @@ func newDrain(c *client.Flags) *cobra.Command {
 				return err
 			}
 			var node member
-			err := m.persist(cmd.Context(), func() (err error) {
+			err := m.retryUntilController(cmd.Context(), func() (err error) {
 				node, err = findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
 				return err
 			})
-			if errors.Is(err, kerr.BrokerIDNotRegistered) && replicasOf(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
-				node.Replicas, err = replicasOf(node.ID, node.status), nil
+			if errors.Is(err, kerr.BrokerIDNotRegistered) && countReplicas(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
+				node.Replicas, err = countReplicas(node.ID, node.status), nil
 			}
 			if err != nil {
 				return err
@@ -49,8 +49,8 @@ func newDrain(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// drained is the JSON output of `cluster drain`.
-type drained struct {
+// drainResult is the JSON output of `cluster drain`.
+type drainResult struct {
 	Node     cluster.BrokerID `json:"node"`
 	Replicas int              `json:"replicas"` // replicas on the node before the drain
 	Complete bool             `json:"complete"`
@@ -58,25 +58,25 @@ type drained struct {
 	Voters string `json:"voters,omitempty"`
 }
 
-func (m *mover) drain(ctx context.Context, node report.Node) error {
-	if err := m.act(ctx, report.DrainPath); err != nil {
+func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
+	if err := m.requestAction(ctx, report.DrainPath); err != nil {
 		return err
 	}
-	result := drained{Node: node.ID, Replicas: node.Replicas}
+	result := drainResult{Node: node.ID, Replicas: node.Replicas}
 	if m.noWait {
 		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until its machine may go, run:\n  %s", node.ID, m.Command(fmt.Sprint("cluster drain ", node.ID))))
 	}
-	asked := func(s report.Moves) bool {
-		return slices.ContainsFunc(s.Drains, func(d report.Drain) bool { return d.Node == node.ID && !d.Automatic })
+	asked := func(s report.MoveProgress) bool {
+		return slices.ContainsFunc(s.Drains, func(d report.DrainProgress) bool { return d.Node == node.ID && !d.Automatic })
 	}
-	last, err := m.await(ctx, "the drain", 0, func(s report.Moves) bool { return !asked(s) || !slices.Contains(s.Draining, node.ID) })
+	last, err := m.awaitMoves(ctx, "the drain", 0, func(s report.MoveProgress) bool { return !asked(s) || !slices.Contains(s.Draining, node.ID) })
 	if err != nil {
 		return err
 	}
 	var status *report.Cluster
-	err = m.persist(ctx, func() (err error) {
-		if status, err = statusFrom(ctx, m.Flags, m.GetPage); err == nil && !status.Quorum {
-			err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "the end of the drain is not confirmed: " + noQuorum(status)}
+	err = m.retryUntilController(ctx, func() (err error) {
+		if status, err = statusFrom(ctx, m.Flags, m.GetStatus); err == nil && !status.Quorum {
+			err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "the end of the drain is not confirmed: " + noQuorumText(status)}
 		}
 		return err
 	})
@@ -85,12 +85,12 @@ func (m *mover) drain(ctx context.Context, node report.Node) error {
 	}
 	// An unregistered node is not in the status, so it never shows as drained.
 	forgotten := !slices.ContainsFunc(status.Nodes, func(n report.Node) bool { return n.ID == node.ID })
-	if !asked(last) && (!forgotten || replicasOf(node.ID, status) > 0) {
+	if !asked(last) && (!forgotten || countReplicas(node.ID, status) > 0) {
 		return fmt.Errorf("the drain of node %d was cancelled; keep its machine", node.ID)
 	}
 	text := fmt.Sprintf("Node %d is drained: it has no replicas and no vote. Its machine may go.", node.ID)
 	if !forgotten {
-		m.avoid(node, status)
+		m.replaceBootstrapServer(node, status)
 		text += " Once the node has stopped, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
 	}
 	if result.Complete = true; node.Voter {
@@ -101,7 +101,7 @@ func (m *mover) drain(ctx context.Context, node report.Node) error {
 }
 
 // countReplicas counts the replicas of a node that is not registered. None of them is in sync.
-func replicasOf(id cluster.BrokerID, s *report.Cluster) (n int) {
+func countReplicas(id cluster.BrokerID, s *report.Cluster) (n int) {
 	for _, p := range s.Partitions {
 		if slices.Contains(p.Replicas, id) {
 			n++
@@ -110,8 +110,8 @@ func replicasOf(id cluster.BrokerID, s *report.Cluster) (n int) {
 	return n
 }
 
-// avoid replaces a bootstrap server that is about to stop, for the commands that are suggested.
-func (m *mover) avoid(leaving report.Node, s *report.Cluster) {
+// replaceBootstrapServer replaces a bootstrap server that is about to stop, for the commands that are suggested.
+func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Cluster) {
 	for _, n := range s.Nodes {
 		if m.Bootstrap == leaving.Host && n.State == report.Active && n.Drain == "" && slices.Contains(n.Roles, "broker") {
 			m.Bootstrap = n.Host
@@ -131,16 +131,16 @@ func votersSetting(s *report.Cluster) string {
 
 // drainCancelComplete reports whether a cancelled drain has no move left. A move off the node goes on
 // if a rebalance or another drain needs it.
-func takenBack(s report.Moves, id cluster.BrokerID) bool {
+func drainCancelComplete(s report.MoveProgress, id cluster.BrokerID) bool {
 	return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool {
-		return move.Leaves(id) && !slices.ContainsFunc(s.Draining, move.Leaves)
+		return move.RemovesReplicaFrom(id) && !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom)
 	})
 }
 
-func (m *mover) cancelDrain(ctx context.Context, node report.Node) error {
-	err := m.act(ctx, report.CancelDrainPath)
+func (m *moveCommand) cancelDrain(ctx context.Context, node report.Node) error {
+	err := m.requestAction(ctx, report.CancelDrainPath)
 	if err == nil && !m.noWait && node.Drain != "" {
-		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { return takenBack(s, node.ID) })
+		_, err = m.awaitMoves(ctx, "the cancellation", 0, func(s report.MoveProgress) bool { return drainCancelComplete(s, node.ID) })
 	}
 	if err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 
 func TestACancelDoesNotWaitForAnotherDrain(t *testing.T) {
 	type ids = []cluster.BrokerID
-	s := report.Moves{Draining: ids{2}, Running: []report.Move{{From: ids{1, 2}, To: ids{4, 5}}}}
-	require.True(t, takenBack(s, 1))
+	s := report.MoveProgress{Draining: ids{2}, Running: []report.Move{{From: ids{1, 2}, To: ids{4, 5}}}}
+	require.True(t, drainCancelComplete(s, 1))
 	s.Running = append(s.Running, report.Move{From: ids{1, 3}, To: ids{4, 3}})
-	require.False(t, takenBack(s, 1))
+	require.False(t, drainCancelComplete(s, 1))
 }

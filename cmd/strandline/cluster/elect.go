@@ -50,7 +50,7 @@ type election struct {
 	HoleAt    *cluster.Offset     `json:"holeAt,omitempty"`
 	Elected   bool                `json:"elected"`
 
-	nominee api.Nominee
+	nominee api.LeaderCandidate
 }
 
 func newClusterElect(c *client.Flags) *cobra.Command {
@@ -90,7 +90,9 @@ func (f *electFlags) run(ctx context.Context, topics []string) error {
 		f.Notef("nothing to elect: none of these partitions is offline")
 	}
 	if len(elections) > 0 && !f.dryRun {
-		if err := f.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { return hold(ctx, conn, elections, &failed) }); err != nil {
+		if err := f.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+			return runElections(ctx, conn, elections, &failed)
+		}); err != nil {
 			return err
 		}
 		elections = slices.DeleteFunc(elections, func(e election) bool { return !e.Elected })
@@ -108,7 +110,7 @@ func (f *electFlags) checkTarget(ctx context.Context, topics []string) error {
 	}
 	t, err := f.FindTopic(ctx, topics[0])
 	if err == nil && int(f.partition) >= len(t.Partitions) {
-		err = client.UnknownPartition(t.Topic, f.partition, len(t.Partitions))
+		err = client.UnknownPartitionError(t.Topic, f.partition, len(t.Partitions))
 	}
 	return err
 }
@@ -123,17 +125,17 @@ func chooseLeader(p report.Partition, without []int32) (election, error) {
 	for _, c := range unknown {
 		if !slices.Contains(without, int32(c.Broker)) {
 			return election{}, &client.KafkaError{Kafka: kerr.ReplicaNotAvailable, Sentence: fmt.Sprintf(
-				"broker %d may have the longest log, but cannot take part (%s); bring it back, or give up its records with --without %[1]d", c.Broker, output.Shown(c.Error))}
+				"broker %d may have the longest log, but cannot take part (%s); bring it back, or give up its records with --without %[1]d", c.Broker, output.SafeName(c.Error))}
 		}
 	}
 	return election{
 		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset, HoleAt: best.HoleAt,
-		LostFrom: max(best.EndOffset, p.RemoteEndOffset), nominee: api.Nominee{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
+		LostFrom: max(best.EndOffset, p.RemoteEndOffset), nominee: api.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
 	}, nil
 }
 
-// hold sends the elections and marks those that succeeded.
-func hold(ctx context.Context, conn *client.Connection, elections []election, failed *output.Failures) error {
+// runElections sends the elections and marks those that succeeded.
+func runElections(ctx context.Context, conn *client.Connection, elections []election, failed *output.Failures) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType, req.TimeoutMillis = api.NamedElection, conn.Flags.TimeoutMillis()
 	var nominees []byte
@@ -147,7 +149,7 @@ func hold(ctx context.Context, conn *client.Connection, elections []election, fa
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, e.Partition)
-		t.UnknownTags.Set(api.OwnTag, nominees)
+		t.UnknownTags.Set(api.ExtensionTag, nominees)
 	}
 	resp, err := req.RequestWith(ctx, conn)
 	if err == nil {
@@ -166,7 +168,7 @@ func hold(ctx context.Context, conn *client.Connection, elections []election, fa
 	for i, r := range results {
 		e := &elections[i]
 		if e.Elected = r.ErrorCode == 0; !e.Elected {
-			failed.Add(e.Topic, e.Partition, client.Answered(r.ErrorCode, r.ErrorMessage))
+			failed.Add(e.Topic, e.Partition, client.ResponseError(r.ErrorCode, r.ErrorMessage))
 		}
 	}
 	return nil
@@ -182,7 +184,7 @@ func (f *electFlags) print(elections []election) error {
 	}
 	for _, e := range elections {
 		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
-			e.Topic, e.Partition, verb, e.Leader, output.UnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, holeNote(e.HoleAt))
+			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, lostSegmentNote(e.HoleAt))
 		if err != nil {
 			return err
 		}
@@ -191,7 +193,7 @@ func (f *electFlags) print(elections []election) error {
 }
 
 // lostSegmentNote returns the words to append for a copy that has lost a segment, or "".
-func holeNote(at *cluster.Offset) string {
+func lostSegmentNote(at *cluster.Offset) string {
 	if at == nil {
 		return ""
 	}

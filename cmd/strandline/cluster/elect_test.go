@@ -23,7 +23,7 @@ func TestTheLongestCopyIsChosen(t *testing.T) {
 	} {
 		var p report.Partition
 		for id, log := range c.logs {
-			p.Copies = append(p.Copies, report.Copy{Broker: cluster.BrokerID(id), LastEpoch: cluster.LeaderEpoch(log[0]), EndOffset: cluster.Offset(log[1])})
+			p.Copies = append(p.Copies, report.SurvivingReplica{Broker: cluster.BrokerID(id), LastEpoch: cluster.LeaderEpoch(log[0]), EndOffset: cluster.Offset(log[1])})
 		}
 		e, err := chooseLeader(p, nil)
 		require.NoError(t, err, name)
@@ -32,7 +32,7 @@ func TestTheLongestCopyIsChosen(t *testing.T) {
 }
 
 func TestEverySilentReplicaHasToBeGivenUp(t *testing.T) {
-	p := report.Partition{Topic: "t", RemoteEndOffset: 9, Copies: []report.Copy{{Broker: 1, Error: "down"}, {Broker: 2, Error: "down"}, {Broker: 3, EndOffset: 5}}}
+	p := report.Partition{Topic: "t", RemoteEndOffset: 9, Copies: []report.SurvivingReplica{{Broker: 1, Error: "down"}, {Broker: 2, Error: "down"}, {Broker: 3, EndOffset: 5}}}
 	_, err := chooseLeader(p, []int32{1})
 	require.ErrorContains(t, err, "--without 2")
 	require.Equal(t, "cluster elect --all --without 1,2", ops.ElectArgs([]report.Partition{p, p}))

@@ -13,26 +13,26 @@ import (
 
 const (
 	// brokerJoinTimeout bounds the wait for a broker that runs but takes no replicas yet.
-	joinMax = 15 * time.Second
+	brokerJoinTimeout = 15 * time.Second
 	// emptyPlanDelay is how long an empty plan is held back. The cluster does not know of a
 	// broker in the first moments of its process.
-	arrivalMax = 3 * time.Second
-	joinPoll   = 250 * time.Millisecond
+	emptyPlanDelay   = 3 * time.Second
+	joinPollInterval = 250 * time.Millisecond
 )
 
 // planAfterBrokersJoin reads the plan once the brokers that are starting have joined. late lists
 // those that have not.
-func (m *mover) planWithJoiners(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
+func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
 	for began, noted := time.Now(), false; ; {
 		plan = report.RebalancePlan{}
-		if err := m.page(ctx, report.RebalancePlanPath, &plan); err != nil {
+		if err := m.getStatus(ctx, report.RebalancePlanPath, &plan); err != nil {
 			return plan, nil, err
 		}
 		var status report.Cluster
-		_ = m.GetPage(ctx, report.ClusterPath, &status) // on an error, assume that no broker is starting
-		limit := joinMax
-		if late = joining(&plan, &status); len(late) == 0 {
-			if limit = arrivalMax; len(plan.Moves) > 0 {
+		_ = m.GetStatus(ctx, report.ClusterPath, &status) // on an error, assume that no broker is starting
+		limit := brokerJoinTimeout
+		if late = joiningBrokers(&plan, &status); len(late) == 0 {
+			if limit = emptyPlanDelay; len(plan.Moves) > 0 {
 				return plan, nil, nil
 			}
 		} else if !noted {
@@ -42,16 +42,16 @@ func (m *mover) planWithJoiners(ctx context.Context) (plan report.RebalancePlan,
 		if time.Since(began) >= min(limit, m.Timeout) {
 			return plan, late, nil
 		}
-		if !client.Pause(ctx, joinPoll) {
+		if !client.Pause(ctx, joinPollInterval) {
 			return plan, nil, ctx.Err()
 		}
 	}
 }
 
-// joining lists the brokers that run, and that the plan lacks or counts as down.
-func joining(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
+// joiningBrokers lists the brokers that run, and that the plan lacks or counts as down.
+func joiningBrokers(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
 	for _, n := range status.Nodes {
-		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerShare) bool { return b.ID == n.ID })
+		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerLoad) bool { return b.ID == n.ID })
 		leftOut := at < 0 && slices.Contains(n.Roles, "broker") || at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown
 		if leftOut && n.Answers && n.Drain == "" && slices.Contains([]string{report.Starting, report.Fenced, report.Active}, n.State) {
 			ids = append(ids, n.ID)
@@ -61,7 +61,7 @@ func joining(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.
 }
 
 // warnOfAbsentBrokers names the brokers that get no replicas in the plan, although they should.
-func (m *mover) warnOfAbsent(plan *report.RebalancePlan, late []cluster.BrokerID) {
+func (m *moveCommand) warnOfAbsentBrokers(plan *report.RebalancePlan, late []cluster.BrokerID) {
 	var down []cluster.BrokerID
 	for _, b := range plan.Brokers {
 		if b.Excluded == report.ExcludedDown && !slices.Contains(late, b.ID) {

@@ -46,7 +46,7 @@ func newLogLevel(c *client.Flags) *cobra.Command {
 func logLevel(ctx context.Context, c *client.Flags, query url.Values) error {
 	var levels []report.LogLevel
 	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		return conn.Act(ctx, conn.SeedBrokers()[0], report.LogLevelPath+"?"+query.Encode(), &levels)
+		return conn.RequestAction(ctx, conn.SeedBrokers()[0], report.LogLevelPath+"?"+query.Encode(), &levels)
 	})
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func newForget(c *client.Flags) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "forget ID", Short: "Remove a node that will not return", Args: usage.ExactArgs(1, "one node id"),
-		RunE: func(cmd *cobra.Command, args []string) error { return forget(cmd.Context(), c, args[0], force) },
+		RunE: func(cmd *cobra.Command, args []string) error { return forgetNode(cmd.Context(), c, args[0], force) },
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "forget it although partitions still have replicas on it")
 	return cmd
@@ -55,7 +55,7 @@ type member struct {
 func findMember(ctx context.Context, c *client.Flags, number string, missing *kerr.Error) (m member, err error) {
 	id, err := strconv.ParseUint(number, 10, 31)
 	if err != nil {
-		return m, usage.Errorf("%s: want a node id, as in 3", output.ShellWord(number))
+		return m, usage.Errorf("%s: want a node id, as in 3", output.ShellQuote(number))
 	}
 	if m.status, err = confirmedStatus(ctx, c); err != nil {
 		return m, err
@@ -76,7 +76,7 @@ func addVoter(ctx context.Context, c *client.Flags, voter string) error {
 	host, portText, splitErr := net.SplitHostPort(address)
 	port, portErr := strconv.ParseUint(portText, 10, 16)
 	if cmp.Or(splitErr, portErr) != nil || host == "" || port == 0 {
-		return usage.Errorf("%s: want ID@HOST:PORT with the node's controller listener, as in 4@10.0.0.4:9093", output.ShellWord(voter))
+		return usage.Errorf("%s: want ID@HOST:PORT with the node's controller listener, as in 4@10.0.0.4:9093", output.ShellQuote(voter))
 	}
 	m, err := findMember(ctx, c, number, kerr.BrokerIDNotRegistered)
 	if err != nil {
@@ -91,7 +91,7 @@ func addVoter(ctx context.Context, c *client.Flags, voter string) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := req.RequestWith(ctx, conn)
 		if err == nil {
-			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+			err = client.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return err
@@ -110,7 +110,7 @@ func removeVoter(ctx context.Context, c *client.Flags, number string) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := req.RequestWith(ctx, conn)
 		if err == nil {
-			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+			err = client.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return err
@@ -119,7 +119,7 @@ func removeVoter(ctx context.Context, c *client.Flags, number string) error {
 	})
 }
 
-func forget(ctx context.Context, c *client.Flags, number string, force bool) error {
+func forgetNode(ctx context.Context, c *client.Flags, number string, force bool) error {
 	m, err := findMember(ctx, c, number, kerr.BrokerIDNotRegistered)
 	refuse := func(format string, args ...any) error {
 		return &client.KafkaError{Kafka: kerr.InvalidRequest, Sentence: fmt.Sprintf(format, args...)}
@@ -134,12 +134,12 @@ func forget(ctx context.Context, c *client.Flags, number string, force bool) err
 			m.ID, c.Command("cluster drain "+number), c.Command("cluster remove-voter "+number))
 	case m.Replicas > 0 && !force:
 		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short",
-			m.ID, output.Counted(int64(m.Replicas), "replica"), c.Command("cluster drain "+number))
+			m.ID, output.Pluralize(int64(m.Replicas), "replica"), c.Command("cluster drain "+number))
 	}
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(m.ID)}).RequestWith(ctx, conn)
 		if err == nil {
-			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+			err = client.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 )
 
 func newRebalance(c *client.Flags) *cobra.Command {
-	m, execute := &mover{Flags: c}, false
+	m, execute := &moveCommand{Flags: c}, false
 	cmd := &cobra.Command{
 		Use: "rebalance", Short: "Even out replicas and leaders over the brokers", Args: usage.ExactArgs(0, "no argument"),
 		Long: "Even out replicas and leaders over the brokers.\n\n" +
@@ -42,19 +42,19 @@ func newRebalance(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// rebalanced is the JSON output of `cluster rebalance`.
-type rebalanced struct {
+// rebalanceResult is the JSON output of `cluster rebalance`.
+type rebalanceResult struct {
 	report.RebalancePlan
 	Executed bool `json:"executed"`
 	Complete bool `json:"complete"`
 }
 
-func (m *mover) rebalance(ctx context.Context, execute bool) error {
-	plan, late, err := m.planWithJoiners(ctx)
+func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
+	plan, late, err := m.planAfterBrokersJoin(ctx)
 	if err != nil {
 		return err
 	}
-	r := rebalanced{RebalancePlan: plan, Executed: execute}
+	r := rebalanceResult{RebalancePlan: plan, Executed: execute}
 	if !m.JSON() {
 		if err := printPlan(output.Stdout, &r.RebalancePlan); err != nil {
 			return err
@@ -68,7 +68,7 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)
 	}
 	if !execute || m.noWait || len(r.Brokers) == 1 { // a command that waits warns when the rebalance ends
-		m.warnOfAbsent(&plan, late)
+		m.warnOfAbsentBrokers(&plan, late)
 	}
 	switch {
 	case len(r.Brokers) == 1:
@@ -79,11 +79,11 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 	case !execute:
 		args := "cluster rebalance --execute"
 		if m.rate != "" {
-			args += " --rate " + output.ShellWord(m.rate)
+			args += " --rate " + output.ShellQuote(m.rate)
 		}
 		return m.Print(r, "Nothing was changed. To carry the plan out, run:\n  "+m.Command(args))
 	}
-	if err := m.act(ctx, report.RebalancePath); err != nil {
+	if err := m.requestAction(ctx, report.RebalancePath); err != nil {
 		return err
 	}
 	if m.noWait {
@@ -98,38 +98,38 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 
 // rebalanceEnded reports whether only drains still move replicas. After a cancellation,
 // moves take a moment to be taken back, and until then a plan counts them as done.
-func rebalanceEnded(s report.Moves) bool {
-	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.Leaves) })
+func rebalanceEnded(s report.MoveProgress) bool {
+	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom) })
 }
 
 // awaitBalance plans again at the end, because a cancelled rebalance ends too.
-func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
-	if _, err := m.await(ctx, "the rebalance", bytes, rebalanceEnded); err != nil {
+func (m *moveCommand) awaitBalance(ctx context.Context, bytes int64) error {
+	if _, err := m.awaitMoves(ctx, "the rebalance", bytes, rebalanceEnded); err != nil {
 		return err
 	}
 	var rest report.RebalancePlan
-	if err := m.page(ctx, report.RebalancePlanPath, &rest); err != nil {
+	if err := m.getStatus(ctx, report.RebalancePlanPath, &rest); err != nil {
 		return err
 	}
 	if len(rest.Moves) > 0 {
 		return fmt.Errorf("the rebalance has ended with %s still to move: it was cancelled, or the cluster has changed. The same command starts it again",
-			output.Counted(int64(len(rest.Moves)), "partition"))
+			output.Pluralize(int64(len(rest.Moves)), "partition"))
 	}
 	if rest.Skipped > 0 {
-		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Counted(int64(rest.Skipped), "partition"))
+		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Pluralize(int64(rest.Skipped), "partition"))
 	}
-	m.warnOfAbsent(&rest, nil)
+	m.warnOfAbsentBrokers(&rest, nil)
 	return nil
 }
 
-func (m *mover) cancelRebalance(ctx context.Context) error {
-	var before report.Moves
-	if err := m.page(ctx, report.MovesPath, &before); err != nil {
+func (m *moveCommand) cancelRebalance(ctx context.Context) error {
+	var before report.MoveProgress
+	if err := m.getStatus(ctx, report.MovesPath, &before); err != nil {
 		return err
 	}
-	err := m.act(ctx, report.CancelRebalancePath)
+	err := m.requestAction(ctx, report.CancelRebalancePath)
 	if err == nil && !m.noWait {
-		_, err = m.await(ctx, "the cancellation", 0, rebalanceEnded)
+		_, err = m.awaitMoves(ctx, "the cancellation", 0, rebalanceEnded)
 	}
 	if err != nil {
 		return err
@@ -141,9 +141,9 @@ func (m *mover) cancelRebalance(ctx context.Context) error {
 	return m.Print(map[string]any{"cancelled": before.Rebalancing}, text)
 }
 
-// why describes each reason for a move, in the planner's order.
-var why = []struct {
-	reason report.Reason
+// moveReasonTexts describes each reason for a move, in the planner's order.
+var moveReasonTexts = []struct {
+	reason report.MoveReason
 	text   string
 }{
 	{report.BrokerLeaves, "to empty a drained broker"},
@@ -157,17 +157,17 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "broker\track\treplicas\tleaders\tnote")
 	for _, b := range p.Brokers {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.Shown(b.Rack)), change(b.Replicas, b.ReplicasAfter), change(b.Leaders, b.LeadersAfter), output.OrDash(string(b.Excluded)))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.SafeName(b.Rack)), beforeAfterText(b.Replicas, b.ReplicasAfter), beforeAfterText(b.Leaders, b.LeadersAfter), output.OrDash(string(b.Excluded)))
 	}
 	if len(p.Moves) > 0 {
 		printMoves(w, p)
 	}
 	fmt.Fprintln(w)
 	if p.Skipped > 0 {
-		fmt.Fprintf(w, "The plan leaves out %s: offline, below min ISR or already moving.\n", output.Counted(int64(p.Skipped), "partition"))
+		fmt.Fprintf(w, "The plan leaves out %s: offline, below min ISR or already moving.\n", output.Pluralize(int64(p.Skipped), "partition"))
 	}
 	if p.Stuck > 0 {
-		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Counted(int64(p.Stuck), "replica"))
+		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Pluralize(int64(p.Stuck), "replica"))
 	}
 	return w.Flush()
 }
@@ -176,14 +176,14 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 func printMoves(w io.Writer, p *report.RebalancePlan) {
 	fmt.Fprintln(w, "\ntopic\tpartition\tfrom\tto\tto copy\treason")
 	largest := slices.SortedStableFunc(slices.Values(p.Moves), func(a, b report.Move) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	for _, m := range largest[:min(len(largest), listedMax)] {
+	for _, m := range largest[:min(len(largest), maxListedPartitions)] {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.OrDash(m.Topic), m.Partition, output.IDList(m.From), output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
 	}
-	if more := len(p.Moves) - listedMax; more > 0 {
+	if more := len(p.Moves) - maxListedPartitions; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
 	}
-	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n", output.Counted(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))
-	for _, r := range why {
+	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n", output.Pluralize(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))
+	for _, r := range moveReasonTexts {
 		var count, bytes int64
 		for _, m := range p.Moves {
 			if m.Reason == r.reason {
@@ -191,12 +191,12 @@ func printMoves(w io.Writer, p *report.RebalancePlan) {
 			}
 		}
 		if count > 0 {
-			fmt.Fprintf(w, "  %s\t%s\t%s\n", output.Counted(count, "partition"), output.SizeText(bytes), r.text)
+			fmt.Fprintf(w, "  %s\t%s\t%s\n", output.Pluralize(count, "partition"), output.SizeText(bytes), r.text)
 		}
 	}
 }
 
-func change(before, after int) string {
+func beforeAfterText(before, after int) string {
 	if before == after {
 		return fmt.Sprint(before)
 	}

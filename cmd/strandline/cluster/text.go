@@ -15,11 +15,11 @@ import (
 )
 
 // maxListedPartitions bounds the partitions with a leader that the text lists.
-const listedMax = 20
+const maxListedPartitions = 20
 
 // maxListedInternalPartitions bounds the listed partitions of internal topics that still accept
 // writes. One stopped broker affects dozens of them alike.
-const listedInternalMax = 3
+const maxListedInternalPartitions = 3
 
 func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
@@ -27,16 +27,16 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	if s.Quorum {
 		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, ops.VotersText(s))
 	} else {
-		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorum(s), s.ReportedBy)
+		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorumText(s), s.ReportedBy)
 	}
 	if len(s.MissingVoters) > 0 {
-		fmt.Fprintf(w, "\t%s\n", ops.MissingVoters(s))
+		fmt.Fprintf(w, "\t%s\n", ops.MissingVotersText(s))
 	}
 	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
 	if s.Moves != nil {
 		fmt.Fprintf(w, "moves\t%s\n", ops.MovesText(s.Moves))
 	}
-	if t := ops.DamageTrouble(s); t != nil {
+	if t := ops.DamagedObjectsProblem(s); t != nil {
 		fmt.Fprintf(w, "tier\t%s\n\t%s\n", t.Cause, t.Remedy)
 	}
 	printNodes(w, s)
@@ -55,12 +55,12 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	printDegraded(w, led)
 	if recovering > 0 {
 		fmt.Fprintf(w, "\nAn unfinished recovery keeps %s offline. To follow or continue it, run:\n  %s\n",
-			output.Counted(recovering, "partition"), c.Command("tier recover --execute"))
+			output.Pluralize(recovering, "partition"), c.Command("tier recover --execute"))
 	}
 	if len(offline) > 0 {
-		printCopies(w, offline)
+		printSurvivingReplicas(w, offline)
 		fmt.Fprintln(w, "\n"+ops.OfflineRemedy)
-		if wait := ops.StartingRemedy(s, offline); wait != "" {
+		if wait := ops.StartingBrokersAdvice(s, offline); wait != "" {
 			fmt.Fprintln(w, wait)
 		} else if args := ops.ElectArgs(offline); args != "" {
 			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
@@ -82,7 +82,7 @@ func placementNotes(n report.Node) string {
 	return ""
 }
 
-func noQuorum(s *report.Cluster) string {
+func noQuorumText(s *report.Cluster) string {
 	return fmt.Sprintf("no quorum: node %d %s", s.ReportedBy, ops.WhyNoQuorum(s))
 }
 
@@ -90,12 +90,12 @@ func printNodes(w io.Writer, s *report.Cluster) {
 	notes := ""
 	fmt.Fprintln(w, "\nnode\troles\tquorum\tstate\track\thost\treplicas\tleaders\tadmin\tversion")
 	for _, n := range s.Nodes {
-		seat := "observer"
+		quorumRole := "observer"
 		if n.Voter {
-			seat = "voter"
+			quorumRole = "voter"
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), seat, n.State,
-			output.OrDash(output.Shown(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), quorumRole, n.State,
+			output.OrDash(output.SafeName(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
 		notes += placementNotes(n)
 	}
 	for _, note := range slices.Concat(ops.NotesOf(s.Nodes), storeNote(s.Nodes)) {
@@ -111,10 +111,10 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 	if len(partitions) == 0 {
 		return
 	}
-	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return ops.Urgency(a) - ops.Urgency(b) })
-	listed := min(len(partitions), listedMax)
-	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.InternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
-		listed = min(listed, i+listedInternalMax)
+	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return ops.UrgencyRank(a) - ops.UrgencyRank(b) })
+	listed := min(len(partitions), maxListedPartitions)
+	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.IsInternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
+		listed = min(listed, i+maxListedInternalPartitions)
 	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
 	for _, p := range partitions[:listed] {
@@ -126,7 +126,7 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 }
 
 // printSurvivingReplicas lists each broker's replicas of the offline partitions.
-func printCopies(w io.Writer, offline []report.Partition) {
+func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 	fmt.Fprintln(w, "\noffline partition\tbroker\tlast epoch\tend offset\tnote")
 	said := map[[2]string]bool{}
 	once := func(brokers, cause string) string {
@@ -140,12 +140,12 @@ func printCopies(w io.Writer, offline []report.Partition) {
 		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 		best, _ := p.Longest()
 		for _, c := range p.Copies {
-			note := once(fmt.Sprint(c.Broker), output.Shown(c.Error))
+			note := once(fmt.Sprint(c.Broker), output.SafeName(c.Error))
 			if best != nil && best.Broker == c.Broker {
 				note = "longest"
 			}
-			note = strings.TrimPrefix(note+holeNote(c.HoleAt), "; ")
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.UnlessNegative(int64(c.LastEpoch)), output.UnlessNegative(int64(c.EndOffset)), note)
+			note = strings.TrimPrefix(note+lostSegmentNote(c.HoleAt), "; ")
+			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.IntUnlessNegative(int64(c.LastEpoch)), output.IntUnlessNegative(int64(c.EndOffset)), note)
 		}
 		if ids := output.IDList(p.Replicas); len(p.Copies) == 0 {
 			fmt.Fprintf(w, "%s\t%s\t-\t-\t%s\n", name, ids, once(ids, "not registered; start a node under this id"))

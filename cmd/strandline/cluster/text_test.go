@@ -24,13 +24,13 @@ func TestStatusListsFewInternalPartitions(t *testing.T) {
 	))
 	require.Equal(t, 5, strings.Count(out.String(), "below min ISR"))
 	require.Equal(t, 6, strings.Count(out.String(), "orders"))
-	require.Equal(t, 5+listedInternalMax, strings.Count(out.String(), "__consumer_offsets"))
+	require.Equal(t, 5+maxListedInternalPartitions, strings.Count(out.String(), "__consumer_offsets"))
 	require.Contains(t, out.String(), "and 42 more")
 }
 
 func TestPlanListsTheLargestMovesFirst(t *testing.T) {
 	var out strings.Builder
-	moves := append(slices.Repeat([]report.Move{{Topic: "__consumer_offsets"}}, listedMax),
+	moves := append(slices.Repeat([]report.Move{{Topic: "__consumer_offsets"}}, maxListedPartitions),
 		report.Move{Topic: "clicks", Bytes: 1}, report.Move{Topic: "orders", Bytes: 2})
 	require.NoError(t, printPlan(&out, &report.RebalancePlan{Moves: moves}))
 	require.Regexp(t, `reason\norders .*\nclicks .*\n__consumer_offsets `, out.String())
@@ -46,7 +46,7 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 	} {
 		var status report.Cluster
 		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":2,"state":"active",`+fields+`}]}`), &status))
-		if err := unhealthy(&status); want == "" {
+		if err := healthError(&status); want == "" {
 			require.NoError(t, err, fields)
 		} else {
 			require.EqualError(t, err, want)
@@ -56,7 +56,7 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 
 func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
 	var out strings.Builder
-	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Copies: []report.Copy{{Broker: 1}}}
+	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Copies: []report.SurvivingReplica{{Broker: 1}}}
 	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
 	require.Contains(t, out.String(), "tier recover --execute")
 	require.NotContains(t, out.String(), "elect")
@@ -70,7 +70,7 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 		{ID: 3, Note: "a disk is slow"},
 	}}
 	for i := range int32(5) {
-		status.Partitions = append(status.Partitions, report.Partition{Topic: "t", Partition: i, Leader: -1, Copies: []report.Copy{{Broker: 4, Error: "it refuses connections"}}})
+		status.Partitions = append(status.Partitions, report.Partition{Topic: "t", Partition: i, Leader: -1, Copies: []report.SurvivingReplica{{Broker: 4, Error: "it refuses connections"}}})
 	}
 	var out strings.Builder
 	require.NoError(t, printCluster(&client.Flags{}, &out, &status))
@@ -82,7 +82,7 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 
 func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
 	broker := []string{"broker"}
-	plan := report.RebalancePlan{Brokers: []report.BrokerShare{
+	plan := report.RebalancePlan{Brokers: []report.BrokerLoad{
 		{ID: 1}, {ID: 2, Excluded: report.ExcludedDown}, {ID: 3, Excluded: report.ExcludedDown}, {ID: 4, Excluded: report.ExcludedDown}, {ID: 5, Excluded: report.ExcludedDrained},
 	}}
 	status := report.Cluster{Nodes: []report.Node{
@@ -94,7 +94,7 @@ func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
 		{ID: 6, Roles: broker, State: report.Starting, Answers: true},
 		{ID: 7, Roles: []string{"controller"}, State: report.Active, Answers: true},
 	}}
-	require.Equal(t, "[2 6]", fmt.Sprint(joining(&plan, &status)))
+	require.Equal(t, "[2 6]", fmt.Sprint(joiningBrokers(&plan, &status)))
 }
 
 func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
@@ -104,7 +104,7 @@ func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
 			"partitions":[{"topic":"t","leader":-1,"replicas":[1,2],"survivors":[{"broker":1},{"broker":2,"error":"x"}]}]}`), &status))
 		var out strings.Builder
 		require.NoError(t, printCluster(&client.Flags{}, &out, &status))
-		for _, text := range []string{out.String(), ops.TroubleOf(&status, strings.TrimSpace).Remedy} {
+		for _, text := range []string{out.String(), ops.CheckHealth(&status, strings.TrimSpace).Remedy} {
 			require.Equal(t, elect, strings.Contains(text, "cluster elect"), text)
 			require.Equal(t, !elect, strings.Contains(text, "are starting: 2"), text)
 		}
@@ -112,5 +112,5 @@ func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
 }
 
 func TestCheckCountsHiddenPartitions(t *testing.T) {
-	require.ErrorContains(t, unhealthy(&report.Cluster{Quorum: true, UnderReplicated: 2}), "2 partitions not in sync")
+	require.ErrorContains(t, healthError(&report.Cluster{Quorum: true, UnderReplicated: 2}), "2 partitions not in sync")
 }

@@ -15,7 +15,7 @@ import (
 // trimAborted moves each span's end before any aborted records that it ends with. Their
 // marker can lie behind an open transaction. The client library skips them silently, so
 // a bounded read would never see its end.
-func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[int32]span) error {
+func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
 	if f.isolation != client.ReadCommitted || !f.exitAtEnd && f.last == 0 {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[
 			spans[p] = s
 		}
 		if len(held) > 0 && f.exitAtEnd {
-			f.Notef("note: an open transaction holds back later records in %s of %s; see `strandline topic describe %[2]s`", output.Counted(int64(len(held)), "partition"), topic)
+			f.Notef("note: an open transaction holds back later records in %s of %s; see `strandline topic describe %[2]s`", output.Pluralize(int64(len(held)), "partition"), topic)
 		}
 		return nil
 	})
@@ -45,7 +45,7 @@ func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[
 
 // visibleEnd returns the offset after the span's last marker or committed record. It
 // reads growing windows backwards.
-func visibleEnd(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s span) (int64, error) {
+func visibleEnd(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s offsetSpan) (int64, error) {
 	for size := int64(1); s.from < s.end; size *= 4 {
 		from := max(s.from, s.end-size)
 		end := from
@@ -73,7 +73,7 @@ func fetchOnce(ctx context.Context, conn *client.Connection, t kadm.TopicDetail,
 	if isolation == client.ReadCommitted {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	answers, err := ops.Fetch(ctx, conn, t, isolation, []ops.Part{{Partition: partition, Offset: offset, BytesMax: 1 << 20}})
+	answers, err := ops.Fetch(ctx, conn, t, isolation, []ops.FetchPartition{{Partition: partition, Offset: offset, BytesMax: 1 << 20}})
 	if err != nil {
 		return kgo.FetchPartition{Err: err}, offset
 	}

@@ -6,13 +6,13 @@ import (
 )
 
 // idleCheckDelay is how long a bounded read waits before it asks whether any records are left.
-const quietMax = 500 * time.Millisecond
+const idleCheckDelay = 500 * time.Millisecond
 
-// exhausted returns partitions that have no record from next[p] to open[p]. Compaction
+// exhaustedPartitions returns partitions that have no record from next[p] to open[p]. Compaction
 // can remove a partition's last records, also during a read, and the client library
 // passes their offsets silently. The search ends at the first partition that has a
 // record or gives no answer, since the read must go on then.
-func (f *consumeFlags) exhausted(ctx context.Context, topic string, next, open map[int32]int64) (partitions []int32) {
+func (f *consumeFlags) exhaustedPartitions(ctx context.Context, topic string, next, open map[int32]int64) (partitions []int32) {
 	if len(open) == 0 {
 		return nil
 	}

@@ -146,14 +146,14 @@ func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 	return cmp.Or(err, usage.CheckPartition(f.partition), f.parseFormat(), f.startDecoding())
 }
 
-// span is a range of offsets in a partition. end is exclusive.
-type span struct{ from, end int64 }
+// offsetSpan is a range of offsets in a partition. end is exclusive.
+type offsetSpan struct{ from, end int64 }
 
 // errCountReached stops reading after --count records.
-var errEnough = errors.New("enough records")
+var errCountReached = errors.New("enough records")
 
 func (f *consumeFlags) run(ctx context.Context, topic string) error {
-	var spans map[int32]span
+	var spans map[int32]offsetSpan
 	err := f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
 		spans, err = f.spans(ctx, adm, topic)
 		return err
@@ -162,18 +162,18 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 		err = f.trimAborted(ctx, topic, spans)
 	}
 	if err == nil && f.last > 0 {
-		spans, err = lastSpans(spans, f.last, func(windows map[int32]span, take func([]*kgo.Record) error) error {
+		spans, err = lastSpans(spans, f.last, func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
 			return cmp.Or(f.readSpans(ctx, topic, windows, true, take), ctx.Err())
 		})
 	}
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(progress.DataOut(), 64<<10)
+	out := bufio.NewWriterSize(progress.DataWriter(), 64<<10)
 	printed := int64(0)
 	err = f.readSpans(ctx, topic, spans, f.exitAtEnd, func(records []*kgo.Record) error {
 		for _, r := range records {
-			shown, err := f.show(ctx, r)
+			shown, err := f.decodeForDisplay(ctx, r)
 			if err != nil {
 				return cmp.Or(out.Flush(), err)
 			}
@@ -181,19 +181,19 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 				return err
 			}
 			if printed++; printed == f.count {
-				return errEnough
+				return errCountReached
 			}
 		}
 		return out.Flush()
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errCountReached) {
 		return out.Flush()
 	}
 	return err
 }
 
 // readSpans passes records to take until ctx ends or, if bounded, the spans do.
-func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]span, bounded bool, take func([]*kgo.Record) error) error {
+func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]offsetSpan, bounded bool, take func([]*kgo.Record) error) error {
 	from, next, open := map[int32]kgo.Offset{}, map[int32]int64{}, map[int32]int64{}
 	for p, s := range spans {
 		if s.from < s.end {
@@ -214,7 +214,7 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	for !bounded || len(open) > 0 {
 		fetches, err := f.fetch(ctx, c, next, open, bounded)
 		if err != nil || ctx.Err() != nil {
-			return c.outcome(err)
+			return c.finalError(err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) { next[r.Partition] = r.Offset + 1 })
 		records := slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool {
@@ -228,20 +228,20 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	return nil
 }
 
-// await waits for records. It removes the partitions that have none left from open, and
+// awaitRecords waits for records. It removes the partitions that have none left from open, and
 // returns no records once open is empty.
-func (f *consumeFlags) await(ctx context.Context, c *consumer, next, open map[int32]int64) kgo.Fetches {
+func (f *consumeFlags) awaitRecords(ctx context.Context, c *consumer, next, open map[int32]int64) kgo.Fetches {
 	if len(open) == 0 {
 		return c.PollFetches(ctx)
 	}
 	for len(open) > 0 {
-		quiet, cancel := context.WithTimeout(ctx, quietMax)
+		quiet, cancel := context.WithTimeout(ctx, idleCheckDelay)
 		fetches := c.PollFetches(quiet)
 		cancel()
 		if ctx.Err() != nil || fetches.NumRecords() > 0 || !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
 			return fetches
 		}
-		for _, p := range f.exhausted(ctx, c.topic, next, open) {
+		for _, p := range f.exhaustedPartitions(ctx, c.topic, next, open) {
 			delete(open, p)
 		}
 	}
@@ -260,29 +260,29 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, next, open map[in
 		waiting, cancel = context.WithTimeout(ctx, f.Timeout)
 		defer cancel()
 	}
-	fetches := f.await(waiting, c, next, open)
-	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.FailingOver(e.Err) })
+	fetches := f.awaitRecords(waiting, c, next, open)
+	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.IsFailoverError(e.Err) })
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil
 	case waiting.Err() != nil && fetches.NumRecords() == 0 && len(open) > 0:
-		return nil, f.stuck(open)
+		return nil, f.stalledReadError(open)
 	case len(errs) == 0:
 		return fetches, nil
 	case errors.Is(errs[0].Err, kerr.OffsetOutOfRange):
-		return nil, outOfRange(c.topic, errs[0].Partition)
+		return nil, outOfRangeError(c.topic, errs[0].Partition)
 	default:
 		return nil, fmt.Errorf("reading %s partition %d: %w", c.topic, errs[0].Partition, errs[0].Err)
 	}
 }
 
-func outOfRange(topic string, partition int32) error {
+func outOfRangeError(topic string, partition int32) error {
 	return client.KafkaErrorf(kerr.OffsetOutOfRange, "%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends", topic, partition)
 }
 
-// stuck is the error for records that exist but do not arrive. The client library
+// stalledReadError is the error for records that exist but do not arrive. The client library
 // retries failed reads without reporting them.
-func (f *consumeFlags) stuck(open map[int32]int64) error {
+func (f *consumeFlags) stalledReadError(open map[int32]int64) error {
 	first := slices.Min(slices.Collect(maps.Keys(open)))
 	return client.KafkaErrorf(kerr.RequestTimedOut, "partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout", first, open[first], f.Timeout)
 }
@@ -297,8 +297,8 @@ func dropFinished(fetches kgo.Fetches, open map[int32]int64) {
 	})
 }
 
-// ends returns the end offset of each selected partition.
-func (f *consumeFlags) ends(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
+// endOffsets returns the end offset of each selected partition.
+func (f *consumeFlags) endOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
 	list := adm.ListEndOffsets
 	if f.isolation == client.ReadCommitted {
 		list = adm.ListCommittedOffsets
@@ -321,15 +321,15 @@ func (f *consumeFlags) ends(ctx context.Context, adm *kadm.Client, topic string)
 	case len(listed[topic]) == 0:
 		return nil, client.TopicError(topic, kerr.UnknownTopicOrPartition)
 	case len(ends) == 0:
-		return nil, client.UnknownPartition(topic, f.partition, len(listed[topic]))
+		return nil, client.UnknownPartitionError(topic, f.partition, len(listed[topic]))
 	}
 	return ends, nil
 }
 
 // spans returns the range from --offset to the end of each selected partition.
-func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string) (map[int32]span, error) {
+func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string) (map[int32]offsetSpan, error) {
 	var listed kadm.ListedOffsets
-	ends, err := f.ends(ctx, adm, topic)
+	ends, err := f.endOffsets(ctx, adm, topic)
 	switch {
 	case err != nil:
 	case f.from.Kind == client.AtEarliest:
@@ -340,9 +340,9 @@ func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string
 	if err != nil {
 		return nil, err
 	}
-	spans := map[int32]span{}
+	spans := map[int32]offsetSpan{}
 	for p, end := range ends {
-		s := span{end, end}
+		s := offsetSpan{end, end}
 		if f.from.Kind == client.AtOffset {
 			s.from = f.from.N
 		} else if f.from.Kind != client.AtLatest {

@@ -32,41 +32,41 @@ func (f *consumeFlags) newConsumer(ctx context.Context, topic string, opts ...kg
 	if f.isolation == client.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	ctx, conn, err := f.Connect(ctx, append(opts, client.Steerable(), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
+	ctx, conn, err := f.Connect(ctx, append(opts, client.AllowZoneRouting(), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
 	if err != nil {
 		return nil, nil, err
 	}
 	c := &consumer{Connection: conn, topic: topic}
 	c.watchdog = &client.Watchdog{
 		Flags: f.Flags, What: fmt.Sprintf("%s to serve topic %s", f.Bootstrap, topic),
-		Waiting: func() bool { return !c.printing.Load() }, Cause: c.cause,
+		Waiting: func() bool { return !c.printing.Load() }, Cause: c.stallCause,
 	}
 	go c.watchdog.Run(conn.Life, conn.Abort)
-	go c.probe(f)
+	go c.probeWhileIdle(f)
 	return ctx, c, nil
 }
 
-func (c *consumer) probe(f *consumeFlags) {
+func (c *consumer) probeWhileIdle(f *consumeFlags) {
 	adm := kadm.NewClient(c.Client)
 	for {
 		select {
 		case <-c.Life.Done():
 			return
-		case <-time.After(f.Patience() / 4):
+		case <-time.After(f.WaitNoticeDelay() / 4):
 		}
 		if c.received.Swap(false) {
 			continue
 		}
-		_, err := f.ends(c.Life, adm, c.topic)
+		_, err := f.endOffsets(c.Life, adm, c.topic)
 		if c.probeErr.Store(&err); err == nil {
-			c.watchdog.Moved.Store(true)
+			c.watchdog.Progressed.Store(true)
 		}
 	}
 }
 
-func (c *consumer) cause() string {
-	if err := cmp.Or(c.Unreachable(), *cmp.Or(c.probeErr.Load(), new(error))); err != nil {
-		return client.Explain(client.OfOneBroker(err))
+func (c *consumer) stallCause() string {
+	if err := cmp.Or(c.LastDialError(), *cmp.Or(c.probeErr.Load(), new(error))); err != nil {
+		return client.Explain(client.FirstBrokerError(err))
 	}
 	return "the broker does not answer; check its log and the network"
 }
@@ -77,16 +77,16 @@ func (c *consumer) deliver(fetches kgo.Fetches, write func() error) error {
 		return nil
 	}
 	c.received.Store(true)
-	c.watchdog.Moved.Store(true)
+	c.watchdog.Progressed.Store(true)
 	c.printing.Store(true)
 	defer c.printing.Store(false)
 	return write()
 }
 
-// outcome combines the error that ended reading with the state of the connection.
-func (c *consumer) outcome(err error) error {
+// finalError combines the error that ended reading with the state of the connection.
+func (c *consumer) finalError(err error) error {
 	if c.Failure() == nil && errors.Is(err, kerr.RequestTimedOut) && c.watchdog.Stalled.Load() {
-		return fmt.Errorf("%w (%s)", err, c.cause())
+		return fmt.Errorf("%w (%s)", err, c.stallCause())
 	}
 	return cmp.Or(c.Failure(), err)
 }

@@ -36,11 +36,11 @@ func (f *consumeFlags) startDecoding() error {
 	return err
 }
 
-// show decodes a copy of the record. In a group, a registry that cannot answer is an
+// decodeForDisplay decodes a copy of the record. In a group, a registry that cannot answer is an
 // error, because the group would not get the record again.
-func (f *consumeFlags) show(ctx context.Context, r *kgo.Record) (s ops.ShownRecord, err error) {
+func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (s ops.DisplayRecord, err error) {
 	if f.decoder == nil {
-		return ops.ShownRecord{Record: r}, nil
+		return ops.DisplayRecord{Record: r}, nil
 	}
 	s.Record = new(*r)
 	if s.KeyDecoding, err = f.decodePart(ctx, r, "key", &s.Key); err == nil {
@@ -49,7 +49,7 @@ func (f *consumeFlags) show(ctx context.Context, r *kgo.Record) (s ops.ShownReco
 	return s, err
 }
 
-func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.Decoding, _ error) {
+func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.DecodeStatus, _ error) {
 	if *data == nil {
 		return p, nil
 	}
@@ -67,7 +67,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 	where := fmt.Sprintf("the %s at partition %d offset %d", name, r.Partition, r.Offset)
 	p.Reason = client.Explain(err)
 	unavailable := errors.As(err, new(*serde.UnavailableError))
-	if name == "key" && len(*data) == serde.NumberBytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
+	if name == "key" && len(*data) == serde.Int64Bytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
 		return p, nil // a binary number can look like a schema id, so treat the key as plain
 	}
 	if unavailable {
@@ -75,7 +75,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 			return p, ctx.Err()
 		}
 		if f.group != "" || f.share != "" {
-			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.Line(p.Reason))}
+			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.EscapeLine(p.Reason))}
 		}
 		f.decoder.unavailable.Store(true)
 	}

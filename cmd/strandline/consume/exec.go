@@ -26,40 +26,40 @@ const (
 
 // execute runs --exec for a record. A failure that every record would meet ends the
 // worker, which would otherwise use up the attempts of the whole queue.
-func (w *worker) execute(r ops.ShownRecord) verdict {
+func (w *shareWorker) execute(r ops.DisplayRecord) recordOutcome {
 	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.input(r)), os.Stdout, os.Stderr, environment(r.Record)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.execInput(r)), os.Stdout, os.Stderr, recordEnv(r.Record)
 	cmd.WaitDelay = writeGrace // a process in the background may keep the input open
 	if err := cmd.Run(); cmd.ProcessState == nil {
-		return verdict{err: fmt.Errorf("--exec: %w", err)}
+		return recordOutcome{err: fmt.Errorf("--exec: %w", err)}
 	}
 	switch code := cmd.ProcessState.ExitCode(); {
 	case code == 0:
-		return verdict{status: kgo.AckAccept}
+		return recordOutcome{status: kgo.AckAccept}
 	case code == exitCannotRun || code == exitNotFound:
-		return verdict{err: fmt.Errorf("--exec: the shell cannot run the command (exit status %d); mend it before you start the worker again, "+
+		return recordOutcome{err: fmt.Errorf("--exec: the shell cannot run the command (exit status %d); mend it before you start the worker again, "+
 			"because each start uses up an attempt of a record (this was attempt %d of %s partition %d offset %d)", code, r.DeliveryCount(), r.Topic, r.Partition, r.Offset)}
 	case cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGPIPE:
-		return verdict{err: fmt.Errorf("--exec: %w", syscall.EPIPE)}
+		return recordOutcome{err: fmt.Errorf("--exec: %w", syscall.EPIPE)}
 	case code == exitReject:
 		w.Notef("rejected %s partition %d offset %d after attempt %d: %s", r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
-		return verdict{status: kgo.AckReject}
+		return recordOutcome{status: kgo.AckReject}
 	}
 	// The group's limit may change at any time, and a worker needs no right to read it.
 	w.Notef("%s partition %d offset %d failed at attempt %d: %s; if no attempt is left, the record is dropped or becomes a dead letter",
 		r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
-	return verdict{status: kgo.AckRelease}
+	return recordOutcome{status: kgo.AckRelease}
 }
 
-// input returns the standard input for --exec: the record as consume prints it. A shell's read fails on a line without its newline.
-func (w *worker) input(r ops.ShownRecord) []byte {
+// execInput returns the standard input for --exec: the record as consume prints it. A shell's read fails on a line without its newline.
+func (w *shareWorker) execInput(r ops.DisplayRecord) []byte {
 	var text bytes.Buffer
 	out := bufio.NewWriter(&text)
 	_, _ = w.printRecord(out, r), out.Flush() // writes to a memory buffer cannot fail
 	return text.Bytes()
 }
 
-func environment(r *kgo.Record) []string {
+func recordEnv(r *kgo.Record) []string {
 	env := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "RECORD_KEY=") })
 	if r.Key != nil && len(r.Key) <= keyBytesMax && !bytes.Contains(r.Key, []byte{0}) {
 		env = append(env, "RECORD_KEY="+string(r.Key))

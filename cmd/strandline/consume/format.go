@@ -27,7 +27,7 @@ func (f *consumeFlags) parseFormat() (err error) {
 	case f.JSON() || f.headers || f.keySeparator != "":
 		return usage.Errorf("--format sets the whole output; leave out -o json, --headers and --key-separator")
 	case !strings.Contains(f.format, "%"):
-		return usage.Errorf(`--format %s prints no part of a record; want a format such as '%%k=%%v\n'`, output.ShellWord(f.format))
+		return usage.Errorf(`--format %s prints no part of a record; want a format such as '%%k=%%v\n'`, output.ShellQuote(f.format))
 	}
 	// %s, %S, %T and a bare %h are kcat's spellings.
 	layout := formatVerb.ReplaceAllStringFunc(f.format, func(verb string) string {
@@ -44,14 +44,14 @@ func (f *consumeFlags) parseFormat() (err error) {
 		return verb
 	})
 	if f.formatter, err = kgo.NewRecordFormatter(layout); err != nil {
-		return usage.Errorf("--format %s: %w; `strandline consume --help` lists the fields", output.ShellWord(f.format), err)
+		return usage.Errorf("--format %s: %w; `strandline consume --help` lists the fields", output.ShellQuote(f.format), err)
 	}
 	return nil
 }
 
 // printRecord writes one record. A bufio.Writer keeps its first error, so only the
 // last write is checked.
-func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.ShownRecord) error {
+func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.DisplayRecord) error {
 	switch {
 	case f.JSON():
 		return json.NewEncoder(out).Encode(ops.NewJSONRecord(r))
@@ -63,7 +63,7 @@ func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.ShownRecord) error {
 	case f.headers:
 		pairs := make([]string, len(r.Headers))
 		for i, h := range r.Headers {
-			pairs[i] = output.Shown(h.Key) + "=" + output.Shown(string(f.orNullMarker(h.Value)))
+			pairs[i] = output.SafeName(h.Key) + "=" + output.SafeName(string(f.orNullMarker(h.Value)))
 		}
 		_, _ = out.WriteString(strings.Join(pairs, ",") + "\t")
 	}

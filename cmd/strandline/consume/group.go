@@ -32,7 +32,7 @@ const groupPollInterval = 500 * time.Millisecond
 
 // joinNoticeDelay is how long joining may take without a message. It exceeds the
 // default of group.initial.rebalance.delay.ms.
-const joinPatience = 5 * time.Second
+const joinNoticeDelay = 5 * time.Second
 
 // leaveTimeout limits the wait for the answer to LeaveGroup.
 const leaveTimeout = 5 * time.Second
@@ -66,7 +66,7 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	}
 	begin := f.from.ClientOffset()
 	g := &groupReader{
-		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(progress.DataOut(), 64<<10), open: open, from: from,
+		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(progress.DataWriter(), 64<<10), open: open, from: from,
 		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
 	}
 	var joined atomic.Bool
@@ -83,14 +83,14 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	joining := time.AfterFunc(joinPatience, func() {
+	joining := time.AfterFunc(joinNoticeDelay, func() {
 		// If the broker is gone, the watchdog names that cause.
-		if !joined.Load() && !g.cl.watchdog.Stalled.Load() && g.cl.Unreachable() == nil {
-			f.Notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", output.Shown(f.group))
+		if !joined.Load() && !g.cl.watchdog.Stalled.Load() && g.cl.LastDialError() == nil {
+			f.Notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", output.SafeName(f.group))
 		}
 	})
 	defer joining.Stop()
-	return f.asMember(ctx, g.cl, func() error { return g.read(ctx) })
+	return f.readThenLeaveGroup(ctx, g.cl, func() error { return g.read(ctx) })
 }
 
 // explainShareGroup corrects the advice if --group names a share group. Brokers refuse that
@@ -107,17 +107,17 @@ func (f *consumeFlags) explainShareGroup(ctx context.Context, err error) error {
 	if listed[f.group].GroupType != "share" {
 		return err
 	}
-	return client.KafkaErrorf(kerr.InconsistentGroupProtocol, "%s is a share group; join it with --share instead of --group", output.Shown(f.group))
+	return client.KafkaErrorf(kerr.InconsistentGroupProtocol, "%s is a share group; join it with --share instead of --group", output.SafeName(f.group))
 }
 
 // readThenLeaveGroup runs read and then leaves the group.
-func (f *consumeFlags) asMember(ctx context.Context, cl *consumer, read func() error) error {
+func (f *consumeFlags) readThenLeaveGroup(ctx context.Context, cl *consumer, read func() error) error {
 	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the
 	// process, so the member can leave its group first.
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
-	err := cl.outcome(read())
-	f.leave(ctx, cl)
+	err := cl.finalError(read())
+	f.leaveGroup(ctx, cl)
 	signal.Stop(pipe)
 	if errors.Is(err, syscall.EPIPE) {
 		_, _ = os.Stdout.WriteString("\n") // ends the process by SIGPIPE, like any other command
@@ -127,8 +127,8 @@ func (f *consumeFlags) asMember(ctx context.Context, cl *consumer, read func() e
 
 // groupEnds returns the next offset and the end offset of each partition that has unread records.
 func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
-	unread := map[int32]span{}
-	err = f.WithGroups(ctx, f.group, func(ctx context.Context, conn *client.Connection) error {
+	unread := map[int32]offsetSpan{}
+	err = f.WithGroupCoordinator(ctx, f.group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
 		begins, err := f.spans(ctx, adm, topic)
 		if err != nil {
@@ -155,7 +155,7 @@ func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open 
 			case ok && c.At >= logStart.Offset && (c.At <= s.end || f.isolation == client.ReadCommitted):
 				s.from = c.At
 			case s.from < logStart.Offset || s.from > s.end:
-				return outOfRange(topic, p)
+				return outOfRangeError(topic, p)
 			}
 			unread[p] = s
 		}
@@ -179,7 +179,7 @@ func (g *groupReader) read(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := g.check(g.group, fetches); err != nil {
+		if err := g.fatalFetchError(g.group, fetches); err != nil {
 			return err
 		}
 		if err := g.cl.deliver(fetches, func() error { return g.print(ctx, fetches) }); err != nil {
@@ -193,8 +193,8 @@ func (g *groupReader) read(ctx context.Context) error {
 			if done, err := g.atEnd(ctx, fetches); err != nil || done {
 				return err
 			}
-			if waiting := g.waiting(fetches); len(waiting) > 0 {
-				return g.stuck(waiting)
+			if waiting := g.stalledPartitions(fetches); len(waiting) > 0 {
+				return g.stalledReadError(waiting)
 			}
 		}
 		g.cl.AllowRebalance()
@@ -211,9 +211,9 @@ func (g *groupReader) assign(topics map[string][]int32, here bool) {
 	g.since = time.Now()
 }
 
-// waiting returns this member's unfinished partitions if no record has arrived for
+// stalledPartitions returns this member's unfinished partitions if no record has arrived for
 // --timeout.
-func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
+func (g *groupReader) stalledPartitions(fetches kgo.Fetches) map[int32]int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if fetches.NumRecords() > 0 {
@@ -222,11 +222,11 @@ func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
 	if time.Since(g.since) < g.Timeout {
 		return nil
 	}
-	return g.ownOpenLocked()
+	return g.ownedEndOffsetsLocked()
 }
 
 // ownedEndOffsetsLocked returns the end offsets of the unfinished partitions assigned to this member.
-func (g *groupReader) ownOpenLocked() map[int32]int64 {
+func (g *groupReader) ownedEndOffsetsLocked() map[int32]int64 {
 	open := maps.Clone(g.open)
 	maps.DeleteFunc(open, func(p int32, _ int64) bool { return !g.owned[p] })
 	return open
@@ -235,9 +235,9 @@ func (g *groupReader) ownOpenLocked() map[int32]int64 {
 // allPrinted reports whether --count records are printed.
 func (g *groupReader) allPrinted() bool { return g.count > 0 && g.printed >= g.count }
 
-// leave leaves the group. If the request fails, the session timeout removes the
+// leaveGroup leaves the group. If the request fails, the session timeout removes the
 // member.
-func (f *consumeFlags) leave(ctx context.Context, cl *consumer) {
+func (f *consumeFlags) leaveGroup(ctx context.Context, cl *consumer) {
 	cl.AllowRebalance()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(f.Timeout, leaveTimeout))
 	defer cancel()
@@ -256,20 +256,20 @@ func (f *consumeFlags) poll(ctx context.Context, cl *consumer) kgo.Fetches {
 	return cl.PollFetches(ctx)
 }
 
-// check returns a fatal fetch error. The client library recovers from the others by
+// fatalFetchError returns a fatal fetch error. The client library recovers from the others by
 // joining again.
-func (f *consumeFlags) check(group string, fetches kgo.Fetches) error {
+func (f *consumeFlags) fatalFetchError(group string, fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var k *kerr.Error
 		isKafka := errors.As(e.Err, &k)
 		switch session := (*kgo.ErrGroupSession)(nil); {
 		case errors.Is(e.Err, context.DeadlineExceeded) && !isKafka: // nothing to read for now
-		case f.FailingOver(e.Err):
+		case f.IsFailoverError(e.Err):
 		case errors.As(e.Err, new(*kgo.ErrDataLoss)):
 			fmt.Fprintf(output.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
 		case !errors.As(e.Err, &session):
 			return fmt.Errorf("reading %s partition %d: %w", e.Topic, e.Partition, e.Err)
-		case isKafka && !k.Retriable && !movedOn(k):
+		case isKafka && !k.Retriable && !isMembershipLost(k):
 			return client.GroupError(group, e.Err, "")
 		}
 	}
@@ -277,7 +277,7 @@ func (f *consumeFlags) check(group string, fetches kgo.Fetches) error {
 }
 
 // isMembershipLost reports whether the group has rebalanced without this member.
-func movedOn(err error) bool {
+func isMembershipLost(err error) bool {
 	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
 }
 
@@ -293,7 +293,7 @@ func (g *groupReader) print(ctx context.Context, fetches kgo.Fetches) error {
 			continue
 		}
 		if !r.Attrs.IsControl() {
-			shown, err := g.show(ctx, r)
+			shown, err := g.decodeForDisplay(ctx, r)
 			if err != nil {
 				return g.stopEarly(ctx, err)
 			}
@@ -329,7 +329,7 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 	defer cancel()
 	defer context.AfterFunc(g.cl.Life, cancel)()
 	failed := g.commitOnce(ctx)
-	for transient(failed) && ctx.Err() == nil {
+	for isTransient(failed) && ctx.Err() == nil {
 		if chans.Sleep(ctx, groupPollInterval) {
 			failed = g.commitOnce(ctx)
 		}
@@ -341,13 +341,13 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 		return true, nil
 	case ctx.Err() != nil:
 		return false, &client.ExplainedError{Err: fmt.Errorf("%s: the last printed records are not committed: the coordinator of group %s did not accept them within %s (--timeout): %w",
-			kerr.RequestTimedOut.Message, output.Shown(g.group), g.Timeout, failed)}
-	case !movedOn(failed):
+			kerr.RequestTimedOut.Message, output.SafeName(g.group), g.Timeout, failed)}
+	case !isMembershipLost(failed):
 		return false, fmt.Errorf("the last printed records are not committed: %w", client.GroupError(g.group, failed, ""))
 	case g.allPrinted():
-		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", output.Shown(g.group), failed)
+		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", output.SafeName(g.group), failed)
 	}
-	fmt.Fprintf(output.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.Shown(g.group))
+	fmt.Fprintf(output.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.SafeName(g.group))
 	return false, nil
 }
 
@@ -366,8 +366,8 @@ func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
 	return failed
 }
 
-// transient reports whether a request may succeed once the broker is back.
-func transient(err error) bool {
+// isTransient reports whether a request may succeed once the broker is back.
+func isTransient(err error) bool {
 	return kerr.IsRetriable(err) || err != nil && !errors.As(err, new(*kerr.Error))
 }
 
@@ -398,9 +398,9 @@ func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, err
 		}
 	}
 	g.mu.Lock()
-	own := g.ownOpenLocked()
+	own := g.ownedEndOffsetsLocked()
 	g.mu.Unlock()
-	for _, p := range g.exhausted(ctx, g.topic, g.from, own) {
+	for _, p := range g.exhaustedPartitions(ctx, g.topic, g.from, own) {
 		g.next[p] = kgo.EpochOffset{Epoch: -1, Offset: own[p]}
 	}
 	passed := slices.Collect(maps.Keys(g.next))

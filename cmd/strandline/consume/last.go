@@ -9,7 +9,7 @@ import (
 )
 
 // recordPosition identifies a record without holding its data.
-type recordMark struct {
+type recordPosition struct {
 	partition      int32
 	offset, millis int64
 }
@@ -17,16 +17,16 @@ type recordMark struct {
 // lastSpans narrows whole logs to the spans that hold their newest n records.
 // Compaction leaves gaps between offsets, so the function reads growing windows
 // backwards until each partition has yielded n records or has no more.
-func lastSpans(logs map[int32]span, n int64, read func(windows map[int32]span, take func([]*kgo.Record) error) error) (map[int32]span, error) {
-	var marks []recordMark
-	found, scanned, spans := map[int32]int64{}, map[int32]int64{}, map[int32]span{}
+func lastSpans(logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error) (map[int32]offsetSpan, error) {
+	var marks []recordPosition
+	found, scanned, spans := map[int32]int64{}, map[int32]int64{}, map[int32]offsetSpan{}
 	for {
-		windows := map[int32]span{}
+		windows := map[int32]offsetSpan{}
 		for p, log := range logs {
-			spans[p] = span{log.end, log.end}
+			spans[p] = offsetSpan{log.end, log.end}
 			if end := log.end - scanned[p]; found[p] < n && end > log.from {
 				size := min(max(n, 3*scanned[p]), end-log.from)
-				windows[p] = span{end - size, end}
+				windows[p] = offsetSpan{end - size, end}
 				scanned[p] += size
 			}
 		}
@@ -35,7 +35,7 @@ func lastSpans(logs map[int32]span, n int64, read func(windows map[int32]span, t
 		}
 		err := read(windows, func(records []*kgo.Record) error {
 			for _, r := range records {
-				marks = append(marks, recordMark{r.Partition, r.Offset, r.Timestamp.UnixMilli()})
+				marks = append(marks, recordPosition{r.Partition, r.Offset, r.Timestamp.UnixMilli()})
 				found[r.Partition]++
 			}
 			return nil
@@ -46,24 +46,24 @@ func lastSpans(logs map[int32]span, n int64, read func(windows map[int32]span, t
 	}
 	sortNewestFirst(marks)
 	for _, m := range marks[:min(n, int64(len(marks)))] {
-		spans[m.partition] = span{m.offset, logs[m.partition].end}
+		spans[m.partition] = offsetSpan{m.offset, logs[m.partition].end}
 	}
 	return spans, nil
 }
 
 // sortNewestFirst orders by offset within a partition and by timestamp between
 // partitions.
-func sortNewestFirst(marks []recordMark) {
-	slices.SortFunc(marks, func(a, b recordMark) int {
+func sortNewestFirst(marks []recordPosition) {
+	slices.SortFunc(marks, func(a, b recordPosition) int {
 		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(b.offset, a.offset))
 	})
 	// Producers set timestamps freely. A record counts as no newer than its successor.
-	next := recordMark{millis: math.MaxInt64}
+	next := recordPosition{millis: math.MaxInt64}
 	for i, m := range marks {
 		if m.partition == next.partition {
 			marks[i].millis = min(m.millis, next.millis)
 		}
 		next = marks[i]
 	}
-	slices.SortStableFunc(marks, func(a, b recordMark) int { return cmp.Compare(b.millis, a.millis) })
+	slices.SortStableFunc(marks, func(a, b recordPosition) int { return cmp.Compare(b.millis, a.millis) })
 }

@@ -42,7 +42,7 @@ func (f *consumeFlags) parseShare(given func(flag string) bool) error {
 		return nil
 	case given("isolation-level") || f.isolation == client.ReadCommitted:
 		return usage.Errorf("--isolation-level does not go with --share, because the group has one level; set it with `strandline group alter %s --config share.isolation.level=%s`",
-			output.ShellWord(f.share), f.isolation)
+			output.ShellQuote(f.share), f.isolation)
 	}
 	for _, flag := range []string{"group", "partition", "last", "follow"} {
 		if given(flag) {
@@ -52,9 +52,9 @@ func (f *consumeFlags) parseShare(given func(flag string) bool) error {
 	return nil
 }
 
-// worker is one run of consume --share. One goroutine sends all acknowledgements, because
+// shareWorker is one run of consume --share. One goroutine sends all acknowledgements, because
 // the client library may send one twice if it overtakes a renewal.
-type worker struct {
+type shareWorker struct {
 	*consumeFlags
 	topic   string
 	cl      *consumer
@@ -65,17 +65,17 @@ type worker struct {
 
 // runShare works as a member of --share. chosen says that --offset is on the command line.
 func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) error {
-	var spans map[int32]span
-	err := f.WithGroups(ctx, f.share, func(ctx context.Context, conn *client.Connection) (err error) {
+	var spans map[int32]offsetSpan
+	err := f.WithGroupCoordinator(ctx, f.share, func(ctx context.Context, conn *client.Connection) (err error) {
 		if spans, err = f.spans(ctx, conn.Admin(), topic); err != nil {
 			return err
 		}
-		return f.beginQueues(ctx, conn, topic, spans, chosen)
+		return f.initShareStartOffsets(ctx, conn, topic, spans, chosen)
 	})
 	if err != nil {
 		return err
 	}
-	w, records := &worker{consumeFlags: f, topic: topic, out: bufio.NewWriter(progress.DataOut())}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
+	w, records := &shareWorker{consumeFlags: f, topic: topic, out: bufio.NewWriter(progress.DataWriter())}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
 	if f.exec != "" {
 		records = 1
 	}
@@ -89,14 +89,14 @@ func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) 
 	if err != nil {
 		return err
 	}
-	return f.asMember(ctx, w.cl, func() error { return w.read(ctx, spans) })
+	return f.readThenLeaveGroup(ctx, w.cl, func() error { return w.read(ctx, spans) })
 }
 
 // initShareStartOffsets makes a group that is new to the topic start at --offset. Brokers would start it
 // at the end. A group's own share.auto.offset.reset counts, unless the user chose an offset.
-func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection, topic string, spans map[int32]span, chosen bool) error {
-	group := output.Shown(f.share)
-	if begun, err := f.hasBegun(ctx, conn, topic); err != nil || begun {
+func (f *consumeFlags) initShareStartOffsets(ctx context.Context, conn *client.Connection, topic string, spans map[int32]offsetSpan, chosen bool) error {
+	group := output.SafeName(f.share)
+	if begun, err := f.hasShareStartOffset(ctx, conn, topic); err != nil || begun {
 		if begun && chosen {
 			f.Notef("group %s has already begun topic %s, so --offset has no effect; `strandline group reset-offsets` moves it", group, topic)
 		}
@@ -105,11 +105,11 @@ func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection,
 	// The client library would try to join a group of another type for ever.
 	if listed, _ := conn.Admin().ListGroups(ctx); listed[f.share].Group != "" && listed[f.share].GroupType != "share" {
 		return client.KafkaErrorf(kerr.GroupIDNotFound, "%s is a %s group; give --share another name, or delete that group and its offsets with `%s`",
-			group, listed[f.share].GroupType, f.Command("group delete "+output.ShellWord(f.share)))
+			group, listed[f.share].GroupType, f.Command("group delete "+output.ShellQuote(f.share)))
 	}
 	leftToGroup := func(why string) {
 		f.Notef("warning: %s, so its share.auto.offset.reset decides where it begins topic %s, by default at the end. To get the older records, stop its members and run `%s`",
-			why, topic, f.Command("group reset-offsets "+output.ShellWord(f.share)+" --topic "+topic+" --to earliest --execute"))
+			why, topic, f.Command("group reset-offsets "+output.ShellQuote(f.share)+" --topic "+topic+" --to earliest --execute"))
 	}
 	if !chosen {
 		configs, err := conn.GroupConfigs(ctx, f.share)
@@ -127,11 +127,11 @@ func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection,
 	for p, s := range spans {
 		starts.AddOffset(topic, p, min(s.from, s.end), -1)
 	}
-	answers, err := conn.SetQueueStarts(ctx, f.share, starts)
+	answers, err := conn.SetShareStartOffsets(ctx, f.share, starts)
 	if !errors.Is(err, kerr.NonEmptyGroup) {
 		return cmp.Or(err, client.GroupError(f.share, answers.Error(), ""))
 	}
-	begun, err := f.hasBegun(ctx, conn, topic) // another worker may have been quicker
+	begun, err := f.hasShareStartOffset(ctx, conn, topic) // another worker may have been quicker
 	if err == nil && !begun {
 		leftToGroup("group " + group + " has members")
 	}
@@ -139,8 +139,8 @@ func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection,
 }
 
 // hasShareStartOffset reports whether the group has a start offset in any partition of the topic.
-func (f *consumeFlags) hasBegun(ctx context.Context, conn *client.Connection, topic string) (bool, error) {
-	starts := conn.FetchQueueStarts(ctx, f.share)[f.share]
+func (f *consumeFlags) hasShareStartOffset(ctx context.Context, conn *client.Connection, topic string) (bool, error) {
+	starts := conn.FetchShareStartOffsets(ctx, f.share)[f.share]
 	for _, o := range starts.Fetched[topic] {
 		if o.Err != nil || o.At >= 0 { // only a partition with a start offset can have an error
 			return true, nil
@@ -152,7 +152,7 @@ func (f *consumeFlags) hasBegun(ctx context.Context, conn *client.Connection, to
 	return false, client.GroupError(f.share, starts.Err, "")
 }
 
-func (w *worker) read(ctx context.Context, spans map[int32]span) error {
+func (w *shareWorker) read(ctx context.Context, spans map[int32]offsetSpan) error {
 	var asked time.Time
 	moved, left := time.Now(), int64(-1)
 	for {
@@ -160,13 +160,13 @@ func (w *worker) read(ctx context.Context, spans map[int32]span) error {
 		if ctx.Err() != nil {
 			return nil // leaving the group releases the acquired records
 		}
-		if err := w.check(w.share, fetches); err != nil {
+		if err := w.fatalFetchError(w.share, fetches); err != nil {
 			return err
 		}
-		err := w.cl.deliver(fetches, func() error { return w.work(ctx, fetches.Records()) })
+		err := w.cl.deliver(fetches, func() error { return w.processAndAcknowledge(ctx, fetches.Records()) })
 		last := err != nil || ctx.Err() != nil || w.count > 0 && w.handled >= w.count
-		if unconfirmed := w.flush(ctx); unconfirmed != nil {
-			unconfirmed = fmt.Errorf("group %s did not confirm the last acknowledgements, so their records may be delivered again: %w", output.Shown(w.share), unconfirmed)
+		if unconfirmed := w.flushAcks(ctx); unconfirmed != nil {
+			unconfirmed = fmt.Errorf("group %s did not confirm the last acknowledgements, so their records may be delivered again: %w", output.SafeName(w.share), unconfirmed)
 			if last {
 				return errors.Join(err, unconfirmed)
 			}
@@ -182,23 +182,23 @@ func (w *worker) read(ctx context.Context, spans map[int32]span) error {
 			continue
 		}
 		asked = time.Now()
-		switch unfinished, known := w.unfinished(ctx, spans); {
+		switch unfinished, known := w.remainingLag(ctx, spans); {
 		case known && unfinished == 0:
 			return nil
 		case known && unfinished != left:
 			moved, left = asked, unfinished
 		case asked.Sub(moved) > w.Timeout:
 			return client.KafkaErrorf(kerr.RequestTimedOut, "group %s has unfinished records, but made no progress for %s; see `strandline group describe %s`, or raise --timeout",
-				output.Shown(w.share), w.Timeout, output.ShellWord(w.share))
+				output.SafeName(w.share), w.Timeout, output.ShellQuote(w.share))
 		}
 	}
 }
 
-// unfinished returns the lag of the partitions in which the group has yet to pass the span's end.
-func (w *worker) unfinished(ctx context.Context, spans map[int32]span) (lag int64, known bool) {
+// remainingLag returns the lag of the partitions in which the group has yet to pass the span's end.
+func (w *shareWorker) remainingLag(ctx context.Context, spans map[int32]offsetSpan) (lag int64, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
-	starts := w.cl.FetchQueueStarts(ctx, w.share)[w.share]
+	starts := w.cl.FetchShareStartOffsets(ctx, w.share)[w.share]
 	for p, s := range spans {
 		start, ok := starts.Fetched.Lookup(w.topic, p)
 		switch {
@@ -212,15 +212,15 @@ func (w *worker) unfinished(ctx context.Context, spans map[int32]span) (lag int6
 	return lag, true
 }
 
-// verdict is the outcome for one record. An error ends the worker.
-type verdict struct {
+// recordOutcome is the outcome for one record. An error ends the worker.
+type recordOutcome struct {
 	status kgo.AckStatus
 	err    error
 }
 
-// work handles the records in order, and renews the locks of those that are left. It
+// processAndAcknowledge handles the records in order, and renews the locks of those that are left. It
 // acknowledges every record, since the next poll would accept the others.
-func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
+func (w *shareWorker) processAndAcknowledge(ctx context.Context, records []*kgo.Record) error {
 	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // releases only the records that are not acknowledged yet
 	// If a record's lock expired before the poll, another member may have acquired the record.
 	records = slices.DeleteFunc(records, func(r *kgo.Record) bool {
@@ -235,14 +235,14 @@ func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
 	if len(records) == 0 {
 		return nil
 	}
-	verdicts := make(chan verdict, len(records))
-	go w.handle(ctx, records, verdicts)
+	outcomes := make(chan recordOutcome, len(records))
+	go w.handleRecords(ctx, records, outcomes)
 	renewal := time.NewTicker(max(time.Until(records[0].AcquisitionDeadline())/3, shareFetchWait))
 	defer renewal.Stop()
 	var abandon <-chan time.Time
 	for signalled := ctx.Done(); ; {
 		select {
-		case v, ok := <-verdicts:
+		case v, ok := <-outcomes:
 			if !ok || v.err != nil {
 				return v.err
 			}
@@ -250,53 +250,53 @@ func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
 			records = records[1:]
 			w.handled++
 		case <-renewal.C:
-			w.renew(ctx, records)
+			w.renewLocks(ctx, records)
 		case <-signalled:
 			if signalled = nil; w.exec == "" { // a signal does not interrupt a running --exec command
 				abandon = time.After(writeGrace)
 			}
 		case <-abandon:
-			if abandon = time.After(0); len(verdicts) == 0 {
+			if abandon = time.After(0); len(outcomes) == 0 {
 				return nil
 			}
 		}
 	}
 }
 
-// handle sends an outcome for each record that it has printed or run the command for.
-func (w *worker) handle(ctx context.Context, records []*kgo.Record, verdicts chan<- verdict) {
-	defer close(verdicts)
+// handleRecords sends an outcome for each record that it has printed or run the command for.
+func (w *shareWorker) handleRecords(ctx context.Context, records []*kgo.Record, outcomes chan<- recordOutcome) {
+	defer close(outcomes)
 	for _, r := range records {
-		v := verdict{status: kgo.AckAccept}
+		v := recordOutcome{status: kgo.AckAccept}
 		if ctx.Err() != nil {
 			return
-		} else if shown, err := w.show(ctx, r); err != nil {
+		} else if shown, err := w.decodeForDisplay(ctx, r); err != nil {
 			v.err = err
 		} else if w.exec != "" {
 			v = w.execute(shown)
 		} else if err := cmp.Or(w.printRecord(w.out, shown), w.out.Flush()); err != nil {
 			v.err = fmt.Errorf("writing standard output: %w", err)
 		}
-		if verdicts <- v; v.err != nil {
+		if outcomes <- v; v.err != nil {
 			return
 		}
 	}
 }
 
-// renew extends the locks of records. Earlier acknowledgements go first, because a
+// renewLocks extends the locks of records. Earlier acknowledgements go first, because a
 // refused renewal would fail those of its request.
-func (w *worker) renew(ctx context.Context, records []*kgo.Record) {
-	err := w.flush(ctx)
+func (w *shareWorker) renewLocks(ctx context.Context, records []*kgo.Record) {
+	err := w.flushAcks(ctx)
 	for _, r := range records {
 		r.Ack(kgo.AckRenew)
 	}
-	if err = cmp.Or(err, w.flush(ctx)); err != nil {
-		w.Notef("warning: group %s did not renew the locks, so the records may go to another member: %s", output.Shown(w.share), client.Explain(err))
+	if err = cmp.Or(err, w.flushAcks(ctx)); err != nil {
+		w.Notef("warning: group %s did not renew the locks, so the records may go to another member: %s", output.SafeName(w.share), client.Explain(err))
 	}
 }
 
-// flush waits for the answers to all acknowledgements, even after a signal.
-func (w *worker) flush(ctx context.Context) error {
+// flushAcks waits for the answers to all acknowledgements, even after a signal.
+func (w *shareWorker) flushAcks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
 	defer cancel()
 	defer context.AfterFunc(w.cl.Life, cancel)()

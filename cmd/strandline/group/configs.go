@@ -38,7 +38,7 @@ func readSettings(ctx context.Context, conn *client.Connection, group string) (a
 
 func newGroupConfigs(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "configs GROUP", Short: "Show a group's settings", Args: oneGroup,
+		Use: "configs GROUP", Short: "Show a group's settings", Args: requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var all []setting
 			err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) (err error) {
@@ -68,7 +68,7 @@ working. ` + "`group configs`" + ` lists the keys with their values.
 func newGroupAlter(c *client.Flags) *cobra.Command {
 	var set, reset []string
 	cmd := &cobra.Command{
-		Use: "alter GROUP", Short: "Change a group's settings", Long: alterHelp, Args: oneGroup,
+		Use: "alter GROUP", Short: "Change a group's settings", Long: alterHelp, Args: requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
 			for _, pair := range set {
@@ -87,8 +87,8 @@ func newGroupAlter(c *client.Flags) *cobra.Command {
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error { return alter(ctx, conn, args[0], changes) }); err != nil {
 				return err
 			}
-			warnOf(cmd.Context(), c, args[0], changes)
-			return c.Print(map[string]any{"group": args[0]}, "altered group "+output.Shown(args[0]))
+			warnOfIneffectiveSettings(cmd.Context(), c, args[0], changes)
+			return c.Print(map[string]any{"group": args[0]}, "altered group "+output.SafeName(args[0]))
 		},
 	}
 	cmd.Flags().StringArrayVar(&set, "config", nil, "set a key, as `KEY=VALUE`; repeatable")
@@ -108,11 +108,11 @@ func alter(ctx context.Context, conn *client.Connection, group string, changes [
 	}
 	for _, c := range changes {
 		if _, ours := config.GroupKey(c.Name); !ours && !slices.Contains(keys, c.Name) {
-			hint := "; `strandline group configs " + output.ShellWord(group) + "` lists the keys"
+			hint := "; `strandline group configs " + output.ShellQuote(group) + "` lists the keys"
 			if near := config.NearestOf(c.Name, keys); near != "" {
 				hint = " (did you mean " + near + "?)"
 			}
-			return client.KafkaErrorf(kerr.InvalidConfig, "groups have no key %s%s", output.Shown(c.Name), hint)
+			return client.KafkaErrorf(kerr.InvalidConfig, "groups have no key %s%s", output.SafeName(c.Name), hint)
 		}
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -122,26 +122,26 @@ func alter(ctx context.Context, conn *client.Connection, group string, changes [
 		return err
 	}
 	for _, r := range resp.Resources {
-		err = errors.Join(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+		err = errors.Join(err, client.ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
 
 // warnOfIneffectiveSettings names the new settings that will not have the expected effect. It leaves out what it
 // cannot look up, because the change is made.
-func warnOf(ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+func warnOfIneffectiveSettings(ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		for _, change := range changes {
 			switch {
 			case change.Value == nil || *change.Value == "":
 			case change.Name == "errors.deadletterqueue.topic.name":
-				if fault := deadLetterFault(ctx, conn.Admin(), *change.Value); fault != "" {
+				if fault := deadLetterTopicProblem(ctx, conn.Admin(), *change.Value); fault != "" {
 					c.Notef("warning: dead letters will wait, because %s", fault)
 				}
 			case change.Name == "share.auto.offset.reset":
-				starts := conn.FetchQueueStarts(ctx, group)[group].Fetched.Sorted()
+				starts := conn.FetchShareStartOffsets(ctx, group)[group].Fetched.Sorted()
 				if slices.ContainsFunc(starts, func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 }) {
-					c.Notef("warning: share.auto.offset.reset applies only to new queues; `strandline group reset-offsets` moves those that group %s already has", output.Shown(group))
+					c.Notef("warning: share.auto.offset.reset applies only to new queues; `strandline group reset-offsets` moves those that group %s already has", output.SafeName(group))
 				}
 			}
 		}
@@ -150,27 +150,27 @@ func warnOf(ctx context.Context, c *client.Flags, group string, changes []kmsg.I
 }
 
 // deadLetterTopicProblem says why a topic cannot take dead letters, or returns "".
-func deadLetterFault(ctx context.Context, adm *kadm.Client, topic string) string {
+func deadLetterTopicProblem(ctx context.Context, adm *kadm.Client, topic string) string {
 	const enableKey, prefixKey = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.topic.name.prefix"
 	var broker kadm.ResourceConfigs
 	if m, err := adm.BrokerMetadata(ctx); err == nil && len(m.Brokers) > 0 {
 		broker, _ = adm.DescribeBrokerConfigs(ctx, m.Brokers[0].NodeID)
 	}
-	if prefix := valueIn(broker, prefixKey); !strings.HasPrefix(topic, prefix) {
-		return fmt.Sprintf("the name of topic %s must begin with %q (%s)", output.Shown(topic), prefix, prefixKey)
+	if prefix := configValue(broker, prefixKey); !strings.HasPrefix(topic, prefix) {
+		return fmt.Sprintf("the name of topic %s must begin with %q (%s)", output.SafeName(topic), prefix, prefixKey)
 	}
 	configs, _ := adm.DescribeTopicConfigs(ctx, topic)
 	switch {
-	case len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) && valueIn(broker, "errors.deadletterqueue.auto.create.topics.enable") != "true":
-		return fmt.Sprintf("topic %s does not exist; run `strandline topic create %s --config %s=true`", output.Shown(topic), output.ShellWord(topic), enableKey)
-	case strings.EqualFold(valueIn(configs, enableKey), "false"):
-		return fmt.Sprintf("topic %s lacks a setting; run `strandline topic alter %s --config %s=true`", output.Shown(topic), output.ShellWord(topic), enableKey)
+	case len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) && configValue(broker, "errors.deadletterqueue.auto.create.topics.enable") != "true":
+		return fmt.Sprintf("topic %s does not exist; run `strandline topic create %s --config %s=true`", output.SafeName(topic), output.ShellQuote(topic), enableKey)
+	case strings.EqualFold(configValue(configs, enableKey), "false"):
+		return fmt.Sprintf("topic %s lacks a setting; run `strandline topic alter %s --config %s=true`", output.SafeName(topic), output.ShellQuote(topic), enableKey)
 	}
 	return ""
 }
 
 // configValue returns the value of a key, or "" if the answer lacks it.
-func valueIn(resources kadm.ResourceConfigs, key string) string {
+func configValue(resources kadm.ResourceConfigs, key string) string {
 	for _, r := range resources {
 		for _, c := range r.Configs {
 			if c.Key == key {

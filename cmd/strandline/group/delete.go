@@ -21,7 +21,7 @@ import (
 
 func newGroupDelete(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete GROUP...", Short: "Delete groups that have no members, with their offsets", Args: someGroups,
+		Use: "delete GROUP...", Short: "Delete groups that have no members, with their offsets", Args: requireGroupArgs,
 		RunE: func(cmd *cobra.Command, args []string) error { return deleteGroups(cmd.Context(), c, args) },
 	}
 }
@@ -37,7 +37,7 @@ func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
 	names = slices.Compact(names)
 	var failed error
 	var deleted []deletedGroup
-	err := c.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) error {
+	err := c.WithGroupCoordinator(ctx, names[0], func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
 		resp, err := adm.DeleteGroups(ctx, names...)
 		if err != nil && len(resp) == 0 {
@@ -48,7 +48,7 @@ func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
 		for _, name := range names {
 			r, ok := resp[name]
 			switch {
-			case !ok && c.FailingOver(err), c.FailingOver(r.Err):
+			case !ok && c.IsFailoverError(err), c.IsFailoverError(r.Err):
 				again, moved = append(again, name), client.GroupError(name, cmp.Or(r.Err, err), "")
 			case !ok:
 				failed = errors.Join(failed, client.GroupError(name, errors.Join(err, kerr.CoordinatorNotAvailable), ""))
@@ -66,7 +66,7 @@ func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
 		return errors.Join(output.PrintJSON(deleted), failed)
 	}
 	for _, d := range deleted {
-		if _, err := fmt.Fprintln(output.Stdout, "deleted group "+output.Shown(d.Group)); err != nil {
+		if _, err := fmt.Fprintln(output.Stdout, "deleted group "+output.SafeName(d.Group)); err != nil {
 			return err
 		}
 	}
@@ -81,7 +81,7 @@ type groupDeleteOffsetsFlags struct {
 func newGroupDeleteOffsets(c *client.Flags) *cobra.Command {
 	f := &groupDeleteOffsetsFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "delete-offsets GROUP", Short: "Delete a group's offsets for topics that it no longer reads", Args: oneGroup,
+		Use: "delete-offsets GROUP", Short: "Delete a group's offsets for topics that it no longer reads", Args: requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
@@ -90,11 +90,11 @@ func newGroupDeleteOffsets(c *client.Flags) *cobra.Command {
 
 // deletedOffset is one output row of `group delete-offsets`.
 type deletedOffset struct {
-	Group     string       `json:"group"`
-	Topic     string       `json:"topic"`
-	Partition int32        `json:"partition"`
-	Old       output.Known `json:"oldOffset"`
-	Deleted   bool         `json:"deleted"`
+	Group     string             `json:"group"`
+	Topic     string             `json:"topic"`
+	Partition int32              `json:"partition"`
+	Old       output.OptionalInt `json:"oldOffset"`
+	Deleted   bool               `json:"deleted"`
 }
 
 func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
@@ -107,7 +107,7 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	}
 	var failed output.Failures
 	var deleted []deletedOffset
-	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
+	err = f.WithGroupCoordinator(ctx, group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
 		share, err := f.isShare(ctx, conn, group)
 		if err != nil {
@@ -116,7 +116,7 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 		if err := ops.AllPartitions(ctx, adm, set); err != nil {
 			return err
 		}
-		committed, err := ops.Positions(ctx, conn, group, share)
+		committed, err := ops.FetchGroupOffsets(ctx, conn, group, share)
 		if err != nil {
 			return client.GroupError(group, err, "")
 		}
@@ -140,7 +140,7 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 				default:
 					d := deletedOffset{Group: group, Topic: t.Topic, Partition: p, Deleted: true}
 					if c, ok := committed.Lookup(t.Topic, p); ok && c.Err == nil && c.At >= 0 {
-						d.Old = output.KnownTo(c.At)
+						d.Old = output.IntOf(c.At)
 					}
 					deleted = append(deleted, d)
 				}
@@ -172,12 +172,12 @@ func printDeleted(deleted []deletedOffset) error {
 // isShare reports whether the group is a share group, and checks the flags for one.
 func (f *groupDeleteOffsetsFlags) isShare(ctx context.Context, conn *client.Connection, group string) (bool, error) {
 	described, refused, err := ops.DescribeGroups(ctx, conn, []string{group})
-	if err != nil || f.FailingOver(refused) { // the deletion reports any other refusal
+	if err != nil || f.IsFailoverError(refused) { // the deletion reports any other refusal
 		return false, cmp.Or(err, refused)
 	}
 	share := len(described) > 0 && described[0].IsShare()
 	if share && slices.ContainsFunc(f.topics, func(t string) bool { return strings.Contains(t, ":") }) {
-		return false, usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.Shown(group))
+		return false, usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.SafeName(group))
 	}
 	return share, nil
 }

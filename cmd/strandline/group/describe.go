@@ -31,7 +31,7 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 		Use: "describe GROUP...", Short: "Show a group's state, members, committed offsets and lag",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !f.all {
-				return someGroups(cmd, args)
+				return requireGroupArgs(cmd, args)
 			}
 			return usage.ExactArgs(0, "no group name beside --all")(cmd, args)
 		},
@@ -50,9 +50,9 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 }
 
 func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
-	describe := f.named
+	describe := f.describeNamed
 	if f.all {
-		describe = f.every
+		describe = f.describeAll
 	}
 	groups, failed, err := describe(ctx, names)
 	if err != nil {
@@ -73,16 +73,16 @@ func (f *groupDescribeFlags) needsLag(groups []ops.Group) bool {
 	return f.showsOffsets() || slices.ContainsFunc(groups, func(g ops.Group) bool { return g.IsShare() })
 }
 
-// named describes the given groups. It waits for a failover of their coordinators and of
+// describeNamed describes the given groups. It waits for a failover of their coordinators and of
 // the leaders of their partitions.
-func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups []ops.Group, failed, err error) {
+func (f *groupDescribeFlags) describeNamed(ctx context.Context, names []string) (groups []ops.Group, failed, err error) {
 	slices.Sort(names)
 	names = slices.Compact(names)
-	err = f.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
+	err = f.WithGroupCoordinator(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
 		if groups, failed, err = ops.DescribeGroups(ctx, conn, names); err != nil {
 			return err
 		}
-		if f.FailingOver(failed) {
+		if f.IsFailoverError(failed) {
 			return failed
 		}
 		if !f.needsLag(groups) {
@@ -94,20 +94,20 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 				return g.OffsetsErr
 			}
 		}
-		ops.AddQueues(ctx, conn, lagWait(f.Flags), groups)
+		ops.AddQueues(ctx, conn, lagStepTimeout(f.Flags), groups)
 		return lost
 	})
 	return groups, failed, err
 }
 
-// every describes all groups. A group that is listed but cannot be described
+// describeAll describes all groups. A group that is listed but cannot be described
 // keeps what the list says of it, with the reason.
-func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []ops.Group, failed, err error) {
-	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
-		listed = ops.WithMembers(ctx, conn, lagWait(f.Flags), listed)
+func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (groups []ops.Group, failed, err error) {
+	groups, failed = listAndComplete(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+		listed = ops.WithMembers(ctx, conn, lagStepTimeout(f.Flags), listed)
 		if f.needsLag(listed) {
-			_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // errors are also recorded in each group
-			ops.AddQueues(ctx, conn, lagWait(f.Flags), listed)
+			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
+			ops.AddQueues(ctx, conn, lagStepTimeout(f.Flags), listed)
 		}
 		return listed
 	})
@@ -121,7 +121,7 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 			fmt.Fprintln(out)
 		}
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-		fmt.Fprintf(w, "group\t%s\ntype\t%s\nstate\t%s\n", output.Shown(g.Group), g.Type, g.State)
+		fmt.Fprintf(w, "group\t%s\ntype\t%s\nstate\t%s\n", output.SafeName(g.Group), g.Type, g.State)
 		if g.Epoch != nil {
 			fmt.Fprintf(w, "epoch\t%d, assignment %d\n", *g.Epoch, *g.AssignmentEpoch)
 		}
@@ -129,7 +129,7 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 		if g.Members == nil {
 			members = "unknown"
 		}
-		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n", output.OrDash(output.Shown(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
+		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n", output.OrDash(output.SafeName(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
 		if g.Error != "" {
 			fmt.Fprintf(w, "error\t%s\n", g.Error)
 		}
@@ -164,7 +164,7 @@ func printOffsets(w *tabwriter.Writer, d ops.Group) {
 	fmt.Fprintln(w, "\ntopic\tpartition\tcommitted\tlog end\tlag\tmember\tclient\thost")
 	var notes output.Footnotes
 	for _, o := range d.Offsets {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", output.Shown(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, textOf(o.MemberID), textOf(o.ClientID), textOf(o.Host))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, textOf(o.MemberID), textOf(o.ClientID), textOf(o.Host))
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
@@ -190,7 +190,7 @@ func printMembers(w *tabwriter.Writer, d ops.Group) {
 		if m.Epoch != nil {
 			epoch, target = strconv.Itoa(int(*m.Epoch)), assignmentText(m.TargetAssignment)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(m.InstanceID), output.OrDash(output.Shown(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), textOf(m.InstanceID), output.OrDash(output.SafeName(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
 	}
 	printTasks(w, d)
 }
@@ -199,7 +199,7 @@ func textOf(s *string) string {
 	if s == nil {
 		return "-"
 	}
-	return output.OrDash(output.Shown(*s))
+	return output.OrDash(output.SafeName(*s))
 }
 
 // assignmentText is an assignment as Apache Kafka's tools write it: a:0,1;b:2.
@@ -210,21 +210,21 @@ func assignmentText(all []ops.Assignment) string {
 		for _, p := range t.Partitions {
 			partitions = append(partitions, strconv.Itoa(int(p)))
 		}
-		topics = append(topics, output.Shown(t.Topic)+":"+strings.Join(partitions, ","))
+		topics = append(topics, output.SafeName(t.Topic)+":"+strings.Join(partitions, ","))
 	}
 	return output.OrDash(strings.Join(topics, ";"))
 }
 
 // lagStepTimeout is how long a list of groups waits for each step of their lag: 5 s by default.
-func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
+func lagStepTimeout(c *client.Flags) time.Duration { return c.Timeout / 6 }
 
 func printTasks(w *tabwriter.Writer, d ops.Group) {
 	if d.Type != "streams" {
 		return
 	}
-	text := func(names []string) string { return output.OrDash(output.Shown(strings.Join(names, ","))) }
+	text := func(names []string) string { return output.OrDash(output.SafeName(strings.Join(names, ","))) }
 	fmt.Fprintln(w, "\nmember\tprocess\tactive tasks\tstandby tasks")
 	for _, m := range d.Members {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(&m.Tasks.ProcessID), text(m.Tasks.Active), text(m.Tasks.Standby))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), textOf(&m.Tasks.ProcessID), text(m.Tasks.Active), text(m.Tasks.Standby))
 	}
 }

@@ -31,14 +31,14 @@ its plan unless you give --execute.
   strandline group delete-offsets billing --topic orders`
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "group", Short: "List, describe, configure, reset and delete groups", Long: groupHelp})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "group", Short: "List, describe, configure, reset and delete groups", Long: groupHelp})
 	c.AddTo(cmd)
 	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c), newGroupConfigs(c), newGroupAlter(c))
 	return cmd
 }
 
 // requireGroupArgs requires at least one group name.
-func someGroups(cmd *cobra.Command, args []string) error {
+func requireGroupArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usage.Errorf("want the name of a group, or several, as in `%s`", cmd.UseLine())
 	}
@@ -46,7 +46,7 @@ func someGroups(cmd *cobra.Command, args []string) error {
 }
 
 // requireOneGroupArg requires exactly one group name.
-func oneGroup(cmd *cobra.Command, args []string) error {
+func requireOneGroupArg(cmd *cobra.Command, args []string) error {
 	if err := usage.ExactArgs(1, "one group name")(cmd, args); err != nil {
 		return err
 	}

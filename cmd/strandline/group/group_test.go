@@ -14,7 +14,7 @@ import (
 )
 
 func TestErrorsOfGroups(t *testing.T) {
-	require.Equal(t, "`strandline group describe 'a b' --members`", client.DescribeMembers("a b"))
+	require.Equal(t, "`strandline group describe 'a b' --members`", client.DescribeMembersCommand("a b"))
 	for _, err := range []*kerr.Error{kerr.GroupIDNotFound, kerr.NonEmptyGroup, kerr.InvalidGroupID, kerr.GroupAuthorizationFailed, kerr.UnknownMemberID} {
 		text := client.Explain(client.GroupError("billing", err, ""))
 		require.True(t, strings.HasPrefix(text, err.Message+": "), text)
@@ -22,7 +22,7 @@ func TestErrorsOfGroups(t *testing.T) {
 		require.NotContains(t, text, "%!")
 		require.ErrorIs(t, client.GroupError("billing", err, ""), err)
 	}
-	for k := range client.Remedies {
+	for k := range client.GroupErrorAdvice {
 		require.NotContains(t, client.GroupError("g", k, "").Error(), "%!")
 	}
 	require.Equal(t, "INVALID_REQUEST: group g: it is no good", client.Explain(client.GroupError("g", kerr.InvalidRequest, "it is no good")))

@@ -25,7 +25,7 @@ var (
 )
 
 // maxUncommittedNotes is how many groups get a note about their partitions without a committed offset.
-const namedMax = 10
+const maxUncommittedNotes = 10
 
 type groupListFlags struct {
 	*client.Flags
@@ -51,24 +51,24 @@ type listedGroup struct {
 	State        string `json:"state"`
 	Coordinator  int32  `json:"coordinator"`
 	// TotalLag sums the partitions with a known lag. LagError says why a lag is unknown.
-	TotalLag output.Known `json:"totalLag"`
-	LagError string       `json:"lagError,omitempty"`
+	TotalLag output.OptionalInt `json:"totalLag"`
+	LagError string             `json:"lagError,omitempty"`
 	// Uncommitted lists the partitions without a committed offset, which TotalLag omits.
-	Uncommitted []ops.Uncommitted `json:"uncommitted,omitempty"`
+	Uncommitted []ops.UncommittedPartitions `json:"uncommitted,omitempty"`
 	leftOut     string
 }
 
 func (f *groupListFlags) run(ctx context.Context) error {
-	states, err := usage.OneOf("--state", f.states, groupStates)
+	states, err := usage.MatchChoices("--state", f.states, groupStates)
 	if err != nil {
 		return err
 	}
-	types, err := usage.OneOf("--type", f.types, groupTypes)
+	types, err := usage.MatchChoices("--type", f.types, groupTypes)
 	if err != nil {
 		return err
 	}
-	groups, failed := withListed(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
-		_ = ops.AddLag(ctx, conn, lagWait(f.Flags), listed) // errors are also recorded in each group
+	groups, failed := listAndComplete(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+		_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
 		return listed
 	})
 	if failed != nil && len(groups) == 0 {
@@ -102,19 +102,19 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 		if g.leftOut != "" {
 			partial = append(partial, g)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.Shown(g.Group), output.OrDash(g.Type), output.OrDash(output.Shown(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.SafeName(g.Group), output.OrDash(g.Type), output.OrDash(output.SafeName(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
 	}
 	err := cmp.Or(w.Flush(), out.Flush())
 	if len(unknown) > 0 {
-		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Counted(int64(len(unknown)), "group"), output.Shown(unknown[0].Group), unknown[0].LagError)
+		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Pluralize(int64(len(unknown)), "group"), output.SafeName(unknown[0].Group), unknown[0].LagError)
 	}
 	if len(partial) > 0 {
-		f.Notef("the lag of %s leaves out partitions without a committed offset:", output.Counted(int64(len(partial)), "group"))
+		f.Notef("the lag of %s leaves out partitions without a committed offset:", output.Pluralize(int64(len(partial)), "group"))
 	}
-	for _, g := range partial[:min(len(partial), namedMax)] {
-		f.Notef("  %s: %s", output.Shown(g.Group), g.leftOut)
+	for _, g := range partial[:min(len(partial), maxUncommittedNotes)] {
+		f.Notef("  %s: %s", output.SafeName(g.Group), g.leftOut)
 	}
-	if more := len(partial) - namedMax; more > 0 {
+	if more := len(partial) - maxUncommittedNotes; more > 0 {
 		f.Notef("  and %d more; -o json lists all", more)
 	}
 	return err
@@ -122,9 +122,9 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 
 // listAndComplete lists the groups and returns what complete makes of them. It waits for a
 // failover of a coordinator. If that fails, it returns the other groups with the error.
-func withListed(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
+func listAndComplete(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
 	var gap error
-	err = c.WithGroups(ctx, "", func(ctx context.Context, conn *client.Connection) error {
+	err = c.WithGroupCoordinator(ctx, "", func(ctx context.Context, conn *client.Connection) error {
 		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)
 		// Only the first partial list is completed, so that retries stay quick.
 		if gap = leaderless; err == nil || len(groups) == 0 {

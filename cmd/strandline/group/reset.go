@@ -37,11 +37,11 @@ with --share. A share group delivers every record from its new offset on, also
 those that it had finished.`
 
 func newGroupReset(c *client.Flags) *cobra.Command {
-	f := &ops.Reset{Flags: c}
+	f := &ops.ResetOptions{Flags: c}
 	var execute, dryRun bool
 	cmd := &cobra.Command{
 		Use: "reset-offsets GROUP", Short: "Set a group's offsets (a dry run without --execute)",
-		Long: resetHelp, Args: oneGroup,
+		Long: resetHelp, Args: requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := 0
 			for _, name := range []string{"to", "shift-by", "by-duration", "to-current", "from-file"} {
@@ -86,11 +86,11 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func printReset(f *ops.Reset, group string, executed bool, result ops.ResetResult) error {
+func printReset(f *ops.ResetOptions, group string, executed bool, result ops.ResetResult) error {
 	resets := result.Offsets
 	if len(result.Skipped) > 0 {
 		defer f.Notef("no offset is committed, so the reset leaves out %s; --topic %s covers every partition of that topic",
-			result.SkippedText(), output.ShellWord(result.Skipped[0].Topic))
+			result.SkippedText(), output.ShellQuote(result.Skipped[0].Topic))
 	}
 	if f.JSON() {
 		return output.PrintJSON(resets)
@@ -100,11 +100,11 @@ func printReset(f *ops.Reset, group string, executed bool, result ops.ResetResul
 	}
 	switch {
 	case executed:
-		fmt.Fprintf(output.Stdout, "group %s is reset:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "group %s is reset:\n\n", output.SafeName(group))
 	case result.IsNew:
-		fmt.Fprintf(output.Stdout, "there is no group %s yet; --execute creates it with these offsets:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "there is no group %s yet; --execute creates it with these offsets:\n\n", output.SafeName(group))
 	default:
-		fmt.Fprintf(output.Stdout, "group %s; nothing is changed until --execute is given:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "group %s; nothing is changed until --execute is given:\n\n", output.SafeName(group))
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\told offset\tnew offset")

@@ -22,20 +22,20 @@ func printQueueTotals(w io.Writer, d ops.Group) {
 		fmt.Fprintf(w, "oldest unfinished\t%s\nheld\t%d\nretries\t%d made, %d waiting\ndead letters\t%d written, %d waiting\n",
 			age, ops.HeldRecords(q), q.Retries, q.AwaitingRetry, q.DeadLetters, q.AwaitingDeadLetter)
 		if q.DeadLetterTopic != "" {
-			fmt.Fprintf(w, "dead-letter topic\t%s\n", output.Shown(q.DeadLetterTopic))
+			fmt.Fprintf(w, "dead-letter topic\t%s\n", output.SafeName(q.DeadLetterTopic))
 		}
 		if q.DeadLetterError != "" {
-			fmt.Fprintf(w, "warning\tdead letters cannot be written: %s\n", output.Shown(q.DeadLetterError))
+			fmt.Fprintf(w, "warning\tdead letters cannot be written: %s\n", output.SafeName(q.DeadLetterError))
 		}
 		if q.SaveError != "" {
-			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.Shown(q.SaveError))
+			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.SafeName(q.SaveError))
 		}
 		if q.Dropped > 0 {
 			fmt.Fprintf(w, "warning\tdropped %s after a rejection or the last attempt; to keep such records, name a dead-letter topic with `strandline group alter %s --config errors.deadletterqueue.topic.name=TOPIC`\n",
-				output.Counted(q.Dropped, "record"), output.ShellWord(d.Group))
+				output.Pluralize(q.Dropped, "record"), output.ShellQuote(d.Group))
 		}
 		if q.Expired > 0 {
-			fmt.Fprintf(w, "warning\t%s left the log unfinished\n", output.Counted(q.Expired, "record"))
+			fmt.Fprintf(w, "warning\t%s left the log unfinished\n", output.Pluralize(q.Expired, "record"))
 		}
 	}
 	if d.QueueError != "" {
@@ -65,7 +65,7 @@ func printQueues(w io.Writer, d ops.Group) {
 		if q := o.Queue; q != nil {
 			work = fmt.Sprintf("%s\t%d\t%d\t%d", ageText(q.OldestAgeMs), ops.HeldRecords(q), q.Retries, q.DeadLetters)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.Shown(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, work)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, work)
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
@@ -77,7 +77,7 @@ func printQueues(w io.Writer, d ops.Group) {
 func printWorkers(w io.Writer, d ops.Group) {
 	fmt.Fprintln(w, "\nmember\tclient\thost\theld\tassignment")
 	for _, m := range d.Members {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(&m.ClientID), m.Host, d.HeldBy(m.MemberID), assignmentText(m.Assignment))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), textOf(&m.ClientID), m.Host, d.RecordsHeldBy(m.MemberID), assignmentText(m.Assignment))
 	}
 }
 

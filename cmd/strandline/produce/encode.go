@@ -20,8 +20,8 @@ type encoding struct {
 	encoder          *serde.Encoder // nil: the bytes go unchanged
 }
 
-// tried names the schema for an error, and the Protobuf message if flag could select another.
-func (e encoding) tried(flag string) string {
+// schemaDescription names the schema for an error, and the Protobuf message if flag could select another.
+func (e encoding) schemaDescription(flag string) string {
 	text := fmt.Sprintf("version %d of %s", e.encoder.Version, e.encoder.Subject)
 	if m, err := e.encoder.Schema.Message(e.message); err == nil && m.ParentFile().Messages().Len() > 1 {
 		return fmt.Sprintf("message %s in %s (%s names another)", m.FullName(), text, flag)
@@ -48,11 +48,11 @@ func (p *produceFlags) findSchemas(ctx context.Context) error {
 			e.encoder, err = serde.New(registry).Encoder(ctx, e.subject, e.message)
 		}
 	}
-	return output.LineError(err)
+	return output.EscapeError(err)
 }
 
-// split cuts a line at the key separator. It does not cut inside a key that is JSON.
-func (p *produceFlags) split(line []byte) (key, value []byte, found bool) {
+// splitKeyValue cuts a line at the key separator. It does not cut inside a key that is JSON.
+func (p *produceFlags) splitKeyValue(line []byte) (key, value []byte, found bool) {
 	start := 0
 	if p.key.encoder != nil {
 		if d := json.NewDecoder(bytes.NewReader(line)); d.Decode(new(json.RawMessage)) == nil {
@@ -63,17 +63,17 @@ func (p *produceFlags) split(line []byte) (key, value []byte, found bool) {
 	return line[:start+len(rest)], value, found
 }
 
-// emit sends the record of one line. With --schema it skips a blank line.
-func (p *produceFlags) emit(ctx context.Context, topic string, number int, line []byte, send func(*kgo.Record)) (err error) {
+// sendLine sends the record of one line. With --schema it skips a blank line.
+func (p *produceFlags) sendLine(ctx context.Context, topic string, number int, line []byte, send func(*kgo.Record)) (err error) {
 	if p.value.encoder != nil && !p.whole && len(bytes.TrimSpace(line)) == 0 {
 		return nil
 	}
-	r := p.record(ctx, topic, number, line)
+	r := p.newRecord(ctx, topic, number, line)
 	if r.Key, err = p.encode(p.key, r.Key); err != nil {
-		return fmt.Errorf("line %d: the key does not fit %s: %w", number, p.key.tried("--key-message"), err)
+		return fmt.Errorf("line %d: the key does not fit %s: %w", number, p.key.schemaDescription("--key-message"), err)
 	}
 	if r.Value, err = p.encode(p.value, r.Value); err != nil {
-		return fmt.Errorf("line %d: the value does not fit %s: %w", number, p.value.tried("--message"), err)
+		return fmt.Errorf("line %d: the value does not fit %s: %w", number, p.value.schemaDescription("--message"), err)
 	}
 	send(r)
 	return nil
@@ -87,5 +87,5 @@ func (p *produceFlags) encode(e encoding, text []byte) ([]byte, error) {
 		return nil, nil
 	}
 	data, err := e.encoder.Encode(text)
-	return data, output.LineError(err)
+	return data, output.EscapeError(err)
 }

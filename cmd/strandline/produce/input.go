@@ -26,31 +26,31 @@ const (
 )
 
 // looksBinary reports whether a line has control characters that text lacks, NUL aside.
-func binaryBytes(line []byte) bool {
+func looksBinary(line []byte) bool {
 	return slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != 0 && b != '\t' && b != '\r' && b != ctrlZ[0] })
 }
 
 // looksLikeUTF16Or32 reports whether a line is mostly ASCII text in undecoded UTF-16 or UTF-32.
-func wideText(line []byte) bool {
+func looksLikeUTF16Or32(line []byte) bool {
 	zeros := bytes.Count(line, []byte{0})
-	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !binaryBytes(line) && !bytes.Contains(line, []byte{0, 0, 0, 0})
+	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !looksBinary(line) && !bytes.Contains(line, []byte{0, 0, 0, 0})
 }
 
 // lineCounter counts the lines of one kind for a closing warning.
-type notedLines struct {
+type lineCounter struct {
 	count atomic.Int64
 	first atomic.Pointer[string]
 }
 
-func (u *notedLines) add(number int, line []byte) {
+func (u *lineCounter) add(number int, line []byte) {
 	if u.first.Load() == nil {
 		u.first.Store(new(fmt.Sprintf("line %d: %.40q", number, line)))
 	}
 	u.count.Add(1)
 }
 
-// lines calls send with a record for each line, until the input or ctx ends.
-func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
+// sendLines calls send with a record for each line, until the input or ctx ends.
+func (p *produceFlags) sendLines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
 	if !p.raw && (!p.whole || p.value.encoder != nil) {
 		in = textfile.NewReader(in)
 	}
@@ -62,7 +62,7 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 		case len(all) > client.MaxLineBytes:
 			return fmt.Errorf("standard input is longer than the limit of %s", output.SizeText(client.MaxLineBytes))
 		}
-		return p.emit(ctx, topic, 1, all, send)
+		return p.sendLine(ctx, topic, 1, all, send)
 	}
 	reader := bufio.NewReaderSize(in, 64<<10)
 	for n := 1; ctx.Err() == nil; n++ {
@@ -78,44 +78,44 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
 		switch {
 		case p.raw:
-		case wideText(line):
+		case looksLikeUTF16Or32(line):
 			return fmt.Errorf("line %d of standard input looks like UTF-32, or UTF-16 without a byte order mark; save it as UTF-8, or give --raw to send the bytes unchanged", n)
 		case !ended && string(line) == ctrlZ:
 			return nil
-		case n == 1 && !ended && bytes.ContainsRune(line, '\r') && !bytes.ContainsRune(line, 0) && !binaryBytes(line):
+		case n == 1 && !ended && bytes.ContainsRune(line, '\r') && !bytes.ContainsRune(line, 0) && !looksBinary(line):
 			// The whole input has no \n: its lines end in \r, as in Excel's CSV for Macintosh.
-			return p.lines(ctx, topic, bytes.NewReader(bytes.ReplaceAll(line, []byte("\r"), []byte("\n"))), send)
+			return p.sendLines(ctx, topic, bytes.NewReader(bytes.ReplaceAll(line, []byte("\r"), []byte("\n"))), send)
 		default:
 			// Joined files have a byte order mark at the start of each.
 			line = bytes.TrimRight(bytes.TrimPrefix(line, []byte(byteOrderMark)), "\r")
 			if bytes.IndexByte(line, 0) >= 0 || bytes.IndexByte(line, '\r') >= 0 {
-				p.doubtful.add(n, line)
+				p.suspectLines.add(n, line)
 			}
 		}
-		if err := p.emit(ctx, topic, n, line, send); err != nil {
+		if err := p.sendLine(ctx, topic, n, line, send); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *produceFlags) record(ctx context.Context, topic string, number int, line []byte) *kgo.Record {
+func (p *produceFlags) newRecord(ctx context.Context, topic string, number int, line []byte) *kgo.Record {
 	numbered := &inputLine{Context: ctx, number: number}
 	r := &numbered.record
 	*r = kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers, Context: numbered}
 	if p.keySeparator != "" {
-		if key, value, ok := p.split(line); ok {
-			r.Key, r.Value = p.unlessNull(key), value
+		if key, value, ok := p.splitKeyValue(line); ok {
+			r.Key, r.Value = p.nilIfNullMarker(key), value
 		} else {
 			p.unsplit.add(number, line)
 		}
 	}
-	r.Value = p.unlessNull(r.Value)
+	r.Value = p.nilIfNullMarker(r.Value)
 	return r
 }
 
 // nilIfNullMarker returns nil if text equals --null-marker.
-func (p *produceFlags) unlessNull(text []byte) []byte {
+func (p *produceFlags) nilIfNullMarker(text []byte) []byte {
 	if p.nullMarker != "" && string(text) == p.nullMarker {
 		return nil
 	}

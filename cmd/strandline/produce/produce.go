@@ -53,13 +53,13 @@ type produceFlags struct {
 	raw, whole   bool
 	key, value   encoding
 
-	headers     []kgo.RecordHeader // parsed from headerPairs
-	unsplit     notedLines         // lines that lack --key-separator
-	doubtful    notedLines         // lines with a NUL or a carriage return
-	sent, acked atomic.Int64
-	throttled   atomic.Bool  // a broker has answered with a quota's delay
-	keyless     atomic.Int64 // the first line that was sent without a key, or 0
-	ledger      ledger
+	headers      []kgo.RecordHeader // parsed from headerPairs
+	unsplit      lineCounter        // lines that lack --key-separator
+	suspectLines lineCounter        // lines with a NUL or a carriage return
+	sent, acked  atomic.Int64
+	throttled    atomic.Bool  // a broker has answered with a quota's delay
+	keyless      atomic.Int64 // the first line that was sent without a key, or 0
+	unacked      unackedLines
 }
 
 func Command(c *client.Flags) *cobra.Command {
@@ -93,7 +93,7 @@ func Command(c *client.Flags) *cobra.Command {
 	f.StringVar(&p.key.subject, "key-schema", "", "encode each key from JSON with this `SUBJECT[:VERSION]`")
 	f.StringVar(&p.value.message, "message", "", "the Protobuf message of --schema (default: the first)")
 	f.StringVar(&p.key.message, "key-message", "", "the Protobuf message of --key-schema (default: the first)")
-	usage.OneValue(f, "schema", "key-schema")
+	usage.RejectConflictingRepeats(f, "schema", "key-schema")
 	usage.CompleteWith(cmd, "acks", "all", "1", "0")
 	usage.CompleteWith(cmd, "compression", client.CodecNames...)
 	return cmd
@@ -125,11 +125,11 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 		}
 		p.summarize()
 	}()
-	limits, err := ops.AskLimits(ctx, p.Flags, topic)
+	limits, err := ops.FetchTopicLimits(ctx, p.Flags, topic)
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.WithHooks(p), client.Steerable(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBytes())))
+	opts = append(opts, kgo.WithHooks(p), client.AllowZoneRouting(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))
 	ctx, conn, err := p.Connect(ctx, opts...)
 	if err != nil {
 		return err
@@ -145,8 +145,8 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 			fail(&lineError{err, lineOf(r)})
 			return
 		}
-		p.ledger.remove(lineOf(r))
-		dog.Moved.Store(true)
+		p.unacked.remove(lineOf(r))
+		dog.Progressed.Store(true)
 		p.acked.Add(1)
 		bar.Add(1, 0)
 	}
@@ -154,16 +154,16 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	// a failure or a signal leaves behind.
 	finished := make(chan error, 1)
 	go func() {
-		pace := ops.Pacer{TopicLimits: limits}
-		err := p.lines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
-			if pace.FlushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
+		pace := ops.BatchLimiter{TopicLimits: limits}
+		err := p.sendLines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
+			if pace.NeedsFlushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
 				return
 			}
 			line := lineOf(r)
 			if r.Key == nil && p.keyless.Load() == 0 {
 				p.keyless.Store(int64(line.number))
 			}
-			p.ledger.add(line)
+			p.unacked.add(line)
 			p.sent.Add(1)
 			conn.Produce(ctx, r, acknowledged)
 		})
@@ -175,33 +175,33 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	case <-ctx.Done():
 	}
 	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
-		return dog.TimedOut()
+		return dog.TimeoutError()
 	}
-	return cmp.Or(conn.Failure(), p.explain(topic, limits, context.Cause(ctx)), err)
+	return cmp.Or(conn.Failure(), p.explainRecordError(topic, limits, context.Cause(ctx)), err)
 }
 
 func (p *produceFlags) newWatchdog(ctx context.Context, conn *client.Connection, topic string) *client.Watchdog {
 	return &client.Watchdog{
 		Flags: p.Flags, What: fmt.Sprintf("%s to acknowledge records of %s", p.Bootstrap, topic),
-		Waiting: func() bool { return p.sent.Load() > p.acked.Load() },
-		Inquire: func(ctx context.Context) { p.noteFullDisk(ctx, conn) },
+		Waiting:  func() bool { return p.sent.Load() > p.acked.Load() },
+		Diagnose: func(ctx context.Context) { p.warnOfFullDisk(ctx, conn) },
 		Cause: func() string {
-			switch err := conn.Unreachable(); {
+			switch err := conn.LastDialError(); {
 			case err != nil:
 				return client.Explain(err)
 			case p.throttled.Load():
 				return "a client quota delays them; see `strandline quota list`"
-			case p.HasAlternatives():
-				return cmp.Or(p.topicTrouble(ctx, conn, topic), "a leader hangs, or too few replicas are in sync; see `strandline cluster status`")
+			case p.KnowsOtherBrokers():
+				return cmp.Or(p.topicProblem(ctx, conn, topic), "a leader hangs, or too few replicas are in sync; see `strandline cluster status`")
 			}
-			return cmp.Or(p.topicTrouble(ctx, conn, topic), "the broker hangs or cannot write; check its log and its free disk space")
+			return cmp.Or(p.topicProblem(ctx, conn, topic), "the broker hangs or cannot write; check its log and its free disk space")
 		},
 	}
 }
 
 // topicProblem says whether a topic is missing or offline now. It returns "" if it is
 // neither, or if no broker answers soon.
-func (p *produceFlags) topicTrouble(ctx context.Context, conn *client.Connection, topic string) string {
+func (p *produceFlags) topicProblem(ctx context.Context, conn *client.Connection, topic string) string {
 	answers := make(chan *kmsg.MetadataResponse, 1)
 	go func() { // the client library ignores a deadline during its handshake
 		meta, _ := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, conn)
@@ -233,10 +233,10 @@ func (p *produceFlags) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool)
 
 // warnOfFullDisk names a full log directory, if the cluster's status shows one. The
 // client library retries a refused write without passing on the broker's reason.
-func (p *produceFlags) noteFullDisk(ctx context.Context, conn *client.Connection) {
+func (p *produceFlags) warnOfFullDisk(ctx context.Context, conn *client.Connection) {
 	var status report.Cluster
-	if page, err := conn.FirstPage(ctx, report.ClusterPath); err == nil && json.Unmarshal(page.Body, &status) == nil {
-		if note := output.FullDisk(&status); note != "" && ctx.Err() == nil {
+	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err == nil && json.Unmarshal(response.Body, &status) == nil {
+		if note := output.FullDiskText(&status); note != "" && ctx.Err() == nil {
 			p.Notef("%s", note)
 		}
 	}
@@ -244,7 +244,7 @@ func (p *produceFlags) noteFullDisk(ctx context.Context, conn *client.Connection
 
 // resumePoint says how much of the input a failed run has stored.
 func (p *produceFlags) resumePoint(inputEnded bool) string {
-	switch n := p.ledger.firstMissing(); {
+	switch n := p.unacked.firstLineNumber(); {
 	case n == 1:
 		return "line 1 was not acknowledged; later lines may be stored"
 	case p.acks == "0":
@@ -259,16 +259,16 @@ func (p *produceFlags) resumePoint(inputEnded bool) string {
 // summarize prints the closing lines. Scripts rely on the wording of the last one.
 func (p *produceFlags) summarize() {
 	if n := p.unsplit.count.Load(); n > 0 {
-		p.Notef("warning: %s without the separator %q got no key; the first is %s", output.Counted(n, "line"), p.keySeparator, *p.unsplit.first.Load())
+		p.Notef("warning: %s without the separator %q got no key; the first is %s", output.Pluralize(n, "line"), p.keySeparator, *p.unsplit.first.Load())
 	}
-	if n := p.doubtful.count.Load(); n > 0 {
-		p.Notef("warning: %s had a NUL or a carriage return inside; check the input's encoding and line ends, or give --raw; the first is %s", output.Counted(n, "line"), *p.doubtful.first.Load())
+	if n := p.suspectLines.count.Load(); n > 0 {
+		p.Notef("warning: %s had a NUL or a carriage return inside; check the input's encoding and line ends, or give --raw; the first is %s", output.Pluralize(n, "line"), *p.suspectLines.first.Load())
 	}
-	fmt.Fprintln(p.Stderr, "produced", output.Counted(p.acked.Load(), "record"))
+	fmt.Fprintln(p.Stderr, "produced", output.Pluralize(p.acked.Load(), "record"))
 }
 
-// explain adds the input line and advice to the error of a record.
-func (p *produceFlags) explain(topic string, limits ops.TopicLimits, cause error) error {
+// explainRecordError adds the input line and advice to the error of a record.
+func (p *produceFlags) explainRecordError(topic string, limits ops.TopicLimits, cause error) error {
 	if errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0 {
 		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", p.keyless.Load())
 	}

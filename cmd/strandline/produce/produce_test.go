@@ -31,7 +31,7 @@ func TestLines(t *testing.T) {
 	} {
 		var got []string
 		p := &produceFlags{}
-		require.NoError(t, p.lines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, string(r.Value)) }))
+		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, string(r.Value)) }))
 		require.Equal(t, want, got)
 	}
 }
@@ -45,7 +45,7 @@ func TestLineThatIsTooLong(t *testing.T) {
 func TestNullKeysAndValues(t *testing.T) {
 	type pair struct{ key, value []byte }
 	records := func(p *produceFlags, in string) (got []pair) {
-		require.NoError(t, p.lines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, pair{r.Key, r.Value}) }))
+		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, pair{r.Key, r.Value}) }))
 		return got
 	}
 	in := "k=v\nk=\nk=-\n-=v\n-\n"
@@ -64,9 +64,9 @@ func TestUndecodableInputNeedsRaw(t *testing.T) {
 		saved.UTF16("a=1\r\n")[2:]: "line 1", saved.UTF16("Müller\n")[2:]: "line 1", saved.UTF16("1\n22\n")[2:]: "line 2",
 		"a\n" + saved.UTF16("bcde\r\n"): "line 2", "\xff\xfe\x00\x00\x31\x04\x00\x00": "UTF-32",
 	} {
-		require.ErrorContains(t, new(produceFlags).lines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}), want, "%q", in)
+		require.ErrorContains(t, new(produceFlags).sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}), want, "%q", in)
 	}
-	require.NoError(t, (&produceFlags{raw: true}).lines(t.Context(), "t", strings.NewReader("\xff\xfea\r\n"), send))
+	require.NoError(t, (&produceFlags{raw: true}).sendLines(t.Context(), "t", strings.NewReader("\xff\xfea\r\n"), send))
 	require.Equal(t, []string{"\xff\xfea\r"}, got)
 }
 
@@ -74,7 +74,7 @@ func TestLinesWithoutTheSeparator(t *testing.T) {
 	var stderr strings.Builder
 	p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}, keySeparator: `\t`}
 	require.NoError(t, p.parseRecordFlags())
-	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
+	require.NoError(t, p.sendLines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
 	p.summarize()
 	require.Equal(t, `strandline: warning: 2 lines without the separator "\t" got no key; the first is line 2: "b 2"`+"\nproduced 4 records\n", stderr.String())
 }
@@ -83,7 +83,7 @@ func TestLinesThatMayBeUndecodedGetAWarning(t *testing.T) {
 	for in, want := range map[string]string{saved.UTF16("1\n2\n")[2:]: "3 lines had a NUL", "a\rb\r\n": `line 1: "a\rb"`} {
 		var stderr strings.Builder
 		p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}}
-		require.NoError(t, p.lines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}))
+		require.NoError(t, p.sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}))
 		p.summarize()
 		require.Contains(t, stderr.String(), want)
 	}
@@ -92,14 +92,14 @@ func TestLinesThatMayBeUndecodedGetAWarning(t *testing.T) {
 func TestLedgerFindsTheFirstMissingLine(t *testing.T) {
 	var p produceFlags
 	var sent []*inputLine
-	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\nb\nc\nd\ne\n"), func(r *kgo.Record) {
+	require.NoError(t, p.sendLines(t.Context(), "t", strings.NewReader("a\nb\nc\nd\ne\n"), func(r *kgo.Record) {
 		sent = append(sent, lineOf(r))
-		p.ledger.add(lineOf(r))
+		p.unacked.add(lineOf(r))
 	}))
 	for _, step := range []struct{ acknowledged, missing int }{{3, 1}, {1, 2}, {5, 2}, {2, 4}, {4, 6}} {
-		p.ledger.remove(sent[step.acknowledged-1])
-		require.Equal(t, step.missing, p.ledger.firstMissing())
+		p.unacked.remove(sent[step.acknowledged-1])
+		require.Equal(t, step.missing, p.unacked.firstLineNumber())
 	}
 	line := []byte("a")
-	require.EqualValues(t, 1, testing.AllocsPerRun(100, func() { p.ledger.add(lineOf(p.record(t.Context(), "t", 1, line))) }))
+	require.EqualValues(t, 1, testing.AllocsPerRun(100, func() { p.unacked.add(lineOf(p.newRecord(t.Context(), "t", 1, line))) }))
 }

@@ -45,7 +45,7 @@ var keys = []string{
 
 // Command returns `strandline quota` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "quota", Short: "Limit clients, and show the busiest ones", Long: help, Example: example})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "quota", Short: "Limit clients, and show the busiest ones", Long: help, Example: example})
 	c.AddTo(cmd)
 	cmd.AddCommand(
 		withEntity(c, set, &cobra.Command{Use: "set KEY=VALUE...", Short: "Set quotas of a user, a client id or an address", Long: help}),
@@ -62,7 +62,7 @@ func withEntity(c *client.Flags, run func(context.Context, *client.Flags, kadm.C
 		fl.String(t, "", "the "+t+" with this `name`")
 		fl.Bool("default-"+t, false, "the default for every "+t)
 	}
-	usage.OneValue(fl, ops.EntityTypes...)
+	usage.RejectConflictingRepeats(fl, ops.EntityTypes...)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var entity kadm.ClientQuotaEntity
 		for _, t := range ops.EntityTypes {
@@ -99,7 +99,7 @@ func parseSetting(arg string) (key string, value float64, err error) {
 	if err := checkKey(key); err != nil {
 		return "", 0, err
 	}
-	if value, err = strconv.ParseFloat(text, 64); err != nil && ops.IsBytes(key) {
+	if value, err = strconv.ParseFloat(text, 64); err != nil && ops.IsByteRate(key) {
 		var n uint64
 		n, err = humanize.ParseBytes(text)
 		value = float64(n)

@@ -41,15 +41,15 @@ func newTop(c *client.Flags) *cobra.Command {
 }
 
 func top(ctx context.Context, c *client.Flags, by string, limit int) error {
-	var page report.Clients
-	if err := c.GetJSON(ctx, report.ClientsPath, &page); err != nil {
+	var response report.Clients
+	if err := c.GetJSON(ctx, report.ClientsPath, &response); err != nil {
 		return err
 	}
-	for _, u := range page.Unanswered {
+	for _, u := range response.Unanswered {
 		c.Notef("warning: broker %d did not answer, so its clients are not included: %s", u.Broker, u.Error)
 	}
-	report.RankClients(page.Clients, by)
-	clients := page.Clients[:min(len(page.Clients), limit)]
+	report.RankClients(response.Clients, by)
+	clients := response.Clients[:min(len(response.Clients), limit)]
 	if c.JSON() {
 		return output.PrintJSON(clients)
 	}
@@ -63,7 +63,7 @@ func top(ctx context.Context, c *client.Flags, by string, limit int) error {
 			}
 			return fmt.Sprintf("%s (%s/s)", output.SizeText(n), output.SizeText(int64(perSecond(n))))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f/s\t%.2f%%\t%d\t%d\n", output.Shown(u.User), output.OrDash(output.Shown(u.ClientID)),
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f/s\t%.2f%%\t%d\t%d\n", output.SafeName(u.User), output.OrDash(output.SafeName(u.ClientID)),
 			bytes(u.ProducedBytes), bytes(u.FetchedBytes), perSecond(u.Requests), perSecond(u.RequestMicros)/1e4, u.Throttled, u.Connections)
 	}
 	return w.Flush()

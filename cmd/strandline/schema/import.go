@@ -32,9 +32,9 @@ The login for URL is USER:PASSWORD@ in the URL, or comes from --source-config.`
 
 func newImport(c *client.Flags) *cobra.Command {
 	var file string
-	cmd := running(c, &cobra.Command{
+	cmd := withRegistryAction(c, &cobra.Command{
 		Use: "import URL", Short: "Copy another registry, keeping ids and versions", Long: importHelp, Args: usage.ExactArgs(1, "the URL of a registry"),
-	}, func(ctx context.Context, s session, args []string) error {
+	}, func(ctx context.Context, s registrySession, args []string) error {
 		source, err := c.RegistryAt(args[0], file)
 		if err != nil {
 			return err
@@ -43,14 +43,14 @@ func newImport(c *client.Flags) *cobra.Command {
 		if err != nil {
 			return &client.ExplainedError{Err: fmt.Errorf("reading the source failed, and nothing is imported: %s", client.Explain(serde.Explain(err)))}
 		}
-		i := importer{session: s}
+		i := importer{registrySession: s}
 		if err := s.inImportMode(ctx, func() error { return i.write(ctx, from) }); err != nil {
 			return err
 		}
 		err = s.Print(map[string]int{"imported": i.imported, "present": i.present, "refused": i.refused},
-			fmt.Sprintf("imported %s; already there: %d", output.Counted(int64(i.imported), "version"), i.present))
+			fmt.Sprintf("imported %s; already there: %d", output.Pluralize(int64(i.imported), "version"), i.present))
 		if i.refused > 0 {
-			return fmt.Errorf("the import is incomplete: the registry refused %s", output.Counted(int64(i.refused), "change"))
+			return fmt.Errorf("the import is incomplete: the registry refused %s", output.Pluralize(int64(i.refused), "change"))
 		}
 		return err
 	})
@@ -58,7 +58,7 @@ func newImport(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-type stored struct {
+type sourceVersion struct {
 	sr.SubjectSchema
 	deleted bool
 }
@@ -69,9 +69,9 @@ type settings struct {
 	Normalize *bool  `json:"normalize"`
 }
 
-// contents is all that an import copies.
-type contents struct {
-	versions []stored            // each after the versions that it refers to
+// registryContents is all that an import copies.
+type registryContents struct {
+	versions []sourceVersion     // each after the versions that it refers to
 	settings map[string]settings // by subject; "" holds the global settings
 }
 
@@ -82,15 +82,15 @@ func configPath(subject string) string {
 	return "/config/" + url.PathEscape(subject)
 }
 
-func readRegistry(ctx context.Context, source *sr.Client) (contents, error) {
-	c := contents{settings: map[string]settings{}}
+func readRegistry(ctx context.Context, source *sr.Client) (registryContents, error) {
+	c := registryContents{settings: map[string]settings{}}
 	withDeleted := sr.WithParams(ctx, sr.ShowDeleted)
 	subjects, err := source.Subjects(withDeleted)
 	if err != nil {
 		return c, err
 	}
 	for _, subject := range subjects {
-		all, live, err := numbers(ctx, source, subject, true)
+		all, live, err := versionNumbers(ctx, source, subject, true)
 		if err != nil {
 			return c, err
 		}
@@ -99,7 +99,7 @@ func readRegistry(ctx context.Context, source *sr.Client) (contents, error) {
 			if err != nil {
 				return c, err
 			}
-			c.versions = append(c.versions, stored{found, !slices.Contains(live, number)})
+			c.versions = append(c.versions, sourceVersion{found, !slices.Contains(live, number)})
 		}
 	}
 	for _, subject := range append(subjects, "") {
@@ -110,12 +110,12 @@ func readRegistry(ctx context.Context, source *sr.Client) (contents, error) {
 			return c, err
 		}
 	}
-	c.versions = referencesFirst(c.versions)
+	c.versions = sortReferencesFirst(c.versions)
 	return c, nil
 }
 
-func referencesFirst(versions []stored) (ordered []stored) {
-	waiting := map[sr.SubjectVersion]stored{}
+func sortReferencesFirst(versions []sourceVersion) (ordered []sourceVersion) {
+	waiting := map[sr.SubjectVersion]sourceVersion{}
 	for _, v := range versions {
 		waiting[sr.SubjectVersion{Subject: v.Subject, Version: v.Version}] = v
 	}
@@ -137,7 +137,7 @@ func referencesFirst(versions []stored) (ordered []stored) {
 }
 
 // inImportMode runs work in IMPORT mode. It restores the old mode even after a signal or an unanswered switch.
-func (s session) inImportMode(ctx context.Context, work func() error) error {
+func (s registrySession) inImportMode(ctx context.Context, work func() error) error {
 	var before struct {
 		Mode string `json:"mode"`
 	}
@@ -149,7 +149,7 @@ func (s session) inImportMode(ctx context.Context, work func() error) error {
 		s.Notef("warning: the registry is in IMPORT mode, as after an import that was killed; it will be in READWRITE mode afterwards")
 	}
 	err := s.registry.SetMode(sr.WithParams(ctx, sr.Force), sr.ModeImport)[0].Err
-	if refusal(err) || hasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
+	if isChangeRejected(err) || hasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 		return err
 	}
 	if err == nil {
@@ -167,19 +167,19 @@ func hasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, answer.StatusCode)
 }
 
-// refusal reports whether an error concerns one change, so that others may succeed.
-func refusal(err error) bool {
+// isChangeRejected reports whether an error concerns one change, so that others may succeed.
+func isChangeRejected(err error) bool {
 	return hasStatus(err, http.StatusConflict, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge) || serde.NotFound(err)
 }
 
 type importer struct {
-	session
+	registrySession
 	imported, present, refused int
 }
 
-// note prints the registry's rejection of one change, and returns any other error.
-func (i *importer) note(err error, what string, args ...any) error {
-	if !refusal(err) {
+// reportIfRejected prints the registry's rejection of one change, and returns any other error.
+func (i *importer) reportIfRejected(err error, what string, args ...any) error {
+	if !isChangeRejected(err) {
 		return err
 	}
 	i.refused++
@@ -187,15 +187,15 @@ func (i *importer) note(err error, what string, args ...any) error {
 	return nil
 }
 
-func (i *importer) write(ctx context.Context, from contents) error {
+func (i *importer) write(ctx context.Context, from registryContents) error {
 	bar := progress.Start(os.Stderr, "version", 0)
 	defer bar.Stop()
 	i.Stderr = bar
-	var doomed []stored
+	var doomed []sourceVersion
 	// A version that is refused may exist with another schema. What refers to it would change its meaning.
 	missing := map[sr.SubjectVersion]bool{}
 	for _, v := range from.versions {
-		what := fmt.Sprintf("version %d of %s, with id %d, is not imported", v.Version, output.Shown(v.Subject), v.ID)
+		what := fmt.Sprintf("version %d of %s, with id %d, is not imported", v.Version, output.SafeName(v.Subject), v.ID)
 		key := sr.SubjectVersion{Subject: v.Subject, Version: v.Version}
 		if slices.ContainsFunc(v.References, func(r sr.SchemaReference) bool {
 			return missing[sr.SubjectVersion{Subject: r.Subject, Version: r.Version}]
@@ -209,7 +209,7 @@ func (i *importer) write(ctx context.Context, from contents) error {
 		if missing[key] = err != nil; err == nil && v.deleted {
 			doomed = append(doomed, v)
 		}
-		if err := i.note(err, "%s", what); err != nil {
+		if err := i.reportIfRejected(err, "%s", what); err != nil {
 			return err
 		}
 		bar.Add(1, 0)
@@ -219,7 +219,7 @@ func (i *importer) write(ctx context.Context, from contents) error {
 		if serde.NotFound(err) { // the version is already deleted
 			continue
 		}
-		if err := i.note(err, "version %d of %s is not deleted", v.Version, output.Shown(v.Subject)); err != nil {
+		if err := i.reportIfRejected(err, "version %d of %s is not deleted", v.Version, output.SafeName(v.Subject)); err != nil {
 			return err
 		}
 	}
@@ -229,14 +229,14 @@ func (i *importer) write(ctx context.Context, from contents) error {
 			Normalize *bool  `json:"normalize,omitempty"`
 		}(own)
 		err := i.registry.Do(ctx, http.MethodPut, configPath(subject), body, nil)
-		if err := i.note(err, "the config of %s is not imported", cmp.Or(subject, "the registry")); err != nil {
+		if err := i.reportIfRejected(err, "the config of %s is not imported", cmp.Or(subject, "the registry")); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (i *importer) copy(ctx context.Context, v stored) error {
+func (i *importer) copy(ctx context.Context, v sourceVersion) error {
 	// Metadata does not change what records mean. A rule can, so a registry without rules refuses it.
 	dropped := v.SchemaMetadata != nil && v.SchemaRuleSet == nil
 	if dropped {
@@ -247,14 +247,14 @@ func (i *importer) copy(ctx context.Context, v stored) error {
 		i.present++
 		return nil
 	}
-	if err != nil && !refusal(err) {
+	if err != nil && !isChangeRejected(err) {
 		return err
 	}
 	if _, err := i.registry.RegisterSchema(ctx, v.Subject, v.Schema, v.ID, v.Version); err != nil {
 		return err
 	}
 	if dropped {
-		i.Notef("warning: version %d of %s is imported without its metadata", v.Version, output.Shown(v.Subject))
+		i.Notef("warning: version %d of %s is imported without its metadata", v.Version, output.SafeName(v.Subject))
 	}
 	i.imported++
 	return nil

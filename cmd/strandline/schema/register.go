@@ -30,13 +30,13 @@ Protobuf's import, or the URL in $ref:
   strandline schema register money money.proto
   strandline schema register orders-value order.proto --reference money.proto=money:1`
 
-// offer holds the flags that describe a schema file.
-type offer struct {
+// schemaFileFlags holds the flags that describe a schema file.
+type schemaFileFlags struct {
 	kind       string
 	references []string
 }
 
-func (o *offer) addTo(cmd *cobra.Command) *cobra.Command {
+func (o *schemaFileFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&o.kind, "type", "", "avro, protobuf or json (default: detected)")
 	cmd.Flags().StringArrayVar(&o.references, "reference", nil, "a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
 	usage.CompleteWith(cmd, "type", "avro", "protobuf", "json")
@@ -55,17 +55,17 @@ func readFile(name string) (string, error) {
 	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), format.MaxSchemaBytes+1))
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("%s: %w", output.ShellWord(name), err)
+		return "", fmt.Errorf("%s: %w", output.ShellQuote(name), err)
 	case len(text) > format.MaxSchemaBytes:
-		return "", fmt.Errorf("%s is too large: a schema has at most %s", output.ShellWord(name), output.SizeText(format.MaxSchemaBytes))
+		return "", fmt.Errorf("%s is too large: a schema has at most %s", output.ShellQuote(name), output.SizeText(format.MaxSchemaBytes))
 	case !utf8.Valid(text):
-		return "", fmt.Errorf("%s is neither UTF-8 nor UTF-16; save it as UTF-8", output.ShellWord(name))
+		return "", fmt.Errorf("%s is neither UTF-8 nor UTF-16; save it as UTF-8", output.ShellQuote(name))
 	}
 	return string(text), nil
 }
 
-// detect returns a schema's type, or "" for JSON that both Avro and JSON Schema could mean.
-func detect(name, text string) format.Type {
+// detectSchemaType returns a schema's type, or "" for JSON that both Avro and JSON Schema could mean.
+func detectSchemaType(name, text string) format.Type {
 	text = strings.TrimSpace(text)
 	switch extension := strings.ToLower(filepath.Ext(name)); {
 	case extension == ".avsc" || strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "["):
@@ -88,23 +88,23 @@ func detect(name, text string) format.Type {
 	return format.JSON
 }
 
-func (o *offer) read(ctx context.Context, s session, name string) (schema sr.Schema, err error) {
+func (o *schemaFileFlags) read(ctx context.Context, s registrySession, name string) (schema sr.Schema, err error) {
 	if schema.Schema, err = readFile(name); err != nil {
 		return schema, err
 	}
 	kind := strings.ToUpper(o.kind)
 	if kind == "" {
-		if kind = string(detect(name, schema.Schema)); kind == "" {
-			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json", output.ShellWord(name))
+		if kind = string(detectSchemaType(name, schema.Schema)); kind == "" {
+			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json", output.ShellQuote(name))
 		}
 	}
 	if schema.Type.UnmarshalText([]byte(kind)) != nil {
-		return schema, usage.Errorf("--type %s: want avro, protobuf or json", output.ShellWord(o.kind))
+		return schema, usage.Errorf("--type %s: want avro, protobuf or json", output.ShellQuote(o.kind))
 	}
 	for _, text := range o.references {
 		name, target, _ := strings.Cut(text, "=")
 		if name == "" || target == "" {
-			return schema, usage.Errorf("--reference %s: want NAME=SUBJECT[:VERSION]", output.ShellWord(text))
+			return schema, usage.Errorf("--reference %s: want NAME=SUBJECT[:VERSION]", output.ShellQuote(text))
 		}
 		subject, number := serde.SplitVersion(target)
 		found, err := serde.Version(ctx, s.registry, subject, number)
@@ -118,7 +118,7 @@ func (o *offer) read(ctx context.Context, s session, name string) (schema sr.Sch
 
 // addReferenceHint names --reference if the registry has refused a schema that lacks an import.
 // The registry's code is the same for every invalid schema, so the schema is parsed here too.
-func (s session) withRemedy(ctx context.Context, schema sr.Schema, err error) error {
+func (s registrySession) addReferenceHint(ctx context.Context, schema sr.Schema, err error) error {
 	if hasCode(err, sr.ErrInvalidSchema) {
 		if cause := serde.New(s.registry).Check(ctx, schema); errors.Is(cause, format.ErrNoReference) {
 			return fmt.Errorf("%w; register that file, and name it with --reference NAME=SUBJECT[:VERSION]", cause)
@@ -128,14 +128,14 @@ func (s session) withRemedy(ctx context.Context, schema sr.Schema, err error) er
 }
 
 func newRegister(c *client.Flags) *cobra.Command {
-	var o offer
-	return o.addTo(running(c, &cobra.Command{
+	var o schemaFileFlags
+	return o.addTo(withRegistryAction(c, &cobra.Command{
 		Use: "register SUBJECT FILE", Short: "Add a schema as a subject's next version", Args: usage.ExactArgs(2, "a subject and a file"),
 		Long: "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" + fileHelp,
-	}, func(ctx context.Context, s session, args []string) error {
+	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject := args[0]
 		if name, _ := serde.SplitVersion(subject); name != subject {
-			return usage.Errorf("%s: the registry chooses the version; give only the subject", output.ShellWord(subject))
+			return usage.Errorf("%s: the registry chooses the version; give only the subject", output.ShellQuote(subject))
 		}
 		schema, err := o.read(ctx, s, args[1])
 		if err != nil {
@@ -143,13 +143,13 @@ func newRegister(c *client.Flags) *cobra.Command {
 		}
 		id, err := s.registry.RegisterSchema(ctx, subject, schema, -1, -1)
 		if err != nil {
-			return s.withRemedy(ctx, schema, err)
+			return s.addReferenceHint(ctx, schema, err)
 		}
 		found, err := s.registry.LookupSchema(ctx, subject, schema)
 		if err != nil {
 			return fmt.Errorf("the schema is registered with id %d, but its version is unknown: %s", id, client.Explain(serde.Explain(err)))
 		}
-		return s.Print(versionOf(found), fmt.Sprintf("registered version %d of %s, with id %d", found.Version, output.Shown(subject), id))
+		return s.Print(versionOf(found), fmt.Sprintf("registered version %d of %s, with id %d", found.Version, output.SafeName(subject), id))
 	}))
 }
 
@@ -157,11 +157,11 @@ func newRegister(c *client.Flags) *cobra.Command {
 const everyVersion = -2
 
 func newCheck(c *client.Flags) *cobra.Command {
-	var o offer
-	return o.addTo(running(c, &cobra.Command{
+	var o schemaFileFlags
+	return o.addTo(withRegistryAction(c, &cobra.Command{
 		Use: "check SUBJECT[:VERSION] FILE", Short: "Check that a schema is compatible with a subject", Args: usage.ExactArgs(2, "a subject and a file"),
 		Long: "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" + fileHelp,
-	}, func(ctx context.Context, s session, args []string) error {
+	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject, number := serde.SplitVersion(args[0])
 		if subject == args[0] {
 			number = everyVersion
@@ -172,16 +172,16 @@ func newCheck(c *client.Flags) *cobra.Command {
 		}
 		result, err := s.registry.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, number, schema)
 		if err != nil {
-			return s.withRemedy(ctx, schema, err)
+			return s.addReferenceHint(ctx, schema, err)
 		}
-		verdict := "compatible with " + output.Shown(args[0])
+		verdict := "compatible with " + output.SafeName(args[0])
 		if !result.Is {
 			verdict = "not " + verdict + ":"
 			for _, problem := range result.Messages {
-				verdict += "\n  " + output.Line(problem)
+				verdict += "\n  " + output.EscapeLine(problem)
 			}
 		} else if _, err := s.registry.SubjectVersions(ctx, subject); serde.NotFound(err) {
-			s.Notef("warning: there is no subject %s, so any valid schema is compatible", output.Shown(subject))
+			s.Notef("warning: there is no subject %s, so any valid schema is compatible", output.SafeName(subject))
 		}
 		err = s.Print(map[string]any{"subject": subject, "compatible": result.Is, "problems": append([]string{}, result.Messages...)}, verdict)
 		if err == nil && !result.Is {

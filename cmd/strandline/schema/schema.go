@@ -29,23 +29,23 @@ const example = `  strandline schema register orders-value order.avsc
   strandline schema get orders-value:1
   strandline schema import http://old-registry:8081`
 
-// session is a command's settings with its registry.
-type session struct {
+// registrySession is a command's settings with its registry.
+type registrySession struct {
 	*client.Flags
 	registry *sr.Client
 }
 
 // Command returns `strandline schema` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "schema", Short: "Register, check and import Avro, Protobuf and JSON schemas", Long: help, Example: example})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "schema", Short: "Register, check and import Avro, Protobuf and JSON schemas", Long: help, Example: example})
 	c.AddTo(cmd)
 	c.AddRegistryFlag(cmd)
 	cmd.AddCommand(newList(c), newGet(c), newRegister(c), newCheck(c), newDelete(c), newImport(c))
 	return cmd
 }
 
-// running makes cmd create a registry client and call run.
-func running(c *client.Flags, cmd *cobra.Command, run func(context.Context, session, []string) error) *cobra.Command {
+// withRegistryAction makes cmd create a registry client and call run.
+func withRegistryAction(c *client.Flags, cmd *cobra.Command, run func(context.Context, registrySession, []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if slices.Contains(args, "") {
 			return usage.Errorf("an argument is empty; want `%s`", cmd.UseLine())
@@ -54,12 +54,12 @@ func running(c *client.Flags, cmd *cobra.Command, run func(context.Context, sess
 		if err != nil {
 			return err
 		}
-		return output.LineError(serde.Explain(run(cmd.Context(), session{c, registry}, args)))
+		return output.EscapeError(serde.Explain(run(cmd.Context(), registrySession{c, registry}, args)))
 	}
 	return cmd
 }
 
-func atMostOne(what string) cobra.PositionalArgs {
+func atMostOneArg(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return nil
@@ -83,8 +83,8 @@ func versionOf(s sr.SubjectSchema) version {
 	return version{Subject: s.Subject, Version: s.Version, ID: s.ID, Type: s.Type, References: s.References}
 }
 
-// numbers returns a subject's version numbers in order, and those that are not soft-deleted.
-func numbers(ctx context.Context, registry *sr.Client, subject string, deleted bool) (all, live []int, err error) {
+// versionNumbers returns a subject's version numbers in order, and those that are not soft-deleted.
+func versionNumbers(ctx context.Context, registry *sr.Client, subject string, deleted bool) (all, live []int, err error) {
 	live, err = registry.SubjectVersions(ctx, subject)
 	if all = live; deleted && (err == nil || serde.NotFound(err)) {
 		all, err = registry.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
@@ -94,9 +94,9 @@ func numbers(ctx context.Context, registry *sr.Client, subject string, deleted b
 
 func newList(c *client.Flags) *cobra.Command {
 	var deleted bool
-	cmd := running(c, &cobra.Command{
-		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or all versions of one", Args: atMostOne("at most one subject"),
-	}, func(ctx context.Context, s session, args []string) error {
+	cmd := withRegistryAction(c, &cobra.Command{
+		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or all versions of one", Args: atMostOneArg("at most one subject"),
+	}, func(ctx context.Context, s registrySession, args []string) error {
 		rows, err := s.list(ctx, args, deleted)
 		if err != nil {
 			return err
@@ -109,9 +109,9 @@ func newList(c *client.Flags) *cobra.Command {
 		for _, v := range rows {
 			var references []string
 			for _, r := range v.References {
-				references = append(references, fmt.Sprintf("%s:%d", output.Shown(r.Subject), r.Version))
+				references = append(references, fmt.Sprintf("%s:%d", output.SafeName(r.Subject), r.Version))
 			}
-			fmt.Fprintf(w, "%s\t%d%s\t%d\t%s\t%s\n", output.Shown(v.Subject), v.Version, map[bool]string{true: " (deleted)"}[v.Deleted], v.ID, v.Type, output.OrDash(strings.Join(references, ",")))
+			fmt.Fprintf(w, "%s\t%d%s\t%d\t%s\t%s\n", output.SafeName(v.Subject), v.Version, map[bool]string{true: " (deleted)"}[v.Deleted], v.ID, v.Type, output.OrDash(strings.Join(references, ",")))
 		}
 		return w.Flush()
 	})
@@ -119,7 +119,7 @@ func newList(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s session) list(ctx context.Context, named []string, deleted bool) (rows []version, err error) {
+func (s registrySession) list(ctx context.Context, named []string, deleted bool) (rows []version, err error) {
 	subjects, reading := named, ctx
 	if deleted {
 		reading = sr.WithParams(ctx, sr.ShowDeleted)
@@ -131,7 +131,7 @@ func (s session) list(ctx context.Context, named []string, deleted bool) (rows [
 		slices.Sort(subjects)
 	}
 	for _, subject := range subjects {
-		all, live, err := numbers(ctx, s.registry, subject, deleted)
+		all, live, err := versionNumbers(ctx, s.registry, subject, deleted)
 		if len(named) == 0 {
 			all = all[max(0, len(all)-1):]
 		}
@@ -152,9 +152,9 @@ func (s session) list(ctx context.Context, named []string, deleted bool) (rows [
 
 func newGet(c *client.Flags) *cobra.Command {
 	var id int
-	cmd := &cobra.Command{Use: "get SUBJECT[:VERSION]", Short: "Print a schema, by default the subject's latest", Args: atMostOne("one subject")}
+	cmd := &cobra.Command{Use: "get SUBJECT[:VERSION]", Short: "Print a schema, by default the subject's latest", Args: atMostOneArg("one subject")}
 	cmd.Flags().IntVar(&id, "id", 0, "print the schema with this id instead")
-	return running(c, cmd, func(ctx context.Context, s session, args []string) (err error) {
+	return withRegistryAction(c, cmd, func(ctx context.Context, s registrySession, args []string) (err error) {
 		found := sr.SubjectSchema{ID: id}
 		switch {
 		case cmd.Flags().Changed("id") == (len(args) == 1):
@@ -173,7 +173,7 @@ func newGet(c *client.Flags) *cobra.Command {
 		if s.JSON() {
 			return s.Print(v, "")
 		}
-		_, err = fmt.Fprintln(progress.DataOut(), strings.TrimSpace(output.Indented(v.Schema)))
+		_, err = fmt.Fprintln(progress.DataWriter(), strings.TrimSpace(output.IndentJSON(v.Schema)))
 		return err
 	})
 }
@@ -184,22 +184,22 @@ version. Records with its id may no longer decode.`
 
 func newDelete(c *client.Flags) *cobra.Command {
 	var permanent bool
-	cmd := running(c, &cobra.Command{
+	cmd := withRegistryAction(c, &cobra.Command{
 		Use: "delete SUBJECT[:VERSION]", Short: "Delete a subject or one version", Long: deleteHelp, Args: usage.ExactArgs(1, "one subject"),
-	}, func(ctx context.Context, s session, args []string) error {
+	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject, number := serde.SplitVersion(args[0])
 		versions, err := s.remove(ctx, subject, number, subject == args[0], sr.DeleteHow(permanent))
 		switch {
 		case hasCode(err, sr.ErrSubjectNotSoftDeleted, sr.ErrSchemaVersionNotSoftDeleted):
-			return fmt.Errorf("%s is not soft-deleted; delete it without --permanent first", output.Shown(args[0]))
+			return fmt.Errorf("%s is not soft-deleted; delete it without --permanent first", output.SafeName(args[0]))
 		case hasCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted):
-			return fmt.Errorf("%s is soft-deleted already; --permanent removes it", output.Shown(args[0]))
+			return fmt.Errorf("%s is soft-deleted already; --permanent removes it", output.SafeName(args[0]))
 		case hasCode(err, sr.ErrReferenceExists):
-			return fmt.Errorf("other schemas refer to %s; delete them first. `strandline schema list` shows references", output.Shown(args[0]))
+			return fmt.Errorf("other schemas refer to %s; delete them first. `strandline schema list` shows references", output.SafeName(args[0]))
 		case err != nil:
 			return err
 		}
-		text := fmt.Sprintf("deleted %s of %s: %s", output.Counted(int64(len(versions)), "version"), output.Shown(subject), strings.Trim(fmt.Sprint(versions), "[]"))
+		text := fmt.Sprintf("deleted %s of %s: %s", output.Pluralize(int64(len(versions)), "version"), output.SafeName(subject), strings.Trim(fmt.Sprint(versions), "[]"))
 		if permanent {
 			text = "permanently " + text + "; records with the ids of these versions may no longer decode"
 		}
@@ -209,7 +209,7 @@ func newDelete(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s session) remove(ctx context.Context, subject string, number int, whole bool, how sr.DeleteHow) ([]int, error) {
+func (s registrySession) remove(ctx context.Context, subject string, number int, whole bool, how sr.DeleteHow) ([]int, error) {
 	if whole {
 		return s.registry.DeleteSubject(ctx, subject, how)
 	}

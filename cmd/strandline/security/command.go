@@ -33,7 +33,7 @@ const initExample = `  strandline security init --node 1=kafka1.example.com --no
   strandline security init --client billing`
 
 func Command() *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "security", Short: "Write the certificates and settings of a secure cluster"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "security", Short: "Write the certificates and settings of a secure cluster"})
 	cmd.AddCommand(newInit())
 	return cmd
 }
@@ -44,14 +44,14 @@ func newInit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init [DIR]", Short: "Write a CA, certificates, node files and client files", Long: initHelp, Example: initExample,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.complete(args, nodes); err != nil {
+			if err := o.applyArgs(args, nodes); err != nil {
 				return err
 			}
-			files, err := plan(o, time.Now())
+			files, err := planFiles(o, time.Now())
 			if err != nil {
 				return err
 			}
-			written, err := create(o.dir, files)
+			written, err := createMissingFiles(o.dir, files)
 			for _, name := range written {
 				fmt.Fprintln(cmd.OutOrStdout(), "wrote", name)
 			}
@@ -104,10 +104,10 @@ var (
 	hostName   = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
 	clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 	// reservedNamePattern matches the names that no client may have. It ignores case, as some file systems do.
-	takenName = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + nodeName + `)$`)
+	reservedNamePattern = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + nodeName + `)$`)
 )
 
-func (o *options) complete(args, nodes []string) (err error) {
+func (o *options) applyArgs(args, nodes []string) (err error) {
 	if len(args) > 1 || slices.Contains(args, "") {
 		return usage.Errorf("want at most one folder; give each node with --node ID=HOST")
 	}
@@ -115,20 +115,20 @@ func (o *options) complete(args, nodes []string) (err error) {
 		return err
 	}
 	if o.nodeDir != "" && !filepath.IsAbs(o.nodeDir) {
-		return usage.Errorf("--node-dir %s: want an absolute path", output.ShellWord(o.nodeDir))
+		return usage.Errorf("--node-dir %s: want an absolute path", output.ShellQuote(o.nodeDir))
 	}
 	if o.days < 1 || o.days > authorityDays {
 		return usage.Errorf("--days %d: want 1 to %d", o.days, authorityDays)
 	}
 	for _, name := range o.clients {
-		if !clientName.MatchString(name) || takenName.MatchString(name) {
-			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID", output.ShellWord(name), adminName, nodeName)
+		if !clientName.MatchString(name) || reservedNamePattern.MatchString(name) {
+			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID", output.ShellQuote(name), adminName, nodeName)
 		}
 	}
 	for _, text := range nodes {
 		n, ok := parseNode(text)
 		if !ok {
-			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1", output.ShellWord(text))
+			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1", output.ShellQuote(text))
 		}
 		for _, other := range o.nodes {
 			if other.id == n.id || other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort {
@@ -166,6 +166,6 @@ func (o options) nextSteps(written int) string {
 	return fmt.Sprintf("\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\n"+
 		"For a backup, first add remote.store.url and log.remote.storage.compacted.enable=true to that file.\nThen, as the administrator:\n  strandline cluster status --command-config %s\n"+
 		"The banner names each node's console. Let your browser trust %s, and log in as %s with the password in %s.\n",
-		server, output.ShellWord(filepath.Join(server, serverFile)), output.ShellWord(filepath.Join(o.dir, adminName, clientFile)),
+		server, output.ShellQuote(filepath.Join(server, serverFile)), output.ShellQuote(filepath.Join(o.dir, adminName, clientFile)),
 		filepath.Join(o.dir, "ca", trustFile), adminName, filepath.Join(o.dir, clusterFile))
 }

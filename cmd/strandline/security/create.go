@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// create writes the files that dir lacks, for their owner only, and returns their paths.
-func create(dir string, files []file) (written []string, err error) {
+// createMissingFiles writes the files that dir lacks, for their owner only, and returns their paths.
+func createMissingFiles(dir string, files []file) (written []string, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f.name)
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -17,7 +17,7 @@ func create(dir string, files []file) (written []string, err error) {
 			}
 			continue
 		}
-		if err := createWhole(path, f.content); err != nil {
+		if err := createAtomically(path, f.content); err != nil {
 			return written, err
 		}
 		written = append(written, path)
@@ -27,7 +27,7 @@ func create(dir string, files []file) (written []string, err error) {
 
 // createAtomically gives the file its name only once it is complete. Unlike a rename, a link
 // fails if another run has taken the name.
-func createWhole(path string, content []byte) error {
+func createAtomically(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

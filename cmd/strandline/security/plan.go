@@ -43,18 +43,18 @@ type file struct {
 	content []byte
 }
 
-// site holds the CA, voters and password that the first `security init` chooses and later runs reuse.
-type site struct {
+// clusterSetup holds the CA, voters and password that the first `security init` chooses and later runs reuse.
+type clusterSetup struct {
 	options
 	now      time.Time
-	ca       authority.Pair
+	ca       authority.KeyPair
 	voters   []node
 	password string // the administrator's password
 }
 
-// plan returns every file for the options, in the order in which to write them.
-func plan(o options, now time.Time) ([]file, error) {
-	s := &site{options: o, now: now}
+// planFiles returns every file for the options, in the order in which to write them.
+func planFiles(o options, now time.Time) ([]file, error) {
+	s := &clusterSetup{options: o, now: now}
 	if err := s.loadAuthority(); err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func plan(o options, now time.Time) ([]file, error) {
 		files = append(files, more...)
 	}
 	for _, name := range append([]string{adminName}, s.clients...) {
-		more, err := s.identity(name, clientKeyFile, name, nil)
+		more, err := s.keyAndTrustStores(name, clientKeyFile, name, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -81,14 +81,14 @@ func plan(o options, now time.Time) ([]file, error) {
 
 // loadAuthority reads the authority. It makes one only for a folder without certificates,
 // which the new authority would not match.
-func (s *site) loadAuthority() (err error) {
+func (s *clusterSetup) loadAuthority() (err error) {
 	name := filepath.Join(s.dir, authorityFile)
 	store, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		if others, _ := fs.Glob(os.DirFS(s.dir), "*/"+trustFile); len(others) > 0 {
 			return fmt.Errorf("%s is missing, but %s exists; put the authority back, or name a new folder", name, others[0])
 		}
-		s.ca, err = authority.New(authority.Request{Name: "Strandline CA " + rand.Text()[:8], Now: s.now, Lifetime: authorityDays * 24 * time.Hour})
+		s.ca, err = authority.New(authority.CertificateRequest{Name: "Strandline CA " + rand.Text()[:8], Now: s.now, Lifetime: authorityDays * 24 * time.Hour})
 		return err
 	}
 	if err == nil {
@@ -100,7 +100,7 @@ func (s *site) loadAuthority() (err error) {
 	return err
 }
 
-func (s *site) loadCluster() error {
+func (s *clusterSetup) loadCluster() error {
 	name := filepath.Join(s.dir, clusterFile)
 	values, _, err := configfile.ReadClient(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -127,7 +127,7 @@ func (s *site) loadCluster() error {
 	return nil
 }
 
-func (s *site) nodeFiles(n node) ([]file, error) {
+func (s *clusterSetup) nodeFiles(n node) ([]file, error) {
 	voter := slices.IndexFunc(s.voters, func(v node) bool { return v.id == n.id })
 	if voter >= 0 && s.voters[voter].address(loginPort) != n.address(loginPort) {
 		return nil, fmt.Errorf("%s has node %d at %s, not at %s; give that address, or name a new folder",
@@ -135,16 +135,16 @@ func (s *site) nodeFiles(n node) ([]file, error) {
 	}
 	// The admin listener is on loopback.
 	hosts := slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.hosts, []string{"localhost", "127.0.0.1"}))))
-	files, err := s.identity(n.folder(), nodeKeyFile, nodeName, hosts)
+	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, nodeName, hosts)
 	return append(files,
 		file{n.folder() + "/" + usersFile, []byte(adminName + "=" + s.password + "\n")},
 		file{n.folder() + "/" + serverFile, s.serverProperties(n, voter >= 0, cmp.Or(s.nodeDir, filepath.Join(s.dir, n.folder())))},
 	), err
 }
 
-// identity returns a folder's trust store and key store. It refuses to keep a key store
+// keyAndTrustStores returns a folder's trust store and key store. It refuses to keep a key store
 // that does not fit.
-func (s *site) identity(folder, keyFile, name string, hosts []string) ([]file, error) {
+func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []string) ([]file, error) {
 	path := filepath.Join(s.dir, folder, keyFile)
 	if store, err := textfile.Read(path); err == nil {
 		kept, err := tls.X509KeyPair([]byte(store), []byte(store))
@@ -160,13 +160,13 @@ func (s *site) identity(folder, keyFile, name string, hosts []string) ([]file, e
 			return nil, fmt.Errorf("%s: %w; remove the file to get a new one", path, err)
 		}
 	}
-	pair, err := s.ca.Issue(authority.Request{Name: name, Hosts: hosts, Now: s.now, Lifetime: time.Duration(s.days) * 24 * time.Hour})
+	pair, err := s.ca.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: s.now, Lifetime: time.Duration(s.days) * 24 * time.Hour})
 	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
 }
 
 // voterList lists the addresses of one listener of the voters. With a sign, each follows
 // its node's id and that sign.
-func (s *site) voterList(listener int, sign string) string {
+func (s *clusterSetup) voterList(listener int, sign string) string {
 	var list []string
 	for _, n := range s.voters {
 		address := n.address(listener)

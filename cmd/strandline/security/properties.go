@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 )
 
-func (s *site) clusterProperties() []byte {
+func (s *clusterSetup) clusterProperties() []byte {
 	return fmt.Appendf(nil, "# Later runs of `strandline security init` read this file.\nvoters=%s\nadmin.password=%s\n", s.voterList(loginPort, "="), s.password)
 }
 
@@ -51,7 +51,7 @@ admin.principals=User:CN=` + adminName + `;User:CN=prometheus
 
 const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 
-func (s *site) serverProperties(n node, voter bool, dir string) []byte {
+func (s *clusterSetup) serverProperties(n node, voter bool, dir string) []byte {
 	bound := "" // every interface
 	if n.hosts[0] == "localhost" || net.ParseIP(n.hosts[0]).IsLoopback() {
 		bound = n.hosts[0]
@@ -69,7 +69,7 @@ func (s *site) serverProperties(n node, voter bool, dir string) []byte {
 
 // javaProperties are for the client commands, Kafka's tools and the Java client. The
 // administrator logs in with a password, and needs its certificate for admin listeners.
-func (s *site) javaProperties(name string) []byte {
+func (s *clusterSetup) javaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {
 		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=%s required username=%q password=%q;\n",
@@ -81,7 +81,7 @@ func (s *site) javaProperties(name string) []byte {
 }
 
 // librdkafkaProperties are for `kcat -F`, which knows no escapes.
-func (s *site) librdkafkaProperties(name string) []byte {
+func (s *clusterSetup) librdkafkaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {
 		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n",

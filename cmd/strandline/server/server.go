@@ -35,9 +35,9 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			src := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
 			if checkConfig {
-				return AsExit(printConfig(src))
+				return AsExitError(printConfig(src))
 			}
-			return AsExit(runServer(cmd.Context(), src, version, commit, console()))
+			return AsExitError(runServer(cmd.Context(), src, version, commit, console()))
 		},
 	}
 	f := cmd.Flags()
@@ -48,7 +48,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 }
 
 // AsExitError turns a server's error into a usage.ExitError with the same exit code.
-func AsExit(err error) error {
+func AsExitError(err error) error {
 	var e *serve.ExitError
 	switch {
 	case err == nil:
@@ -72,7 +72,7 @@ func runServer(ctx context.Context, src configfile.Sources, version, commit stri
 }
 
 func printConfig(src configfile.Sources) error {
-	effective, warnings, err := configfile.Effective(src)
+	effective, warnings, err := configfile.EffectiveConfig(src)
 	if err != nil {
 		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}

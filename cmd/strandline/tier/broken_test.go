@@ -13,7 +13,7 @@ import (
 
 func TestAClosedConnectionNamesTheCommandThatContinues(t *testing.T) {
 	r := recovery.Request{Names: []string{"orders"}, Execute: true}
-	require.ErrorContains(t, brokenOff(&client.Flags{}, r, &kgo.ErrFirstReadEOF{}), "tier recover --topic orders --execute")
-	require.Equal(t, io.ErrClosedPipe, brokenOff(&client.Flags{}, r, io.ErrClosedPipe))
-	require.NoError(t, brokenOff(&client.Flags{}, r, nil))
+	require.ErrorContains(t, explainLostConnection(&client.Flags{}, r, &kgo.ErrFirstReadEOF{}), "tier recover --topic orders --execute")
+	require.Equal(t, io.ErrClosedPipe, explainLostConnection(&client.Flags{}, r, io.ErrClosedPipe))
+	require.NoError(t, explainLostConnection(&client.Flags{}, r, nil))
 }

@@ -22,7 +22,7 @@ func printTierCompaction(w io.Writer, partitions []report.TierPartition) {
 			continue
 		}
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes), output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.NextStepText(c))
-		for _, trouble := range output.CompactionTroubles(c) {
+		for _, trouble := range output.CompactionWarnings(c) {
 			notes.Note(p.Topic, p.Partition, trouble)
 		}
 	}

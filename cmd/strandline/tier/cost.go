@@ -27,10 +27,10 @@ func tierStatusHelp() string {
 	return help.String()
 }
 
-// repriced applies other prices to the estimates of a status response, and keeps all other fields.
-func repriced(page json.RawMessage, status *report.Tier, prices config.Prices) (json.RawMessage, error) {
+// applyPrices applies other prices to the estimates of a status response, and keeps all other fields.
+func applyPrices(response json.RawMessage, status *report.Tier, prices config.Prices) (json.RawMessage, error) {
 	var raw map[string]json.RawMessage
-	if err := json.Unmarshal(page, &raw); err != nil {
+	if err := json.Unmarshal(response, &raw); err != nil {
 		return nil, err
 	}
 	fields := map[string]any{}

@@ -40,7 +40,7 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 			if err := c.Print(flushed, flushedText(flushed)); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Partition >= 0 || len(args) > 0 }) {
+			if slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Partition >= 0 || len(args) > 0 }) {
 				return errors.New("the flush is incomplete; mend what is not covered, and run it again")
 			}
 			return nil
@@ -49,13 +49,13 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 }
 
 // followFlush polls a flush until it has ended. If the broker restarts, the flush begins again.
-func followFlush(ctx context.Context, c *client.Flags, topic []string) (last backup.Flushed, _ error) {
+func followFlush(ctx context.Context, c *client.Flags, topic []string) (last backup.FlushProgress, _ error) {
 	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()
 	for moved := time.Now(); ; {
-		var now backup.Flushed
-		if err := actOnSeed(ctx, c, path, &now); err != nil || now.Done {
+		var now backup.FlushProgress
+		if err := requestActionOnSeed(ctx, c, path, &now); err != nil || now.Done {
 			return now, err
 		}
 		if now.Left != last.Left || now.Bytes != last.Bytes {
@@ -73,8 +73,8 @@ func followFlush(ctx context.Context, c *client.Flags, topic []string) (last bac
 	}
 }
 
-func flushedText(f backup.Flushed) string {
-	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.", output.Counted(f.Partitions, "partition"))
+func flushedText(f backup.FlushProgress) string {
+	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.", output.Pluralize(f.Partitions, "partition"))
 	for _, g := range f.NotCovered {
 		name := g.Topic
 		if g.Partition >= 0 {
@@ -86,11 +86,11 @@ func flushedText(f backup.Flushed) string {
 }
 
 // printBackup prints the backup's lag for `tier status`. An older broker sends none.
-func printBackup(w io.Writer, b *report.Backup, damage []report.Damage) {
+func printBackup(w io.Writer, b *report.Backup, damage []report.DamagedObjects) {
 	if b == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.LossText(b, damage))
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.DataAtRiskText(b, damage))
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}

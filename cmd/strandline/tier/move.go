@@ -36,7 +36,7 @@ func newTierMove(c *client.Flags) *cobra.Command {
 			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
-				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", output.Counted(int64(len(args)), "argument"))
+				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", output.Pluralize(int64(len(args)), "argument"))
 			}
 			if slices.ContainsFunc([]string{"bootstrap-server", "admin", "command-config"}, cmd.Flags().Changed) {
 				return usage.Errorf("tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
@@ -47,7 +47,7 @@ func newTierMove(c *client.Flags) *cobra.Command {
 			if len(args) == 2 {
 				from.Sets = slices.Concat(sets, []string{"remote.store.url=" + args[0]})
 			}
-			return server.AsExit(tierMove(cmd.Context(), c, from, to, toURL))
+			return server.AsExitError(tierMove(cmd.Context(), c, from, to, toURL))
 		},
 	}
 	f := cmd.Flags()
@@ -109,7 +109,7 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 		}{report, plan.InUse})
 	}
 	fmt.Fprintf(output.Stdout, "Copied and verified %s (%s) from %s to %s; %d already there.\n",
-		output.Counted(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
+		output.Pluralize(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
 	if plan.InUse {
 		fmt.Fprintf(output.Stdout, "The broker is running or did not stop cleanly, so the copy may lack its latest uploads. Keep the source.\n"+
 			"To rehearse a recovery: start an empty broker with remote.store.url=%s, and run `strandline tier recover` there.\n"+

@@ -39,7 +39,7 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 		Example: "  strandline tier recover\n  strandline tier recover --execute\n  strandline tier recover --topic orders --execute",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("name a topic with a flag, as in `strandline tier recover --topic %s`", output.ShellWord(args[0]))
+				return usage.Errorf("name a topic with a flag, as in `strandline tier recover --topic %s`", output.ShellQuote(args[0]))
 			}
 			return tierRecover(cmd.Context(), c, r)
 		},
@@ -48,7 +48,7 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 	f.StringArrayVar(&r.Names, "topic", nil, "recover only this `TOPIC`; may be given several times")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
 	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "go on without what the plan names as lost; consumers skip lost offsets")
-	f.BoolVar(&r.LeaveRest, "leave-rest", false, "give up what the lost cluster had beside the topics of --topic, in this run or earlier ones")
+	f.BoolVar(&r.AbandonUnrecovered, "leave-rest", false, "give up what the lost cluster had beside the topics of --topic, in this run or earlier ones")
 	return cmd
 }
 
@@ -59,21 +59,21 @@ func newTierResume(c *client.Flags) *cobra.Command {
 			if len(args) > 0 {
 				return usage.Errorf("tier resume applies to all recovered topics, and takes no argument")
 			}
-			var resumed recovery.Resumed
-			if err := actOnSeed(cmd.Context(), c, recovery.ResumePath, &resumed); err != nil {
+			var resumed recovery.ResumeResponse
+			if err := requestActionOnSeed(cmd.Context(), c, recovery.ResumePath, &resumed); err != nil {
 				return err
 			}
 			if len(resumed.Topics) == 0 {
 				return c.Print(resumed, "No topic is paused.")
 			}
-			return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.", output.Counted(int64(len(resumed.Topics)), "topic")))
+			return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.", output.Pluralize(int64(len(resumed.Topics)), "topic")))
 		},
 	}
 }
 
-func actOnSeed(ctx context.Context, c *client.Flags, path string, into any) error {
+func requestActionOnSeed(ctx context.Context, c *client.Flags, path string, into any) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		return conn.Act(ctx, conn.SeedBrokers()[0], path, into)
+		return conn.RequestAction(ctx, conn.SeedBrokers()[0], path, into)
 	})
 }
 
@@ -96,7 +96,7 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 		return errors.New(run.Error)
 	}
 	if err == nil && !c.JSON() {
-		fmt.Fprintln(output.Stdout, afterPlan(c, r, run.Plan))
+		fmt.Fprintln(output.Stdout, nextStepsText(c, r, run.Plan))
 	}
 	return err
 }
@@ -107,9 +107,9 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 	query := "?" + r.Query(cluster.NewUUID().String()).Encode()
 	ask := func(into any) error {
 		if r.Execute {
-			return actOnSeed(ctx, c, recovery.RecoverPath+query, into)
+			return requestActionOnSeed(ctx, c, recovery.RecoverPath+query, into)
 		}
-		return c.GetPage(ctx, report.RecoveryPlanPath+query, into)
+		return c.GetStatus(ctx, report.RecoveryPlanPath+query, into)
 	}
 	bar := progress.Start(os.Stderr, "object", 0)
 	defer bar.Stop()
@@ -117,7 +117,7 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 	for moved := time.Now(); ; {
 		var now recovery.Progress
 		if err := ask(&now); err != nil || now.State != recovery.Running {
-			return now, brokenOff(c, r, err)
+			return now, explainLostConnection(c, r, err)
 		}
 		if now.Moves != last.Moves {
 			moved = time.Now()
@@ -136,23 +136,23 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 
 // explainLostConnection explains a connection that the broker closed during an execution. The client
 // library takes that for a missing login, because each request has a new connection.
-func brokenOff(c *client.Flags, r recovery.Request, err error) error {
+func explainLostConnection(c *client.Flags, r recovery.Request, err error) error {
 	if !r.Execute || !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
 		return err
 	}
-	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", executeCommand(c, r))
+	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", executeCommandLine(c, r))
 }
 
 // executeCommandLine returns the `tier recover` command line that executes r.
-func executeCommand(c *client.Flags, r recovery.Request) string {
+func executeCommandLine(c *client.Flags, r recovery.Request) string {
 	words := []string{"tier recover"}
 	for _, name := range r.Names {
-		words = append(words, "--topic", output.ShellWord(name))
+		words = append(words, "--topic", output.ShellQuote(name))
 	}
 	if r.AcceptLoss {
 		words = append(words, "--accept-loss")
 	}
-	if r.LeaveRest {
+	if r.AbandonUnrecovered {
 		words = append(words, "--leave-rest")
 	}
 	return c.Command(strings.Join(append(words, "--execute"), " "))
@@ -175,10 +175,10 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 	if p.TakesOverFrom != "" || p.Whole || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
 		settings := "its users, ACLs and quotas are not part of this run"
 		if p.Whole || p.Credentials+p.ACLs+p.Quotas > 0 {
-			settings = fmt.Sprintf("%s, %s, %s", output.Counted(int64(p.Credentials), "credential"), output.Counted(int64(p.ACLs), "ACL"), output.Counted(int64(p.Quotas), "quota"))
+			settings = fmt.Sprintf("%s, %s, %s", output.Pluralize(int64(p.Credentials), "credential"), output.Pluralize(int64(p.ACLs), "ACL"), output.Pluralize(int64(p.Quotas), "quota"))
 		}
 		fmt.Fprintf(w, "snapshot: %s; %s\n", dateText("written", p.SnapshotMs), settings)
-		fmt.Fprintf(w, "group offsets: %s; %s\n", dateText("last changed", p.OffsetsMs), output.Counted(int64(p.Groups), "group"))
+		fmt.Fprintf(w, "group offsets: %s; %s\n", dateText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
@@ -199,18 +199,18 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 }
 
 // nextStepsText tells the user what to do after a successful `tier recover`.
-func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
+func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
 	switch topics := len(p.Topics) + p.HiddenTopics; {
-	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.LeaveRest:
+	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
 		return "No topic needs a recovery."
 	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:
 		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
-			output.Counted(int64(topics), "topic"), c.Command("tier resume"))
+			output.Pluralize(int64(topics), "topic"), c.Command("tier resume"))
 	}
 	r.AcceptLoss = len(p.Lost) > 0
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
 		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
-		"Nothing was changed. To carry this plan out, run:\n  " + executeCommand(c, r)
+		"Nothing was changed. To carry this plan out, run:\n  " + executeCommandLine(c, r)
 }

@@ -23,7 +23,7 @@ import (
 )
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "tier", Short: "Inspect and move the object-storage tier"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "tier", Short: "Inspect and move the object-storage tier"})
 	c.AddTo(cmd)
 	cmd.AddCommand(
 		newTierStatus(c),
@@ -44,7 +44,7 @@ func newTierStatus(c *client.Flags) *cobra.Command {
 			var prices config.Prices
 			if cmd.Flags().Changed("prices") {
 				if prices, err = configfile.ReadPrices(file); err != nil {
-					return usage.Errorf("--prices %s: %w", output.ShellWord(file), err)
+					return usage.Errorf("--prices %s: %w", output.ShellQuote(file), err)
 				}
 			}
 			return tierStatus(cmd.Context(), c, args, prices)
@@ -56,7 +56,7 @@ func newTierStatus(c *client.Flags) *cobra.Command {
 
 func atMostOneTopic(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 {
-		return usage.Errorf("want one topic name or none, as in `%s`; got %s", cmd.UseLine(), output.Counted(int64(len(args)), "argument"))
+		return usage.Errorf("want one topic name or none, as in `%s`; got %s", cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
 	}
 	return nil
 }
@@ -77,9 +77,9 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	if err := json.Unmarshal(raw, &status); err != nil {
 		return fmt.Errorf("tier status: %w", err)
 	}
-	defer c.WarnOfGaps(status.Unanswered)
+	defer c.WarnIfIncomplete(status.Unanswered)
 	if prices != nil {
-		if raw, err = repriced(raw, &status, prices); err != nil {
+		if raw, err = applyPrices(raw, &status, prices); err != nil {
 			return fmt.Errorf("tier status: %w", err)
 		}
 	}
@@ -103,7 +103,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	}
 	printBackup(w, status.Backup, status.Damage)
 	if len(status.Deleting) > 0 {
-		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
+		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Pluralize(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}
 	for _, e := range status.DeletionErrors {
 		fmt.Fprintln(w, "cannot be deleted yet:", e)
@@ -133,7 +133,7 @@ func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset,
 			p.LogEndOffset, output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes), p.RemoteSegments, pending, output.OrDash(p.NextUpload))
 		notes.Note(p.Topic, p.Partition, p.LastError)
-		notes.Note(p.Topic, p.Partition, output.HeldText(p.OpenTransaction))
+		notes.Note(p.Topic, p.Partition, output.OpenTransactionText(p.OpenTransaction))
 		sealed = sealed || p.RemoteSegments > 0 || p.PendingSegments > 0
 	}
 	notes.Print(w)
@@ -149,7 +149,7 @@ func tierList(ctx context.Context, c *client.Flags, args []string) error {
 	if err := c.GetJSON(ctx, report.SegmentsPath+topicQuery(args), &segments); err != nil {
 		return err
 	}
-	defer c.WarnOfGaps(nil)
+	defer c.WarnIfIncomplete(nil)
 	if c.JSON() {
 		out := json.NewEncoder(output.Stdout)
 		for _, s := range segments {

@@ -37,7 +37,7 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 		Example: "  strandline tier verify\n  strandline tier verify orders --rate 20MiB -o json",
 		Args:    atMostOneTopic,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bytes, err := usage.Rate(rate)
+			bytes, err := usage.ParseRate(rate)
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	case r.Error != "":
 		return fmt.Errorf("the verification is incomplete: %s", r.Error)
 	case len(r.Bad) > 0:
-		return fmt.Errorf("found %s; see `Verifying the store` in docs/recovery.md", output.Counted(int64(len(r.Bad)), "bad object"))
+		return fmt.Errorf("found %s; see `Verifying the store` in docs/recovery.md", output.Pluralize(int64(len(r.Bad)), "bad object"))
 	}
 	return err
 }
@@ -79,8 +79,8 @@ func followVerification(ctx context.Context, c *client.Flags, query url.Values) 
 	for moved := time.Now(); !last.Ended; {
 		query.Set("seen", fmt.Sprint(len(last.Bad)))
 		var now verify.Progress
-		switch err := c.GetPageOfOne(ctx, verify.Path+"?"+query.Encode(), &now); {
-		case errors.Is(err, client.ErrNoPage):
+		switch err := c.GetStatusFromOneBroker(ctx, verify.Path+"?"+query.Encode(), &now); {
+		case errors.Is(err, client.ErrStatusUnsupported):
 			return last.Report, errors.New("the broker does not know this command; upgrade it")
 		case err != nil:
 			return last.Report, err
@@ -122,9 +122,9 @@ func printVerification(w io.Writer, r verify.Report) {
 	}
 	scope := r.Store
 	if !r.WholeStore {
-		scope = output.Counted(int64(r.Topics), "topic") + " in " + scope
+		scope = output.Pluralize(int64(r.Topics), "topic") + " in " + scope
 	}
-	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Counted(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
+	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Pluralize(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
 	if r.UnknownObjects > 0 {
 		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them. Before you delete one, check that `strandline tier recover` does not name its topic.")
 	}

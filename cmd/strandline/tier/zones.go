@@ -12,14 +12,14 @@ import (
 )
 
 // NoZonesText is printed if the tier's status has no traffic between zones.
-const NoZones = "traffic between zones is not counted: that needs brokers with a broker.rack, of this release or a later one"
+const NoZonesText = "traffic between zones is not counted: that needs brokers with a broker.rack, of this release or a later one"
 
 // zoneTopicsMax is how many topics the table of cross-zone traffic lists.
 const zoneTopicsMax = 20
 
 func printZones(w io.Writer, z *report.Zones) {
 	if z == nil {
-		fmt.Fprintf(w, "\n%s\n", NoZones)
+		fmt.Fprintf(w, "\n%s\n", NoZonesText)
 		return
 	}
 	bill := ops.ZoneBillOf(z)
@@ -38,16 +38,16 @@ func printZones(w io.Writer, z *report.Zones) {
 		fmt.Fprintln(w, "\nclient without a zone (all topics)\taddress\tprincipal\tsince start\ta month\tcost a month")
 	}
 	for _, c := range z.Clients {
-		l := ops.ZoneItemOf(z, billing.Unknown, c.Priced)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.Shown(c.ClientID)), output.Shown(c.Host), output.Shown(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
+		l := ops.ZoneItemOf(z, billing.UnknownCause, c.Priced)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host), output.SafeName(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
 	}
 	if len(z.HeldBack) > 0 {
 		fmt.Fprintln(w, "\nclient that goes direct (all bucket topics)\taddress\tprincipal\tsince start\ta month")
 		for _, c := range z.HeldBack {
 			l := ops.ZoneItemOf(z, "", c.Priced)
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.Shown(c.ClientID)), output.Shown(c.Host), output.Shown(c.Principal), l.SinceStart, l.PerMonth)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host), output.SafeName(c.Principal), l.SinceStart, l.PerMonth)
 		}
-		fmt.Fprintln(w, ops.Tuning)
+		fmt.Fprintln(w, ops.ProducerTuningAdvice)
 	}
 	fmt.Fprintf(w, "\n%s\n", strings.Join(bill.Notes, "\n"))
 }
@@ -59,9 +59,9 @@ func printZoneTopics(w io.Writer, z *report.Zones) {
 		for _, cause := range billing.ZoneCauses() {
 			fmt.Fprint(w, "\t", ops.ZoneItemOf(z, cause, *t.Causes[cause]).PerMonth)
 		}
-		fmt.Fprintf(w, "\t%s\t%s\n", ops.ZoneCostText(z, t.ZoneCost), ops.SwitchText(t))
+		fmt.Fprintf(w, "\t%s\t%s\n", ops.ZoneCostText(z, t.ZoneCost), ops.BucketPathSavingText(t))
 	}
 	if more := len(z.Topics) - zoneTopicsMax; more > 0 {
-		fmt.Fprintf(w, "and %s; name one, or use -o json\n", output.Counted(int64(more), "smaller topic"))
+		fmt.Fprintf(w, "and %s; name one, or use -o json\n", output.Pluralize(int64(more), "smaller topic"))
 	}
 }

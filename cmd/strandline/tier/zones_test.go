@@ -15,15 +15,15 @@ import (
 func TestTrafficBetweenZonesInWords(t *testing.T) {
 	const gib = `{"sinceStart":1024,"perMonth":1073741824}`
 	const causes = `"causes":{"produce":{},"consume":{},"replication":` + gib + `,"forward":{},"unknown":` + gib + `}`
-	page := json.RawMessage(`{"later":1,"zones":{` + causes + `,"prices":{},"observedSeconds":60,"missingBrokers":[2],"putsFailOn":[3],
+	response := json.RawMessage(`{"later":1,"zones":{` + causes + `,"prices":{},"observedSeconds":60,"missingBrokers":[2],"putsFailOn":[3],
 		"topics":[{"topic":"t","writePath":"bucket",` + causes + `}],"direct":{"put_failed":` + gib + `},
 		"clientsHeldBack":[{"clientId":"slow\n","host":"10.0.0.8"}],
 		"clientsWithoutZone":[{"clientId":"a\u001b[2J\n\tb","host":"10.0.0.9","perMonth":1073741824}]}}`)
 	var status report.Tier
-	require.NoError(t, json.Unmarshal(page, &status))
-	page, err := repriced(page, &status, config.Prices{billing.Zone: 3})
+	require.NoError(t, json.Unmarshal(response, &status))
+	response, err := applyPrices(response, &status, config.Prices{billing.Zone: 3})
 	require.NoError(t, err)
-	require.Contains(t, string(page), `"later":1,"zones":{"dollarsPerMonth":3,`)
+	require.Contains(t, string(response), `"later":1,"zones":{"dollarsPerMonth":3,`)
 	var text strings.Builder
 	printZones(&text, status.Zones)
 	for _, want := range []string{

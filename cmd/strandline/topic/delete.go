@@ -14,9 +14,9 @@ import (
 func (f *topicFlags) remove(ctx context.Context, name string) error {
 	id, err := ops.Delete(ctx, f.Flags, name, ops.DeleteOptions{Force: f.force, WillWait: f.wait})
 	result := map[string]any{"topic": name, "deleted": true}
-	var unanswered []report.Unanswered
+	var unanswered []report.UnansweredBroker
 	if err == nil && f.wait {
-		unanswered, err = f.awaitGone(ctx, ops.IDText(id))
+		unanswered, err = f.awaitDeletion(ctx, ops.IDText(id))
 	}
 	if err != nil {
 		return err
@@ -30,16 +30,16 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 
 // awaitDeletion polls until the tier holds no object of a deleted topic and no broker
 // hosts it. It returns the brokers that could not be asked.
-func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswered, error) {
+func (f *topicFlags) awaitDeletion(ctx context.Context, id string) ([]report.UnansweredBroker, error) {
 	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms")()
-	ctx, cancel := f.waitLimit(ctx)
+	ctx, cancel := f.withWaitTimeout(ctx)
 	defer cancel()
 	for lone := false; ; {
-		var sizes report.Sizes
+		var sizes report.TopicSizes
 		var err error
 		if !lone {
-			err = f.GetPage(ctx, report.SizesPath, &sizes)
-			lone = errors.Is(err, client.ErrNoPage)
+			err = f.GetStatus(ctx, report.SizesPath, &sizes)
+			lone = errors.Is(err, client.ErrStatusUnsupported)
 		}
 		if lone {
 			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // the tier's status has the same "deleting" field

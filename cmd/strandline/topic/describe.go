@@ -20,7 +20,7 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	defer f.WarnOfGaps(status.Unanswered)
+	defer f.WarnIfIncomplete(status.Unanswered)
 	if f.JSON() {
 		return json.NewEncoder(output.Stdout).Encode(status)
 	}
@@ -38,8 +38,8 @@ func printTopic(s report.Topic) error {
 	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
 	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
 	for _, p := range s.Partitions {
-		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, output.UnlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
-			output.UnlessNegative(int64(p.HighWatermark)), output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes))
+		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, output.IntUnlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
+			output.IntUnlessNegative(int64(p.HighWatermark)), output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes))
 	}
 	printReplicas(w, s.Partitions)
 	fmt.Fprintln(w)
@@ -50,7 +50,7 @@ func printTopic(s report.Topic) error {
 		}
 		fmt.Fprintf(w, "partition %d\tactive segment seals: %s\n\tnext retention pass: %s\n", p.Partition, p.Seals, p.NextRetention)
 		if p.OpenTransaction != nil {
-			fmt.Fprintf(w, "\t%s\n", output.HeldText(p.OpenTransaction))
+			fmt.Fprintf(w, "\t%s\n", output.OpenTransactionText(p.OpenTransaction))
 		}
 		if p.TierCompaction != nil {
 			output.DescribeTierCompaction(w, p.TierCompaction)

@@ -18,15 +18,15 @@ import (
 )
 
 // trafficWindow is how long `topic list --sort traffic` lets the brokers measure.
-const trafficSpan = 2 * time.Second
+const trafficWindow = 2 * time.Second
 
-// Orders are the values of --sort. Sizes and traffic put the largest first.
-var Orders = map[string]func(a, b ops.Listed) int{
-	"name": func(a, b ops.Listed) int { return cmp.Compare(a.Topic, b.Topic) },
-	"size": func(a, b ops.Listed) int {
+// SortOrders are the values of --sort. Sizes and traffic put the largest first.
+var SortOrders = map[string]func(a, b ops.Summary) int{
+	"name": func(a, b ops.Summary) int { return cmp.Compare(a.Topic, b.Topic) },
+	"size": func(a, b ops.Summary) int {
 		return cmp.Compare(b.LocalBytes.N+b.RemoteBytes.N, a.LocalBytes.N+a.RemoteBytes.N)
 	},
-	"traffic": func(a, b ops.Listed) int { return cmp.Compare(b.In.N+b.Out.N, a.In.N+a.Out.N) },
+	"traffic": func(a, b ops.Summary) int { return cmp.Compare(b.In.N+b.Out.N, a.In.N+a.Out.N) },
 }
 
 // list prints the topics. Sizes that cannot be read are a warning, unless they decide the order.
@@ -34,8 +34,8 @@ func (f *topicFlags) list(ctx context.Context) error {
 	switch {
 	case f.namesOnly && (f.JSON() || f.long):
 		return usage.Errorf("--names cannot be combined with --long or -o json")
-	case Orders[f.sort] == nil:
-		return usage.Errorf("--sort %s: want name, size or traffic", output.ShellWord(f.sort))
+	case SortOrders[f.sort] == nil:
+		return usage.Errorf("--sort %s: want name, size or traffic", output.ShellQuote(f.sort))
 	}
 	// Scripts read one name a line.
 	f.namesOnly = f.namesOnly || !f.long && !f.JSON() && f.sort == "name" && progress.TerminalColumns(os.Stdout) == 0
@@ -45,14 +45,14 @@ func (f *topicFlags) list(ctx context.Context) error {
 	case f.sort == "size":
 		err = l.LocalErr
 	case f.sort == "traffic":
-		err = f.measure(ctx, &l)
+		err = f.measureTraffic(ctx, &l)
 	}
 	if err != nil {
 		return err
 	}
-	slices.SortStableFunc(l.Topics, Orders[f.sort])
+	slices.SortStableFunc(l.Topics, SortOrders[f.sort])
 	err = f.printList(l.Topics)
-	f.WarnOfGaps(l.Unanswered)
+	f.WarnIfIncomplete(l.Unanswered)
 	if l.LocalErr != nil {
 		f.Notef("warning: local sizes are unknown: %s", client.Explain(l.LocalErr))
 	}
@@ -62,12 +62,12 @@ func (f *topicFlags) list(ctx context.Context) error {
 	return err
 }
 
-// measure asks for the traffic twice, because a broker measures from one request to the next.
-func (f *topicFlags) measure(ctx context.Context, l *ops.Listing) error {
+// measureTraffic asks for the traffic twice, because a broker measures from one request to the next.
+func (f *topicFlags) measureTraffic(ctx context.Context, l *ops.Listing) error {
 	if _, err := ops.Traffic(ctx, f.Flags); err != nil {
 		return err
 	}
-	if !client.Pause(ctx, trafficSpan) {
+	if !client.Pause(ctx, trafficWindow) {
 		return ctx.Err()
 	}
 	traffic, err := ops.Traffic(ctx, f.Flags)
@@ -75,11 +75,11 @@ func (f *topicFlags) measure(ctx context.Context, l *ops.Listing) error {
 	return err
 }
 
-func (f *topicFlags) printList(rows []ops.Listed) error {
+func (f *topicFlags) printList(rows []ops.Summary) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
 	}
-	size := func(k output.Known) string {
+	size := func(k output.OptionalInt) string {
 		if !k.OK {
 			return "-"
 		}

@@ -24,8 +24,8 @@ import (
 	"strandline/metadata/placement"
 )
 
-// placed holds a partition's current replicas, or the target of its reassignment.
-type placed struct {
+// partitionAssignment holds a partition's current replicas, or the target of its reassignment.
+type partitionAssignment struct {
 	topic     string
 	partition int32
 	leader    int32   // -1: none
@@ -34,18 +34,20 @@ type placed struct {
 	moving    bool
 }
 
-// lagging returns the replicas that are not in sync.
-func (p *placed) lagging() []int32 {
+// laggingReplicas returns the replicas that are not in sync.
+func (p *partitionAssignment) laggingReplicas() []int32 {
 	return slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return slices.Contains(p.isr, id) })
 }
 
 // complete reports whether every replica is in its place and in sync with a leader.
-func (p *placed) complete() bool { return !p.moving && p.leader >= 0 && len(p.lagging()) == 0 }
+func (p *partitionAssignment) complete() bool {
+	return !p.moving && p.leader >= 0 && len(p.laggingReplicas()) == 0
+}
 
-// layout holds the replica assignments of all partitions, and the brokers' racks.
-type layout struct {
-	racks      map[int32]string // the rack of each running broker
-	partitions []*placed        // sorted by topic and partition
+// clusterLayout holds the replica assignments of all partitions, and the brokers' racks.
+type clusterLayout struct {
+	racks      map[int32]string       // the rack of each running broker
+	partitions []*partitionAssignment // sorted by topic and partition
 }
 
 type partitionName struct {
@@ -55,8 +57,8 @@ type partitionName struct {
 
 // readLayout asks one broker for the running moves and then for the metadata, so
 // that the metadata is at least as new.
-func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
-	l := layout{racks: map[int32]string{}}
+func readLayout(ctx context.Context, conn *client.Connection) (clusterLayout, error) {
+	l := clusterLayout{racks: map[int32]string{}}
 	list := kmsg.NewPtrListPartitionReassignmentsRequest()
 	list.TimeoutMillis = conn.Flags.TimeoutMillis()
 	shard := conn.RequestSharded(ctx, list)[0]
@@ -64,7 +66,7 @@ func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
 	if !ok || shard.Err != nil {
 		return l, shard.Err
 	}
-	if err := client.Answered(moves.ErrorCode, moves.ErrorMessage); err != nil {
+	if err := client.ResponseError(moves.ErrorCode, moves.ErrorMessage); err != nil {
 		return l, err
 	}
 	targets := map[partitionName][]int32{}
@@ -82,33 +84,33 @@ func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
 	}
 	for _, t := range meta.Topics {
 		for _, p := range t.Partitions {
-			one := &placed{topic: *t.Topic, partition: p.Partition, leader: p.Leader, replicas: p.Replicas, isr: p.ISR}
+			one := &partitionAssignment{topic: *t.Topic, partition: p.Partition, leader: p.Leader, replicas: p.Replicas, isr: p.ISR}
 			if target, ok := targets[partitionName{one.topic, one.partition}]; ok {
 				one.replicas, one.moving = target, true
 			}
 			l.partitions = append(l.partitions, one)
 		}
 	}
-	slices.SortFunc(l.partitions, func(a, b *placed) int {
+	slices.SortFunc(l.partitions, func(a, b *partitionAssignment) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 	})
 	return l, nil
 }
 
-// resize gives factor replicas to some of the layout's partitions, and adds none to a closed
+// setReplicationFactor gives factor replicas to some of the layout's partitions, and adds none to a closed
 // broker or beyond room. The seed is fixed, so the same layout gives the same plan.
-func (l layout) resize(change []*placed, factor int, closed []int32, room placement.Room) {
+func (l clusterLayout) setReplicationFactor(change []*partitionAssignment, factor int, closed []int32, room placement.Capacity) {
 	var brokers []placement.Broker
 	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
 		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
 	}
 	planner := placement.New(brokers, rand.New(rand.NewPCG(0, 0)))
-	planner.Within(room)
+	planner.SetCapacity(room)
 	for _, id := range closed {
-		planner.Close(cluster.BrokerID(id))
+		planner.ExcludeBroker(cluster.BrokerID(id))
 	}
 	for _, p := range l.partitions {
-		planner.Count(p.topic, convertIDs[cluster.BrokerID](p.replicas))
+		planner.CountPartition(p.topic, convertIDs[cluster.BrokerID](p.replicas))
 	}
 	plan := make([]*placement.Partition, len(change))
 	for i, p := range change {
@@ -128,36 +130,36 @@ func convertIDs[To, From ~int32](ids []From) []To {
 	return out
 }
 
-// resize is one run of topic alter --replication-factor.
-type resize struct {
+// replicationChange is one run of topic alter --replication-factor.
+type replicationChange struct {
 	*topicFlags
 	name           string // "" with --all
 	bytesPerSecond int64  // the value of --rate; 0: no limit
 	// moved holds the partitions that this run has changed or found moving.
 	moved  map[partitionName]bool
 	failed output.Failures
-	last   layout
-	// closed holds the brokers that take no new replicas, and room the limits of the others.
+	last   clusterLayout
+	// excludedBrokers holds the brokers that take no new replicas, and room the limits of the others.
 	// They are read only if a partition must grow.
-	closed []int32
-	room   placement.Room
+	excludedBrokers []int32
+	room            placement.Capacity
 }
 
-func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
+func (r *replicationChange) covers(p *partitionAssignment) bool { return r.all || p.topic == r.name }
 
-// fits reports whether p needs no change. --all never shrinks an internal topic.
-func (r *resize) fits(p *placed) bool {
-	return len(p.replicas) == int(r.replication) || r.all && cluster.InternalTopic(p.topic) && len(p.replicas) > int(r.replication)
+// hasWantedFactor reports whether p needs no change. --all never shrinks an internal topic.
+func (r *replicationChange) hasWantedFactor(p *partitionAssignment) bool {
+	return len(p.replicas) == int(r.replication) || r.all && cluster.IsInternalTopic(p.topic) && len(p.replicas) > int(r.replication)
 }
 
 func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int64) error {
-	r := &resize{topicFlags: f, name: name, bytesPerSecond: rate, moved: map[partitionName]bool{}}
+	r := &replicationChange{topicFlags: f, name: name, bytesPerSecond: rate, moved: map[partitionName]bool{}}
 	err := f.WithConn(ctx, r.start)
 	if err != nil {
 		return errors.Join(err, r.failed.Err())
 	}
 	if !f.noWait {
-		if err = r.await(ctx); err == nil {
+		if err = r.awaitReplicas(ctx); err == nil {
 			r.moveLeaders(ctx)
 		}
 	}
@@ -169,12 +171,12 @@ func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int
 }
 
 // start plans the moves and sends them. A repeat sends only those still missing.
-func (r *resize) start(ctx context.Context, conn *client.Connection) (err error) {
+func (r *replicationChange) start(ctx context.Context, conn *client.Connection) (err error) {
 	if r.last, err = readLayout(ctx, conn); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(r.last.partitions, func(p *placed) bool { return r.covers(p) && len(p.replicas) < int(r.replication) }) {
-		r.closed, r.room = readRoom(ctx, conn)
+	if slices.ContainsFunc(r.last.partitions, func(p *partitionAssignment) bool { return r.covers(p) && len(p.replicas) < int(r.replication) }) {
+		r.excludedBrokers, r.room = readBrokerCapacity(ctx, conn)
 	}
 	change, err := r.plan()
 	if err != nil {
@@ -215,24 +217,24 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 
 // readBrokerCapacity returns the drained and the cordoned brokers, and the room on the others. Both are
 // nil if the cluster does not say.
-func readRoom(ctx context.Context, conn *client.Connection) (closed []int32, room placement.Room) {
+func readBrokerCapacity(ctx context.Context, conn *client.Connection) (closed []int32, room placement.Capacity) {
 	var status report.Cluster
-	if page, err := conn.FirstPage(ctx, report.ClusterPath); err != nil || json.Unmarshal(page.Body, &status) != nil {
+	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err != nil || json.Unmarshal(response.Body, &status) != nil {
 		return nil, nil
 	}
-	room = placement.Room{}
+	room = placement.Capacity{}
 	for _, n := range status.Nodes {
 		if n.Drain != "" || n.Cordoned {
 			closed = append(closed, int32(n.ID))
 		} else if n.ReplicaLimit > 0 {
-			room[n.ID] = placement.Fill{Held: n.ReplicasCounted, Limit: n.ReplicaLimit}
+			room[n.ID] = placement.ReplicaUsage{Held: n.ReplicasCounted, Limit: n.ReplicaLimit}
 		}
 	}
 	return closed, room
 }
 
 // plan returns the partitions to change, with their new replicas.
-func (r *resize) plan() (change []*placed, err error) {
+func (r *replicationChange) plan() (change []*partitionAssignment, err error) {
 	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
 		return nil, client.TopicError(r.name, kerr.UnknownTopicOrPartition)
 	}
@@ -241,7 +243,7 @@ func (r *resize) plan() (change []*placed, err error) {
 	for _, p := range r.last.partitions {
 		switch {
 		case !r.covers(p):
-		case r.fits(p):
+		case r.hasWantedFactor(p):
 			if p.moving {
 				r.moved[partitionName{p.topic, p.partition}] = true
 			}
@@ -254,28 +256,28 @@ func (r *resize) plan() (change []*placed, err error) {
 			change = append(change, p)
 		}
 	}
-	r.last.resize(change, factor, r.closed, maps.Clone(r.room))
-	if at := slices.IndexFunc(change, func(p *placed) bool { return len(p.replicas) < factor }); at >= 0 {
-		return nil, r.whyShort(change[at])
+	r.last.setReplicationFactor(change, factor, r.excludedBrokers, maps.Clone(r.room))
+	if at := slices.IndexFunc(change, func(p *partitionAssignment) bool { return len(p.replicas) < factor }); at >= 0 {
+		return nil, r.tooFewBrokersError(change[at])
 	}
 	return change, nil
 }
 
 // tooFewBrokersError explains why the plan has too few replicas for a partition. An eligible broker that
 // runs and got none is full.
-func (r *resize) whyShort(p *placed) error {
+func (r *replicationChange) tooFewBrokersError(p *partitionAssignment) error {
 	full := slices.DeleteFunc(slices.Sorted(maps.Keys(r.last.racks)), func(id int32) bool {
-		return slices.Contains(p.replicas, id) || slices.Contains(r.closed, id)
+		return slices.Contains(p.replicas, id) || slices.Contains(r.excludedBrokers, id)
 	})
 	if len(p.replicas)+len(full) >= int(r.replication) {
-		return &client.KafkaError{Kafka: kerr.PolicyViolation, Sentence: r.room.Explain(convertIDs[cluster.BrokerID](full))}
+		return &client.KafkaError{Kafka: kerr.PolicyViolation, Sentence: r.room.ExplainShortage(convertIDs[cluster.BrokerID](full))}
 	}
 	return &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
-		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", r.replication, r.closed)}
+		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", r.replication, r.excludedBrokers)}
 }
 
 // moveLeaders hands the changed partitions to their preferred leaders.
-func (r *resize) moveLeaders(ctx context.Context) {
+func (r *replicationChange) moveLeaders(ctx context.Context) {
 	set := kadm.TopicsSet{}
 	for _, p := range r.last.partitions {
 		if r.moved[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
@@ -295,8 +297,8 @@ func (r *resize) moveLeaders(ctx context.Context) {
 	}
 }
 
-// resized is one output row of `topic alter --replication-factor`.
-type resized struct {
+// replicationResult is one output row of `topic alter --replication-factor`.
+type replicationResult struct {
 	Topic             string `json:"topic"`
 	ReplicationFactor int    `json:"replicationFactor"`
 	Partitions        int    `json:"partitions"`
@@ -305,15 +307,15 @@ type resized struct {
 }
 
 // report prints the state of each topic, and returns their names.
-func (r *resize) report() ([]string, error) {
-	topics := map[string]resized{}
+func (r *replicationChange) report() ([]string, error) {
+	topics := map[string]replicationResult{}
 	for _, p := range r.last.partitions {
 		if !r.covers(p) {
 			continue
 		}
 		t := topics[p.topic]
 		t.Topic, t.Partitions, t.ReplicationFactor = p.topic, t.Partitions+1, min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
-		if !r.fits(p) || !p.complete() {
+		if !r.hasWantedFactor(p) || !p.complete() {
 			t.Pending++
 		}
 		t.Complete = t.Pending == 0
@@ -326,7 +328,7 @@ func (r *resize) report() ([]string, error) {
 	for _, name := range names {
 		t, state := topics[name], "all copies are complete"
 		if !t.Complete {
-			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, output.Counted(int64(t.Partitions), "partition"))
+			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, output.Pluralize(int64(t.Partitions), "partition"))
 		}
 		if err := r.Print(t, fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
 			return nil, err
@@ -336,7 +338,7 @@ func (r *resize) report() ([]string, error) {
 }
 
 // adviseMinISR names the topics whose min.insync.replicas does not suit the factor.
-func (r *resize) adviseMinISR(ctx context.Context, topics []string) {
+func (r *replicationChange) adviseMinISR(ctx context.Context, topics []string) {
 	var configs kadm.ResourceConfigs
 	_ = r.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // the advice is optional
 		configs, err = adm.DescribeTopicConfigs(ctx, topics...)
@@ -345,7 +347,7 @@ func (r *resize) adviseMinISR(ctx context.Context, topics []string) {
 	var low, high []string
 	for _, t := range configs {
 		i := slices.IndexFunc(t.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
-		if i < 0 || cluster.InternalTopic(t.Name) {
+		if i < 0 || cluster.IsInternalTopic(t.Name) {
 			continue
 		}
 		switch n, _ := strconv.Atoi(t.Configs[i].MaybeValue()); {
@@ -357,14 +359,14 @@ func (r *resize) adviseMinISR(ctx context.Context, topics []string) {
 	}
 	if len(low) > 0 {
 		r.Notef("min.insync.replicas is 1 for %s, so acks=all accepts a single copy while the others are down. To require two: `%s`",
-			someOf(low), r.Command("topic alter "+low[0]+" --config min.insync.replicas=2"))
+			abbreviateNames(low), r.Command("topic alter "+low[0]+" --config min.insync.replicas=2"))
 	}
 	if len(high) > 0 {
-		r.Notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down", someOf(high))
+		r.Notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down", abbreviateNames(high))
 	}
 }
 
-func someOf(names []string) string {
+func abbreviateNames(names []string) string {
 	const most = 5
 	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)

@@ -16,7 +16,7 @@ import (
 )
 
 // topicsToCopy returns the topics with partitions that move, or are about to.
-func (r *resize) topicsToCopy(change []*placed) (topics []string) {
+func (r *replicationChange) topicsToCopy(change []*partitionAssignment) (topics []string) {
 	for _, p := range change {
 		topics = append(topics, p.topic)
 	}

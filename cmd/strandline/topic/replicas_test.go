@@ -7,7 +7,7 @@ import (
 )
 
 func TestResizeSparesInternalAndOfflinePartitions(t *testing.T) {
-	r := &resize{topicFlags: &topicFlags{all: true, replication: 1}, last: layout{map[int32]string{1: "", 2: ""}, []*placed{
+	r := &replicationChange{topicFlags: &topicFlags{all: true, replication: 1}, last: clusterLayout{map[int32]string{1: "", 2: ""}, []*partitionAssignment{
 		{topic: "__consumer_offsets", leader: 1, replicas: []int32{1, 2}},
 		{topic: "offline", leader: -1, replicas: []int32{1, 2}},
 		{topic: "plain", leader: 1, replicas: []int32{1, 2}},

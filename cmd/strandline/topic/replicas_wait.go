@@ -15,20 +15,20 @@ import (
 	"strandline/admin/progress"
 )
 
-// await polls until the copies are complete. It gives up once they have made no
+// awaitReplicas polls until the copies are complete. It gives up once they have made no
 // progress for --timeout.
-func (r *resize) await(ctx context.Context) error {
-	ctx, cancel := r.waitLimit(ctx)
+func (r *replicationChange) awaitReplicas(ctx context.Context) error {
+	ctx, cancel := r.withWaitTimeout(ctx)
 	defer cancel()
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()
 	r.Stderr = bar
 	pending, began := r.pending(), time.Now()
-	total, copying := len(pending), newCopying(pending, began)
-	defer r.NoteIfSlow("the copies of " + output.Counted(int64(total), "partition") + "; they continue if this command is interrupted")()
+	total, copying := len(pending), newCopyProgress(pending, began)
+	defer r.NoteIfSlow("the copies of " + output.Pluralize(int64(total), "partition") + "; they continue if this command is interrupted")()
 	incomplete := func(why string) error {
 		return &client.ExplainedError{Err: fmt.Errorf("%s; the copies of %s are NOT complete%s. The cluster keeps at it, and the same command waits again",
-			why, output.Counted(int64(len(pending)), "partition"), r.obstacle(pending))}
+			why, output.Pluralize(int64(len(pending)), "partition"), r.pendingReason(pending))}
 	}
 	for len(pending) > 0 {
 		if time.Since(copying.advanced) > r.Timeout {
@@ -44,7 +44,7 @@ func (r *resize) await(ctx context.Context) error {
 			}
 			r.last = latest
 			pending = r.pending()
-			missing := copying.observe(pending, r.sizes(ctx, conn.Admin(), pending), time.Now())
+			missing := copying.observe(pending, r.replicaSizes(ctx, conn.Admin(), pending), time.Now())
 			bar.Items.Store(int64(max(0, total-len(pending))))
 			bar.Total.Store(max(bar.Total.Load(), missing))
 			bar.Bytes.Store(bar.Total.Load() - missing)
@@ -59,14 +59,14 @@ func (r *resize) await(ctx context.Context) error {
 
 // pending returns the partitions that are assigned the wanted replicas, but are not fully in sync.
 // That includes a partition that this run had no need to change.
-func (r *resize) pending() []*placed {
-	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *placed) bool { return !r.covers(p) || !r.fits(p) || p.complete() })
+func (r *replicationChange) pending() []*partitionAssignment {
+	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *partitionAssignment) bool { return !r.covers(p) || !r.hasWantedFactor(p) || p.complete() })
 }
 
-// obstacle names one reason why partitions are pending, as the end of a sentence.
-func (r *resize) obstacle(pending []*placed) (why string) {
+// pendingReason names one reason why partitions are pending, as the end of a sentence.
+func (r *replicationChange) pendingReason(pending []*partitionAssignment) (why string) {
 	for _, p := range pending {
-		for _, id := range p.lagging() {
+		for _, id := range p.laggingReplicas() {
 			if _, runs := r.last.racks[id]; !runs {
 				return fmt.Sprintf(": broker %d does not run", id)
 			}
@@ -80,14 +80,14 @@ func (r *resize) obstacle(pending []*placed) (why string) {
 }
 
 // checkOutcome fails if another client has undone the change during the wait.
-func (r *resize) checkOutcome() error {
+func (r *replicationChange) checkOutcome() error {
 	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
 		return client.TopicError(r.name, kerr.UnknownTopicOrPartition)
 	}
 	refused := r.failed.Err() != nil // refused partitions also have the wrong factor, but are already reported
 	for _, p := range r.last.partitions {
-		if r.covers(p) && !r.fits(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
-			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", output.Counted(int64(len(p.replicas)), "replica")))
+		if r.covers(p) && !r.hasWantedFactor(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
+			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", output.Pluralize(int64(len(p.replicas)), "replica")))
 		}
 	}
 	return nil
@@ -100,14 +100,14 @@ type replicaName struct {
 }
 
 // replicaSizesTimeout is how long a poll waits for the brokers' sizes.
-const sizesMax = 3 * time.Second
+const replicaSizesTimeout = 3 * time.Second
 
-// sizes returns the bytes of the partitions' replicas, from the brokers that answer.
-func (r *resize) sizes(ctx context.Context, adm *kadm.Client, partitions []*placed) map[replicaName]int64 {
+// replicaSizes returns the bytes of the partitions' replicas, from the brokers that answer.
+func (r *replicationChange) replicaSizes(ctx context.Context, adm *kadm.Client, partitions []*partitionAssignment) map[replicaName]int64 {
 	if len(partitions) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(sizesMax, r.Timeout/2))
+	ctx, cancel := context.WithTimeout(ctx, min(replicaSizesTimeout, r.Timeout/2))
 	defer cancel()
 	var set kadm.TopicsSet
 	for _, p := range partitions {
@@ -123,29 +123,29 @@ func (r *resize) sizes(ctx context.Context, adm *kadm.Client, partitions []*plac
 	return sizes
 }
 
-// copying tells when the copies last made progress: fewer replicas lag than ever
+// copyProgress tells when the copies last made progress: fewer replicas lag than ever
 // before, or the size of a lagging replica has changed.
-type copying struct {
+type copyProgress struct {
 	advanced time.Time
 	fewest   int
 	sizes    map[replicaName]int64
 }
 
-func newCopying(pending []*placed, now time.Time) *copying {
-	c := &copying{advanced: now, sizes: map[replicaName]int64{}}
+func newCopyProgress(pending []*partitionAssignment, now time.Time) *copyProgress {
+	c := &copyProgress{advanced: now, sizes: map[replicaName]int64{}}
 	for _, p := range pending {
-		c.fewest += len(p.lagging())
+		c.fewest += len(p.laggingReplicas())
 	}
 	return c
 }
 
 // observe records the result of one poll. It returns the bytes that lagging replicas lack beside their
 // leaders. That is an upper limit, since tiered segments are not copied.
-func (c *copying) observe(pending []*placed, sizes map[replicaName]int64, now time.Time) (missing int64) {
+func (c *copyProgress) observe(pending []*partitionAssignment, sizes map[replicaName]int64, now time.Time) (missing int64) {
 	lagging := 0
 	for _, p := range pending {
 		name := partitionName{p.topic, p.partition}
-		for _, id := range p.lagging() {
+		for _, id := range p.laggingReplicas() {
 			lagging++
 			replica := replicaName{name, id}
 			if size, known := sizes[replica]; known && size != c.sizes[replica] {

@@ -8,31 +8,31 @@ import (
 )
 
 func TestAResizeWaitsForEveryIncompleteCopy(t *testing.T) {
-	for obstacle, p := range map[string]placed{
+	for obstacle, p := range map[string]partitionAssignment{
 		": broker 3 does not run":           {leader: 1, replicas: []int32{1, 3}, isr: []int32{1}},
 		": broker 2 is not in sync for t-0": {leader: 1, replicas: []int32{1, 2}, isr: []int32{1, 4}, moving: true},
 		": t-0 has no leader":               {leader: -1, replicas: []int32{1, 2}, isr: []int32{1, 2}},
 	} {
 		p.topic = "t"
-		r := resize{topicFlags: &topicFlags{replication: 2}, name: "t", last: layout{racks: map[int32]string{1: "", 2: ""}, partitions: []*placed{
+		r := replicationChange{topicFlags: &topicFlags{replication: 2}, name: "t", last: clusterLayout{racks: map[int32]string{1: "", 2: ""}, partitions: []*partitionAssignment{
 			&p, {topic: "t", partition: 1, leader: 1, replicas: []int32{1, 2}, isr: []int32{2, 1}}, {topic: "other", leader: -1, replicas: []int32{1, 3}},
 		}}}
-		require.Equal(t, []*placed{&p}, r.pending())
-		require.Equal(t, obstacle, r.obstacle(r.pending()))
+		require.Equal(t, []*partitionAssignment{&p}, r.pending())
+		require.Equal(t, obstacle, r.pendingReason(r.pending()))
 	}
 }
 
 func TestAResizeFailsIfAnotherClientUndoesIt(t *testing.T) {
-	r := resize{topicFlags: &topicFlags{replication: 2}, name: "t"}
+	r := replicationChange{topicFlags: &topicFlags{replication: 2}, name: "t"}
 	require.ErrorContains(t, r.checkOutcome(), "there is no topic t")
-	r.last.partitions = []*placed{{topic: "t", leader: 1, replicas: []int32{1}, isr: []int32{1}}}
+	r.last.partitions = []*partitionAssignment{{topic: "t", leader: 1, replicas: []int32{1}, isr: []int32{1}}}
 	require.NoError(t, r.checkOutcome())
 	require.ErrorContains(t, r.failed.Err(), "left it with 1 replica")
 }
 
 func TestOnlyLaggingReplicasMakeProgress(t *testing.T) {
-	p := &placed{topic: "t", leader: 1, replicas: []int32{1, 2, 3}, isr: []int32{1}}
-	c := newCopying([]*placed{p}, time.Unix(0, 0))
+	p := &partitionAssignment{topic: "t", leader: 1, replicas: []int32{1, 2, 3}, isr: []int32{1}}
+	c := newCopyProgress([]*partitionAssignment{p}, time.Unix(0, 0))
 	for i, poll := range []struct {
 		what     string
 		isr      []int32
@@ -52,7 +52,7 @@ func TestOnlyLaggingReplicasMakeProgress(t *testing.T) {
 			sizes[replicaName{partitionName{"t", 0}, id}] = size
 		}
 		p.isr = poll.isr
-		c.observe([]*placed{p}, sizes, now)
+		c.observe([]*partitionAssignment{p}, sizes, now)
 		require.Equal(t, poll.progress, c.advanced.Equal(now), poll.what)
 	}
 }

@@ -34,7 +34,7 @@ type topicFlags struct {
 
 func Command(c *client.Flags) *cobra.Command {
 	f := &topicFlags{Flags: c}
-	cmd := usage.ParentOf(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim and delete topics"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim and delete topics"})
 	c.AddTo(cmd)
 	create := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic", Args: usage.ExactArgs(1, "one topic name"),
@@ -88,10 +88,10 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if gap := ops.BackupGap(r, f.Command); gap != "" {
+	if gap := ops.BackupWarning(r, f.Command); gap != "" {
 		defer f.Notef("warning: %s", gap)
 	}
-	line := fmt.Sprintf("created topic %s with %s", name, output.Counted(int64(r.NumPartitions), "partition"))
+	line := fmt.Sprintf("created topic %s with %s", name, output.Pluralize(int64(r.NumPartitions), "partition"))
 	if r.ReplicationFactor > 1 {
 		line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
 	}
@@ -100,7 +100,7 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 
 func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) error {
 	settings := f.partitions >= 0 || len(f.configs)+len(f.delete) > 0
-	rate, err := usage.Rate(cmp.Or(f.rate, "0"))
+	rate, err := usage.ParseRate(cmp.Or(f.rate, "0"))
 	switch {
 	case err != nil:
 		return err
@@ -124,7 +124,7 @@ func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) erro
 }
 
 // withWaitTimeout bounds a wait for the cluster's background work by an explicit --timeout.
-func (f *topicFlags) waitLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+func (f *topicFlags) withWaitTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if f.forever {
 		return context.WithCancel(ctx)
 	}

@@ -27,7 +27,7 @@ command refuses an offset past the end of a log, a cut inside an open transactio
 and a topic with cleanup.policy=compact.`
 
 func newTrim(c *client.Flags) *cobra.Command {
-	var t ops.Trim
+	var t ops.TrimOptions
 	var execute, dryRun bool
 	cmd := &cobra.Command{
 		Use: "trim NAME", Short: "Delete the records before an offset or a time (a dry run without --execute)",
@@ -55,7 +55,7 @@ func newTrim(c *client.Flags) *cobra.Command {
 	fl.Int32SliceVar(&t.Partitions, "partition", nil, "trim only the partition with this `NUMBER`; comma-separated or repeated (default: all)")
 	fl.BoolVar(&execute, "execute", false, "delete the records")
 	fl.BoolVar(&dryRun, "dry-run", false, "only show what would be deleted (the default)")
-	usage.OneValue(fl, "before", "older-than")
+	usage.RejectConflictingRepeats(fl, "before", "older-than")
 	return cmd
 }
 
@@ -69,7 +69,7 @@ func printTrim(c *client.Flags, p ops.TrimPlan, executed bool) error {
 	if c.JSON() {
 		return output.PrintJSON(p.Cuts)
 	}
-	if offsets := output.Counted(p.Offsets(), "offset"); executed {
+	if offsets := output.Pluralize(p.Offsets(), "offset"); executed {
 		fmt.Fprintf(output.Stdout, "deleted %s of topic %s:\n\n", offsets, p.Topic)
 	} else {
 		fmt.Fprintf(output.Stdout, "this would delete %s of topic %s; nothing is changed until --execute is given:\n\n", offsets, p.Topic)

@@ -30,13 +30,13 @@ A transaction that has begun to commit is never aborted.
 // txnAbort is one run of txn abort. Its steps are repeated until the transaction has ended.
 type txnAbort struct {
 	*client.Flags
-	ops.PartitionChoice
+	ops.PartitionFilter
 	id          string
 	startOffset int64
 	dryRun      bool
 
 	target *kadm.DescribedTransaction // the coordinator's transaction, once chosen
-	marker *markerPlace
+	marker *markerSearch
 	fenced bool
 	result abortResult
 }
@@ -54,11 +54,11 @@ type abortResult struct {
 var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes"}
 
 func newTxnAbort(c *client.Flags) *cobra.Command {
-	a := &txnAbort{Flags: c, PartitionChoice: ops.PartitionChoice{Leader: -1}}
+	a := &txnAbort{Flags: c, PartitionFilter: ops.PartitionFilter{Leader: -1}}
 	cmd := &cobra.Command{
 		Use: "abort [ID]", Short: "Abort an open or hanging transaction", Long: txnAbortHelp, Args: a.parse,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := ops.WithTxns(cmd.Context(), a.Flags, a.step); err != nil {
+			if err := ops.WithCoordinators(cmd.Context(), a.Flags, a.step); err != nil {
 				return err
 			}
 			return a.print()
@@ -76,7 +76,7 @@ func (a *txnAbort) parse(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) > 0 && !slices.ContainsFunc([]string{"topic", "partition", "start-offset"}, cmd.Flags().Changed):
 		a.id = args[0]
-		return oneTxnID(cmd, args)
+		return requireOneTxnID(cmd, args)
 	case len(args) > 0 || a.Topic == "" || a.Partition < 0 || a.startOffset < 0:
 		return usage.Errorf("want either a transactional id, or all of --topic, --partition and --start-offset; `strandline txn list` and `strandline txn find-hanging` show them")
 	}
@@ -89,7 +89,7 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 		if err != nil {
 			return err
 		}
-		return a.throughCoordinator(ctx, conn, d)
+		return a.abortViaCoordinator(ctx, conn, d)
 	}
 	open, err := a.OpenTxns(ctx, conn)
 	i := slices.IndexFunc(open, func(t ops.OpenTxn) bool { return t.CurrentTxnStartOffset == a.startOffset })
@@ -103,22 +103,22 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf(
 			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest", a.startOffset, a.Topic, a.Partition)}
 	case open[i].Hanging():
-		return a.onPartition(ctx, conn, open[i])
+		return a.writeAbortMarker(ctx, conn, open[i])
 	}
-	return a.throughCoordinator(ctx, conn, open[i].Owner)
+	return a.abortViaCoordinator(ctx, conn, open[i].Owner)
 }
 
 // abortViaCoordinator takes the abort's next step, given the transactional id's state. It never touches
 // a later transaction that it sees.
-func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
+func (a *txnAbort) abortViaCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
 	if a.target == nil {
 		if !slices.Contains(ops.OpenStates, d.State) {
-			return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.Shown(d.TxnID), d.State)}
+			return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.SafeName(d.TxnID), d.State)}
 		}
 		a.id, a.target = d.TxnID, &d
 		a.result = abortResult{ID: d.TxnID, ProducerID: d.ProducerID, Partitions: ops.RowOf(d).Partitions}
 		if !a.dryRun && d.State == ops.Ongoing {
-			a.marker = markerPlaceOf(ctx, conn, d)
+			a.marker = newMarkerSearch(ctx, conn, d)
 			return a.step(ctx, conn) // the state may have changed meanwhile
 		}
 	}
@@ -132,7 +132,7 @@ func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connecti
 	case d.State == "":
 		a.result.Outcome = "ended"
 	case d.State == ops.PrepareCommit || d.State == ops.CompleteCommit:
-		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted", output.Shown(d.TxnID))}
+		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted", output.SafeName(d.TxnID))}
 	case a.dryRun:
 		a.result.Outcome = "planned"
 	case d.State == ops.CompleteAbort:
@@ -156,11 +156,11 @@ func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.Describe
 	if err == nil && resp.ErrorCode != kerr.ConcurrentTransactions.Code {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	return ops.ErrorOf(d.TxnID, err)
+	return ops.WrapError(d.TxnID, err)
 }
 
 // writeAbortMarker writes the abort marker of a hanging transaction.
-func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t ops.OpenTxn) error {
+func (a *txnAbort) writeAbortMarker(ctx context.Context, conn *client.Connection, t ops.OpenTxn) error {
 	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.Owner.TxnID, ProducerID: t.ProducerID, Partitions: []ops.TopicPartition{{Topic: t.Topic, Partition: t.Partition}}}
 	if a.dryRun {
 		return nil
@@ -176,7 +176,7 @@ func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t o
 	})
 	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
 	a.result.Outcome = "aborted"
-	return client.TopicError(t.Topic, client.OfOneBroker(err))
+	return client.TopicError(t.Topic, client.FirstBrokerError(err))
 }
 
 func (a *txnAbort) print() error {
@@ -184,7 +184,7 @@ func (a *txnAbort) print() error {
 	if a.JSON() {
 		return output.PrintJSON([]abortResult{r})
 	}
-	what := fmt.Sprintf("the transaction of %s on %s", output.Shown(r.ID), output.Counted(int64(len(r.Partitions)), "partition"))
+	what := fmt.Sprintf("the transaction of %s on %s", output.SafeName(r.ID), output.Pluralize(int64(len(r.Partitions)), "partition"))
 	if r.Hanging {
 		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.Topic, a.Partition)
 	}

@@ -18,7 +18,7 @@ import (
 
 type txnHangingFlags struct {
 	*client.Flags
-	ops.PartitionChoice
+	ops.PartitionFilter
 	olderThan time.Duration
 	check     bool
 }
@@ -45,24 +45,24 @@ func (f *txnHangingFlags) run(ctx context.Context) error {
 	if err := usage.CheckPartition(f.Partition); err != nil {
 		return err
 	}
-	var rows []ops.Hanging
-	err := ops.WithTxns(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
+	var rows []ops.HangingTxn
+	err := ops.WithCoordinators(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
 		rows, err = f.Hanging(ctx, conn)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	rows = slices.DeleteFunc(rows, func(r ops.Hanging) bool {
+	rows = slices.DeleteFunc(rows, func(r ops.HangingTxn) bool {
 		return f.olderThan != 0 && time.Since(time.UnixMilli(r.LastTimestamp)) <= f.olderThan
 	})
 	if err := f.print(rows); err != nil || !f.check || len(rows) == 0 {
 		return err
 	}
-	return fmt.Errorf("found %s", output.Counted(int64(len(rows)), "hanging transaction"))
+	return fmt.Errorf("found %s", output.Pluralize(int64(len(rows)), "hanging transaction"))
 }
 
-func (f *txnHangingFlags) print(rows []ops.Hanging) error {
+func (f *txnHangingFlags) print(rows []ops.HangingTxn) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
 	}
@@ -74,11 +74,11 @@ func (f *txnHangingFlags) print(rows []ops.Hanging) error {
 	fmt.Fprintln(w, "topic\tpartition\tstart offset\tproducer id\tproducer epoch\tlast record\ttransactional id")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s ago\t%s\n", r.Topic, r.Partition, r.StartOffset, r.ProducerID, r.ProducerEpoch,
-			units.Millis(time.Now().UnixMilli()-r.LastTimestamp), output.OrDash(output.Shown(r.ID)))
+			units.Millis(time.Now().UnixMilli()-r.LastTimestamp), output.OrDash(output.SafeName(r.ID)))
 	}
 	fmt.Fprintln(w, "\nTo abort:")
 	for _, r := range rows {
-		fmt.Fprintf(w, "  strandline txn abort -b %s --topic %s --partition %d --start-offset %d\n", output.ShellWord(f.Bootstrap), r.Topic, r.Partition, r.StartOffset)
+		fmt.Fprintf(w, "  strandline txn abort -b %s --topic %s --partition %d --start-offset %d\n", output.ShellQuote(f.Bootstrap), r.Topic, r.Partition, r.StartOffset)
 	}
 	return w.Flush()
 }

@@ -23,7 +23,7 @@ import (
 // txnIDWidthMax keeps one huge id from widening every row of the table.
 const txnIDWidthMax = 160
 
-func openFor(r ops.Row) string {
+func openDurationText(r ops.Row) string {
 	if !r.DurationMs.OK {
 		return "-"
 	}
@@ -56,12 +56,12 @@ func newTxnList(c *client.Flags) *cobra.Command {
 func (f *txnListFlags) filter() (kmsg.ListTransactionsRequest, error) {
 	req := kmsg.NewListTransactionsRequest()
 	if _, err := regexp.Compile(f.pattern); err != nil {
-		return req, usage.Errorf("--pattern %s: %w", output.ShellWord(f.pattern), err)
+		return req, usage.Errorf("--pattern %s: %w", output.ShellQuote(f.pattern), err)
 	}
 	if f.pattern != "" {
 		req.TransactionalIDPattern = &f.pattern
 	}
-	states, err := usage.OneOf("--state", f.states, ops.States)
+	states, err := usage.MatchChoices("--state", f.states, ops.States)
 	if f.olderThan > 0 {
 		req.DurationFilterMillis = f.olderThan.Milliseconds()
 		if len(states) == 0 { // the broker's filter also passes transactions that have ended
@@ -88,20 +88,20 @@ func (f *txnListFlags) run(ctx context.Context) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "transactional id\tstate\topen for\tpartitions\tproducer id\tcoordinator")
 	for _, r := range rows {
-		id := []rune(output.Shown(r.ID))
+		id := []rune(output.SafeName(r.ID))
 		if len(id) > txnIDWidthMax {
 			id = append(id[:txnIDWidthMax], []rune("... (see -o json)")...)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, openFor(r), len(r.Partitions), r.ProducerID, r.Coordinator)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, openDurationText(r), len(r.Partitions), r.ProducerID, r.Coordinator)
 	}
 	return cmp.Or(w.Flush(), err)
 }
 
 func newTxnDescribe(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe ID", Short: "Show a transactional id's state, timeout and partitions", Args: oneTxnID,
+		Use: "describe ID", Short: "Show a transactional id's state, timeout and partitions", Args: requireOneTxnID,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return ops.WithTxns(cmd.Context(), c, func(ctx context.Context, conn *client.Connection) error {
+			return ops.WithCoordinators(cmd.Context(), c, func(ctx context.Context, conn *client.Connection) error {
 				d, err := ops.DescribeTxn(ctx, conn, args[0])
 				if err != nil {
 					return err
@@ -119,12 +119,12 @@ func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",
-		output.Shown(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), openFor(r))
+		output.SafeName(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), openDurationText(r))
 	if len(r.Partitions) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartitions")
 	}
 	for _, t := range d.Topics.Sorted() {
-		fmt.Fprintf(w, "%s\t%s\n", output.Shown(t.Topic), output.IDList(t.Partitions))
+		fmt.Fprintf(w, "%s\t%s\n", output.SafeName(t.Topic), output.IDList(t.Partitions))
 	}
 	return w.Flush()
 }

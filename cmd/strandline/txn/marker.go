@@ -13,37 +13,37 @@ import (
 )
 
 // markerSearchTimeout bounds each part of the search for a marker. An abort works without it.
-const markerSearchMax = 5 * time.Second
+const markerSearchTimeout = 5 * time.Second
 
 // markerSearch is a position in a log after which an open transaction's marker will appear.
 // The coordinator forgets how a transaction ended when it fences the producer, so only
 // the marker shows whether a commit came first.
-type markerPlace struct {
+type markerSearch struct {
 	ops.TopicPartition
 	producer, offset int64
 }
 
 // newMarkerSearch chooses where to look for d's marker. It returns nil if no reachable partition has records of d.
-func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) *markerPlace {
-	ctx, cancel := context.WithTimeout(ctx, min(markerSearchMax, conn.Flags.Timeout/4))
+func newMarkerSearch(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) *markerSearch {
+	ctx, cancel := context.WithTimeout(ctx, min(markerSearchTimeout, conn.Flags.Timeout/4))
 	defer cancel()
 	// One partition is enough, so errors of the others do not matter.
 	ends, _ := conn.Admin().ListEndOffsets(ctx, d.Topics.Topics()...)
 	open, _ := ops.OpenProducers(ctx, conn, d.Topics)
 	for _, p := range open {
 		if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil && p.ProducerID == d.ProducerID {
-			return &markerPlace{ops.TopicPartition{Topic: p.Topic, Partition: p.Partition}, d.ProducerID, end.Offset}
+			return &markerSearch{ops.TopicPartition{Topic: p.Topic, Partition: p.Partition}, d.ProducerID, end.Offset}
 		}
 	}
 	return nil
 }
 
 // outcome returns CompleteAbort, CompleteCommit, or "" if it finds no marker.
-func (m *markerPlace) outcome(ctx context.Context, c *client.Flags) string {
+func (m *markerSearch) outcome(ctx context.Context, c *client.Flags) string {
 	if m == nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, markerSearchMax)
+	ctx, cancel := context.WithTimeout(ctx, markerSearchTimeout)
 	defer cancel()
 	from := map[string]map[int32]kgo.Offset{m.Topic: {m.Partition: kgo.NewOffset().At(m.offset)}}
 	ctx, conn, err := c.Connect(ctx, kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.DisableFetchSessions())

@@ -23,14 +23,14 @@ open until you abort it.
   strandline txn abort --topic orders --partition 0 --start-offset 4711`
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "txn", Short: "List, describe and abort transactions", Long: txnHelp})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "txn", Short: "List, describe and abort transactions", Long: txnHelp})
 	c.AddTo(cmd)
 	cmd.AddCommand(newTxnList(c), newTxnDescribe(c), newTxnFindHanging(c), newTxnAbort(c))
 	return cmd
 }
 
 // requireOneTxnID requires exactly one transactional id.
-func oneTxnID(cmd *cobra.Command, args []string) error {
+func requireOneTxnID(cmd *cobra.Command, args []string) error {
 	if slices.Contains(args, "") {
 		return usage.Errorf("want a transactional id that is not empty")
 	}

@@ -32,7 +32,7 @@ func readPassword(ctx context.Context, file string) (string, error) {
 		read = func() (string, error) { return passwordFrom(f) }
 	} else if state, err := term.GetState(int(os.Stdin.Fd())); err == nil {
 		defer func() { _ = term.Restore(int(os.Stdin.Fd()), state) }()
-		read = prompt
+		read = promptPassword
 	}
 	var (
 		password string
@@ -54,7 +54,7 @@ func readPassword(ctx context.Context, file string) (string, error) {
 	}
 }
 
-func prompt() (string, error) {
+func promptPassword() (string, error) {
 	var typed [2]string
 	for i, question := range []string{"Password: ", "Again: "} {
 		fmt.Fprint(output.Stderr, question)
@@ -78,7 +78,7 @@ func passwordFrom(r io.Reader) (string, error) {
 	if err == nil && len(data) <= fileMaxBytes {
 		text, err = textfile.Decode(data)
 	}
-	password, cause := textfile.Value(text), ""
+	password, cause := textfile.TrimBlankLines(text), ""
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("reading the password: %w", err)

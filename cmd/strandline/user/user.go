@@ -35,14 +35,14 @@ A line break at its end is dropped.`
 
 // Command returns `strandline user` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "user", Short: "Create, list and delete SCRAM users", Long: userHelp})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "user", Short: "Create, list and delete SCRAM users", Long: userHelp})
 	c.AddTo(cmd)
 	cmd.AddCommand(newSet(c), newList(c), newDelete(c))
 	return cmd
 }
 
 // requireOneName requires exactly one user name. Its error omits the arguments, as a second one may be a password.
-func oneName(_ *cobra.Command, args []string) error {
+func requireOneName(_ *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
 		return usage.Errorf("want one user name; a password is never an argument")
 	}
@@ -58,7 +58,7 @@ func newSet(c *client.Flags) *cobra.Command {
 		iterations int32
 	)
 	cmd := &cobra.Command{
-		Use: "set NAME", Aliases: []string{"create"}, Short: "Create a user or replace its password", Long: setHelp, Args: oneName,
+		Use: "set NAME", Aliases: []string{"create"}, Short: "Create a user or replace its password", Long: setHelp, Args: requireOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if iterations < access.MinIterations || iterations > access.MaxIterations {
 				return usage.Errorf("--iterations: want %d to %d", access.MinIterations, access.MaxIterations)
@@ -72,7 +72,7 @@ func newSet(c *client.Flags) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return c.Print(ops.Row{User: args[0]}, "set the password of user "+output.Shown(args[0]))
+			return c.Print(ops.Row{User: args[0]}, "set the password of user "+output.SafeName(args[0]))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "read the password from this `file`; - is standard input")
@@ -91,14 +91,14 @@ func setPassword(ctx context.Context, conn *client.Connection, name, password st
 			}})
 		}
 		if err != nil {
-			return partly(i > 0, m, err)
+			return partialUpdateError(i > 0, m, err)
 		}
 	}
 	return nil
 }
 
-// partly says which credential a failed command has left as it was.
-func partly(begun bool, m access.Mechanism, err error) error {
+// partialUpdateError says which credential a failed command has left as it was.
+func partialUpdateError(begun bool, m access.Mechanism, err error) error {
 	if begun {
 		return fmt.Errorf("an old %s password may still be valid, so run the command again: %w", m, err)
 	}
@@ -111,14 +111,14 @@ func alter(ctx context.Context, conn *client.Connection, req kmsg.AlterUserSCRAM
 		return err
 	}
 	for _, r := range resp.Results {
-		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
 
 func newDelete(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user; its ACLs and quotas stay", Args: oneName,
+		Use: "delete NAME", Short: "Delete a user; its ACLs and quotas stay", Args: requireOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found := false
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
@@ -127,7 +127,7 @@ func newDelete(c *client.Flags) *cobra.Command {
 						Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: args[0], Mechanism: int8(m)}},
 					})
 					if err != nil && !errors.Is(err, kerr.ResourceNotFound) {
-						return partly(found, m, err)
+						return partialUpdateError(found, m, err)
 					}
 					found = found || err == nil
 				}
@@ -136,9 +136,9 @@ func newDelete(c *client.Flags) *cobra.Command {
 				return err
 			}
 			if !found {
-				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.Shown(args[0]))
+				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.SafeName(args[0]))
 			}
-			return c.Print(ops.Row{User: args[0]}, "deleted user "+output.Shown(args[0]))
+			return c.Print(ops.Row{User: args[0]}, "deleted user "+output.SafeName(args[0]))
 		},
 	}
 }
@@ -164,7 +164,7 @@ func printUsers(c *client.Flags, rows []ops.Row) error {
 	fmt.Fprintln(w, "user\tmechanism\titerations")
 	for _, r := range rows {
 		for _, credential := range r.Credentials {
-			fmt.Fprintf(w, "%s\t%s\t%d\n", output.Shown(r.User), credential.Mechanism, credential.Iterations)
+			fmt.Fprintf(w, "%s\t%s\t%d\n", output.SafeName(r.User), credential.Mechanism, credential.Iterations)
 		}
 	}
 	return w.Flush()

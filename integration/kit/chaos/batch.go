@@ -118,7 +118,7 @@ func Decode(batches []byte, from int64) ([]history.Record, error) {
 func fetchedContent(r *kgo.Record) history.Content {
 	if len(r.Headers) > 1 { // the key is left out, since it would mark the topic as compacted
 		c := contentOf(nil, nil, r.Value)
-		c.Letter = letterIn(r.Headers)
+		c.DeadLetter = deadLetterIn(r.Headers)
 		return c
 	}
 	if len(r.Headers) > 0 {

@@ -41,7 +41,7 @@ func NewBucketPlan(seed uint64) Plan {
 		p = NewTablePlan(seed)
 	}
 	// After many failures, a broker waits a minute before it tries the store again.
-	p.Buckets, p.Transactions, p.Patience = true, seed%10 != 7, 90*time.Second
+	p.Buckets, p.Transactions, p.RecoveryTimeout = true, seed%10 != 7, 90*time.Second
 	return p
 }
 
@@ -277,7 +277,7 @@ func (e episode) cutReceiver() {
 		if e.rng.IntN(3) == 0 {
 			e.hit(Reset, pair[0])
 		}
-		e.mend()
+		e.repairFaults()
 		e.pause()
 	}
 }

@@ -52,8 +52,8 @@ func (r *run) start(node int32) {
 	}
 }
 
-// mend ends the lasting faults. A failed log directory stays offline until a restart.
-func (r *run) mend() {
+// repairFaults ends the lasting faults. A failed log directory stays offline until a restart.
+func (r *run) repairFaults() {
 	for _, node := range r.nodes {
 		s := r.state[node]
 		if s.diskFailed || s.diskFull && s.up && r.cluster.Exited(node) != nil {
@@ -67,7 +67,7 @@ func (r *run) mend() {
 
 // heal repairs everything and starts the nodes that are down, in any order.
 func (r *run) heal(rng *rand.Rand) {
-	r.mend()
+	r.repairFaults()
 	for _, node := range shuffled(rng, r.nodes) {
 		pause := upTo(rng, pick(rng, time.Millisecond, 300*time.Millisecond, sessionTimeout))
 		if !r.state[node].up {

@@ -206,7 +206,7 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 
 // writeAfterRecovery resumes the topics, and checks that they go on at their ends.
 func (r *run) writeAfterRecovery(ends map[*partition]int64) {
-	r.await("resuming", func() error { return r.admin.act(1, recovery.ResumePath, new(recovery.Resumed)) })
+	r.await("resuming", func() error { return r.admin.act(1, recovery.ResumePath, new(recovery.ResumeResponse)) })
 	for _, p := range r.partitions {
 		w, producer := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(13)}, newProducer(9)
 		r.await("writing to "+p.name, func() error {
@@ -231,15 +231,15 @@ func (r *run) writeAfterRecovery(ends map[*partition]int64) {
 // act sends a request of the command line that changes the cluster.
 func (c *client) act(node int32, path string, into any) error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.ElectionType, req.Topics = 2, api.Action, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	req.Version, req.ElectionType, req.Topics = 2, api.ActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
 	resp, err := ask(c, node, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
 	}
-	var page report.Page
-	if err := json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page); err != nil || page.Error != "" {
-		return errors.Join(errors.New(page.Error), err)
+	var response report.StatusResponse
+	if err := json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response); err != nil || response.Error != "" {
+		return errors.Join(errors.New(response.Error), err)
 	}
-	return json.Unmarshal(page.Body, into)
+	return json.Unmarshal(response.Body, into)
 }

@@ -71,7 +71,7 @@ func (e episode) pauseDisks() {
 	f.Disk = pick(e.rng, AllDisks, f.Disk)
 	e.strike(f, e.nodes...)
 	time.Sleep(sessionTimeout + upTo(e.rng, 2*sessionTimeout))
-	e.mend()
+	e.repairFaults()
 	if f.Disk != OneLogDir && e.awaitWrites() {
 		e.expectLeaders(before, "a pause of all disks")
 	}
@@ -128,7 +128,7 @@ func (e episode) refuseLinks() {
 		e.around(Refuse, node, 0)
 	}
 	time.Sleep(blipMax - upTo(e.rng, blipMax/4))
-	e.mend()
+	e.repairFaults()
 	time.Sleep(sessionTimeout / 2)
 	e.expectLeaders(before, "a short refusal of all links")
 }

@@ -49,15 +49,15 @@ type Plan struct {
 	Episodes int
 	// Pace is the mean pause of a client between two rounds of requests.
 	Pace time.Duration
-	// Patience is how long a healed cluster may take to recover.
-	Patience time.Duration
+	// RecoveryTimeout is how long a healed cluster may take to recover.
+	RecoveryTimeout time.Duration
 	// Scenario, if set, is the only pattern of faults, provided that the cluster supports it.
 	Scenario string
 }
 
 // NewPlan returns the plan of a seed.
 func NewPlan(seed uint64) Plan {
-	p := Plan{Seed: seed, Voters: 3, Episodes: 5, Pace: 400 * time.Millisecond, Patience: time.Minute}
+	p := Plan{Seed: seed, Voters: 3, Episodes: 5, Pace: 400 * time.Millisecond, RecoveryTimeout: time.Minute}
 	r := p.rand(0)
 	p.Nodes = pick[int32](r, 3, 3, 3, 4, 4, 5)
 	if p.Nodes == 5 {
@@ -140,7 +140,7 @@ func (p Plan) topics() []topic {
 	}
 	if p.Queues {
 		p.Queues = false
-		return append(p.topics(), topic{name: history.LettersTopic, flushed: p.Blackouts})
+		return append(p.topics(), topic{name: history.DeadLetterTopic, flushed: p.Blackouts})
 	}
 	if p.Lost {
 		return p.lostTopics()
@@ -194,7 +194,7 @@ func (p Plan) configOf(t topic) map[string]string {
 	if t.conversion.key != "" {
 		c[t.conversion.key] = t.conversion.value
 	}
-	if t.name == history.LettersTopic {
+	if t.name == history.DeadLetterTopic {
 		c["errors.deadletterqueue.group.enable"] = "true"
 	}
 	if t.unclean {

@@ -66,7 +66,7 @@ func (r *run) configureGroups() {
 		for _, s := range []setting{
 			{"share.auto.offset.reset", "earliest"},
 			{"share.isolation.level", []string{"read_uncommitted", "read_committed"}[level]},
-			{"errors.deadletterqueue.topic.name", history.LettersTopic},
+			{"errors.deadletterqueue.topic.name", history.DeadLetterTopic},
 			{"errors.deadletterqueue.copy.record.enable", "true"},
 		} {
 			r.await("configuring group "+name, func() error { return r.admin.alterConfig(1, kmsg.ConfigResourceTypeGroupConfig, name, s) })
@@ -77,7 +77,7 @@ func (r *run) configureGroups() {
 // levelsOf returns the isolation levels of the groups that read a partition. The first topic has both.
 func (r *run) levelsOf(p *partition) []isolation {
 	switch at := slices.Index(r.partitions, p); {
-	case !r.plan.Queues || p.internal() || p.name == history.LettersTopic:
+	case !r.plan.Queues || p.internal() || p.name == history.DeadLetterTopic:
 		return nil
 	case at == 0:
 		return []isolation{readUncommitted, readCommitted}
@@ -332,7 +332,7 @@ func (r *run) drainQueues() {
 func (s *sharer) drain(w *worker) error {
 	_, _ = w.run.checkISRs() // for the leaders
 	w.refresh()
-	for began, more := time.Now(), true; more && time.Since(began) < w.run.plan.Patience; more = len(s.held) > 0 {
+	for began, more := time.Now(), true; more && time.Since(began) < w.run.plan.RecoveryTimeout; more = len(s.held) > 0 {
 		if err := s.fetch(w); err != nil {
 			return err
 		}
@@ -355,8 +355,8 @@ func (s *sharer) drain(w *worker) error {
 	return nil
 }
 
-// letterIn reads the headers of a dead letter.
-func letterIn(list []kgo.RecordHeader) history.Letter {
+// deadLetterIn reads the headers of a dead letter.
+func deadLetterIn(list []kgo.RecordHeader) history.DeadLetter {
 	const prefix = "__dlq.errors."
 	headers := map[string]string{}
 	for _, h := range list {
@@ -364,7 +364,7 @@ func letterIn(list []kgo.RecordHeader) history.Letter {
 	}
 	offset, _ := strconv.ParseInt(headers[prefix+"offset"], 10, 64) // the checker finds a wrong number
 	deliveries, _ := strconv.ParseInt(headers[prefix+"delivery.count"], 10, 16)
-	return history.Letter{
+	return history.DeadLetter{
 		Group: headers[prefix+"group"], Topic: headers[prefix+"topic"], Offset: offset, Deliveries: int16(deliveries),
 		Rejected: headers[prefix+"message"] == "Offset rejected by client.",
 	}
@@ -373,7 +373,7 @@ func letterIn(list []kgo.RecordHeader) history.Letter {
 // queueScenarios join the others in a plan with Queues.
 var queueScenarios = []scenario{
 	{"a leader is cut from the group coordinator", 8, Cut, false, func(e episode) { e.separate(offsetsTopic) }},
-	{"a leader is cut from the dead letters", 4, Cut, false, func(e episode) { e.separate(history.LettersTopic) }},
+	{"a leader is cut from the dead letters", 4, Cut, false, func(e episode) { e.separate(history.DeadLetterTopic) }},
 	{"a leader and the group coordinator end", 8, Kill, false, episode.endWithCoordinator},
 }
 

@@ -56,7 +56,7 @@ func (r *run) resize() {
 // It repeats a failed command once: a busy machine may get a broker fenced at any moment,
 // and the command then rightly refuses, or finds more to move.
 func (e episode) interrupt(args ...string) bool {
-	args = append(args, "--rate", moveRate, "--timeout", e.plan.Patience.String())
+	args = append(args, "--rate", moveRate, "--timeout", e.plan.RecoveryTimeout.String())
 	before, waited := e.placements(), make(chan error, 1)
 	go func() {
 		err := e.command(args...)

@@ -181,7 +181,7 @@ func (r *run) await(what string, try func() error) bool {
 		for _, node := range r.nodes {
 			r.noticeExit(node)
 		}
-		if waited := time.Since(began); waited > r.plan.Patience || r.stuck && waited > answerMax {
+		if waited := time.Since(began); waited > r.plan.RecoveryTimeout || r.stuck && waited > answerMax {
 			r.giveUp("%s, after %v: %v", what, waited.Round(time.Second), err)
 			return false
 		}

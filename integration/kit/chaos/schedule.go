@@ -126,7 +126,7 @@ func (e episode) chaseLeaders() {
 		e.around(Slow, cast[0], upTo(e.rng, 80*time.Millisecond))
 		time.Sleep(upTo(e.rng, time.Second))
 		e.hit(e.crash(), cast[0])
-		e.mend()
+		e.repairFaults()
 		e.pause()
 		e.start(cast[0])
 		time.Sleep(upTo(e.rng, time.Second))
@@ -152,7 +152,7 @@ func (e episode) lastStanding() {
 		time.Sleep(upTo(e.rng, 3*sessionTimeout/2))
 	}
 	e.hit(e.crash(), cast[0])
-	e.mend()
+	e.repairFaults()
 	e.start(cast[1])
 	e.pause()
 	e.start(cast[2])
@@ -240,7 +240,7 @@ func (e episode) troubleDisk(kind Kind) {
 	if e.rng.IntN(2) == 0 {
 		e.around(Cut, node, 0)
 		e.outlastSession()
-		e.mend()
+		e.repairFaults()
 	}
 	e.hit(kind, node)
 	e.pause()
@@ -274,7 +274,7 @@ func (e episode) crashCatchingUp() {
 	}
 	e.around(Cut, cast[0], 0)
 	time.Sleep(sessionTimeout + upTo(e.rng, 3*sessionTimeout))
-	e.mend()
+	e.repairFaults()
 	for range 1 + e.rng.IntN(2) {
 		e.inject(Fault{Kind: how, Node: cast[0], Topic: e.p.name})
 		e.start(cast[0])
@@ -325,6 +325,6 @@ func (e episode) wipeInTrouble() {
 	node := e.victim()
 	pick(e.rng, e.killAll, e.lastStanding, e.mix)()
 	e.wipe(node)
-	e.mend()
+	e.repairFaults()
 	e.form()
 }

@@ -350,7 +350,7 @@ func (e episode) outlastTombstones() {
 			_, _ = w.readRange(readUncommitted, node, 0, e.p.ackedAt.Load()) // the history judges the answers
 		}
 	}
-	e.mend()
+	e.repairFaults()
 	if e.settle() {
 		e.move(cast[2], e.p, []int32{cast[away], cast[1-away], cast[2]}[:e.replicas()])
 	}

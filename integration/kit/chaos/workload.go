@@ -174,14 +174,14 @@ func (r *run) look(c *client, node int32) (*kmsg.MetadataResponse, error) {
 			continue
 		}
 		p.learn("", at)
-		if _, seen := r.leaders.LoadOrStore(tenure{p, at.LeaderEpoch, at.Leader}, true); !seen && at.Leader >= 0 {
+		if _, seen := r.leaders.LoadOrStore(leadership{p, at.LeaderEpoch, at.Leader}, true); !seen && at.Leader >= 0 {
 			r.history.Add(history.Event{Kind: history.Leader, Partition: p.name, Node: at.Leader, Epoch: at.LeaderEpoch})
 		}
 	}
 	return m, nil
 }
 
-type tenure struct {
+type leadership struct {
 	p             *partition
 	epoch, leader int32
 }

@@ -11,40 +11,40 @@ type Rule string
 
 // The rules. All but NothingHangs, Erased, RidesOut and Liveness are safety rules.
 const (
-	NothingLost       Rule = "nothing acknowledged is lost"
-	OneContent        Rule = "no offset has two contents"
-	NothingInvented   Rule = "every record was produced"
-	ProducerOrder     Rule = "a producer's records stay in order"
-	ConnectionOrder   Rule = "a connection's batches stay in order"
-	NoDuplicate       Rule = "no record is written twice"
-	OneLeader         Rule = "an epoch has one leader"
-	ReplicasIdentical Rule = "replicas are identical below the high watermark"
-	WatermarkRises    Rule = "watermarks never go back"
-	CommitRises       Rule = "committed offsets never go back"
-	NoGap             Rule = "reads and tiers have no gap"
-	StaysInRange      Rule = "an acknowledged offset is in range until it is deleted"
-	CurrentPublishes  Rule = "only the current epoch publishes"
-	StaysDeleted      Rule = "deleted records stay deleted"
-	LatestValue       Rule = "a key keeps its latest value"
-	TombstonesStay    Rule = "tombstones stay for delete.retention.ms"
-	CurrentSwaps      Rule = "only the current epoch swaps"
-	EpochsKept        Rule = "a leader epoch ends where it did"
-	Erased            Rule = "old values are erased"
-	StoreMatches      Rule = "the store has what catalog and manifests name, and no more"
-	StoreReturns      Rule = "a recovery returns all that the store had"
-	Atomic            Rule = "a transaction is visible whole, and only if committed"
-	OffsetsFollow     Rule = "offsets commit with their records"
-	PendingHidden     Rule = "pending and aborted offsets are never visible"
-	StableRises       Rule = "the last stable offset never goes back"
-	StaysFenced       Rule = "a fenced producer writes nothing"
-	NothingSkipped    Rule = "a queue skips no record"
-	StaysFinished     Rule = "an accepted or rejected record is not delivered again"
-	AttemptsCount     Rule = "a release uses up an attempt, and attempts are limited"
-	LettersHaveCause  Rule = "a dead letter copies a rejected or exhausted record"
-	NothingHangs      Rule = "every transaction ends"
-	RidesOut          Rule = "the cluster rides out a partial failure"
-	MovesDoNoHarm     Rule = "a rebalance or drain does no harm"
-	Liveness          Rule = "the cluster recovers"
+	NothingLost          Rule = "nothing acknowledged is lost"
+	OneContent           Rule = "no offset has two contents"
+	NothingInvented      Rule = "every record was produced"
+	ProducerOrder        Rule = "a producer's records stay in order"
+	ConnectionOrder      Rule = "a connection's batches stay in order"
+	NoDuplicate          Rule = "no record is written twice"
+	OneLeader            Rule = "an epoch has one leader"
+	ReplicasIdentical    Rule = "replicas are identical below the high watermark"
+	WatermarkRises       Rule = "watermarks never go back"
+	CommitRises          Rule = "committed offsets never go back"
+	NoGap                Rule = "reads and tiers have no gap"
+	StaysInRange         Rule = "an acknowledged offset is in range until it is deleted"
+	CurrentPublishes     Rule = "only the current epoch publishes"
+	StaysDeleted         Rule = "deleted records stay deleted"
+	LatestValue          Rule = "a key keeps its latest value"
+	TombstonesStay       Rule = "tombstones stay for delete.retention.ms"
+	CurrentSwaps         Rule = "only the current epoch swaps"
+	EpochsKept           Rule = "a leader epoch ends where it did"
+	Erased               Rule = "old values are erased"
+	StoreMatches         Rule = "the store has what catalog and manifests name, and no more"
+	StoreReturns         Rule = "a recovery returns all that the store had"
+	Atomic               Rule = "a transaction is visible whole, and only if committed"
+	OffsetsFollow        Rule = "offsets commit with their records"
+	PendingHidden        Rule = "pending and aborted offsets are never visible"
+	StableRises          Rule = "the last stable offset never goes back"
+	StaysFenced          Rule = "a fenced producer writes nothing"
+	NothingSkipped       Rule = "a queue skips no record"
+	StaysFinished        Rule = "an accepted or rejected record is not delivered again"
+	AttemptsCount        Rule = "a release uses up an attempt, and attempts are limited"
+	DeadLettersHaveCause Rule = "a dead letter copies a rejected or exhausted record"
+	NothingHangs         Rule = "every transaction ends"
+	RidesOut             Rule = "the cluster rides out a partial failure"
+	MovesDoNoHarm        Rule = "a rebalance or drain does no harm"
+	Liveness             Rule = "the cluster recovers"
 )
 
 // Violation is a broken promise.
@@ -71,9 +71,9 @@ func checkers(events []Event) (all []*checker) {
 		partitions[e.Partition] = append(partitions[e.Partition], e)
 	}
 	transactions, queues := newLedger(events), queuesIn(events)
-	lettersRead := slices.ContainsFunc(partitions[LettersTopic], func(e Event) bool { return e.Kind == Final })
+	deadLettersRead := slices.ContainsFunc(partitions[DeadLetterTopic], func(e Event) bool { return e.Kind == Final })
 	for _, name := range slices.Sorted(maps.Keys(partitions)) {
-		c := &checker{name: name, events: partitions[name], ledger: transactions, queues: queues[name], lettersRead: lettersRead}
+		c := &checker{name: name, events: partitions[name], ledger: transactions, queues: queues[name], deadLettersRead: deadLettersRead}
 		if c.unprotected = len(c.of(Unprotected)) > 0; c.unprotected {
 			c.allowLosses()
 		}
@@ -90,8 +90,8 @@ type checker struct {
 	queues []*queue
 	found  []Violation
 
-	// unprotected is set if the partition may lose records, and lettersRead if the audit has read LettersTopic.
-	unprotected, lettersRead bool
+	// unprotected is set if the partition may lose records, and deadLettersRead if the audit has read DeadLetterTopic.
+	unprotected, deadLettersRead bool
 
 	// log holds every record that is known to be committed, by offset.
 	log []Record

@@ -118,8 +118,8 @@ const (
 	Drained Kind = "drained"
 )
 
-// LettersTopic takes the dead letters of all share groups.
-const LettersTopic = "dlq.letters"
+// DeadLetterTopic takes the dead letters of all share groups.
+const DeadLetterTopic = "dlq.letters"
 
 // Events of observers and of the final audit.
 const (
@@ -160,12 +160,12 @@ type ID struct {
 // Content is what a producer decides about a record.
 type Content struct {
 	ID
-	Key       string `json:"key,omitempty"` // only in compacted topics
-	Tombstone bool   `json:"tombstone,omitempty"`
-	Sum       uint32 `json:"sum"` // of the value
-	Txn       int32  `json:"txn,omitempty"`
-	Marker    string `json:"marker,omitempty"` // a marker's outcome and producer
-	Letter    Letter `json:"letter,omitzero"`
+	Key        string     `json:"key,omitempty"` // only in compacted topics
+	Tombstone  bool       `json:"tombstone,omitempty"`
+	Sum        uint32     `json:"sum"` // of the value
+	Txn        int32      `json:"txn,omitempty"`
+	Marker     string     `json:"marker,omitempty"` // a marker's outcome and producer
+	DeadLetter DeadLetter `json:"letter,omitzero"`
 }
 
 // Record is a content at its place in a log.

@@ -16,8 +16,8 @@ const (
 	Renew   Verdict = "renew"
 )
 
-// Letter is what a dead letter says about its source. The record's Sum and Tombstone are the source's.
-type Letter struct {
+// DeadLetter is what a dead letter says about its source. The record's Sum and Tombstone are the source's.
+type DeadLetter struct {
 	Group, Topic string
 	Offset       int64
 	Deliveries   int16
@@ -29,8 +29,8 @@ type queue struct {
 	// Event is the Subscribed one.
 	Event
 	events []Event
-	// letters has those of the dead-letter topic's final log, by their source's offset.
-	letters map[int64][]Record
+	// deadLetters has those of the dead-letter topic's final log, by their source's offset.
+	deadLetters map[int64][]Record
 }
 
 // queuesIn returns the queues of each partition.
@@ -41,12 +41,12 @@ func queuesIn(events []Event) map[string][]*queue {
 		if q := byName[name]; q != nil {
 			q.events = append(q.events, e)
 		} else if e.Kind == Subscribed || e.Kind == SubscribedCommitted {
-			byName[name] = &queue{Event: e, letters: map[int64][]Record{}}
+			byName[name] = &queue{Event: e, deadLetters: map[int64][]Record{}}
 			queues[e.Partition] = append(queues[e.Partition], byName[name])
 		}
 		for _, r := range e.Records {
-			if q := byName[[2]string{r.Letter.Group, r.Letter.Topic}]; q != nil && e.Kind == Final {
-				q.letters[r.Letter.Offset] = append(q.letters[r.Letter.Offset], r)
+			if q := byName[[2]string{r.DeadLetter.Group, r.DeadLetter.Topic}]; q != nil && e.Kind == Final {
+				q.deadLetters[r.DeadLetter.Offset] = append(q.deadLetters[r.DeadLetter.Offset], r)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (c *checker) checkQueues() {
 		c.checkFinished(q)
 		if !c.unprotected { // after a loss, a queue may begin again at any offset
 			c.checkDeliveries(q)
-			c.checkLetters(q)
+			c.checkDeadLetters(q)
 		}
 	}
 }
@@ -89,14 +89,14 @@ func (c *checker) checkQueues() {
 // A DeleteRecords without an answer may have moved the queue's start, and not the next leader's log start.
 func (c *checker) checkFinished(q *queue) {
 	drained := slices.IndexFunc(q.events, func(e Event) bool { return e.Kind == Drained })
-	if drained < 0 || !c.lettersRead {
+	if drained < 0 || !c.deadLettersRead {
 		return
 	}
 	accepted, deleted := q.mayHave(Accept), c.highest(DeleteSent)
 	for _, final := range c.of(Final) {
 		for _, r := range final.Records {
 			due := r.Offset >= deleted && r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
-			if due && !accepted[place(r)] && len(q.letters[r.Offset]) == 0 && !c.compactedElsewhere(r) {
+			if due && !accepted[place(r)] && len(q.deadLetters[r.Offset]) == 0 && !c.compactedElsewhere(r) {
 				c.fail(NothingSkipped, "group %s has passed %v, which was not accepted and has no dead letter", q.Group, r)
 			}
 		}
@@ -151,18 +151,18 @@ func (c *checker) checkDelivery(q *queue, e Event, r Record, confirmed []*Event)
 	}
 }
 
-// checkLetters requires a cause for each dead letter, and the source's value. A letter may repeat.
-func (c *checker) checkLetters(q *queue) {
+// checkDeadLetters requires a cause for each dead letter, and the source's value. A letter may repeat.
+func (c *checker) checkDeadLetters(q *queue) {
 	rejected := q.mayHave(Reject)
 	for _, r := range c.log {
-		for _, l := range q.letters[r.Offset] {
+		for _, l := range q.deadLetters[r.Offset] {
 			switch gone := c.removable(r) || r.Offset < c.highest(DeleteSent); {
 			case r.Marker != "" || q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != "":
-				c.fail(LettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
-			case l.Letter.Rejected && !rejected[place(r)], !l.Letter.Rejected && l.Letter.Deliveries != q.Deliveries:
-				c.fail(LettersHaveCause, "%v has the dead letter %+v", r, l.Letter)
+				c.fail(DeadLettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
+			case l.DeadLetter.Rejected && !rejected[place(r)], !l.DeadLetter.Rejected && l.DeadLetter.Deliveries != q.Deliveries:
+				c.fail(DeadLettersHaveCause, "%v has the dead letter %+v", r, l.DeadLetter)
 			case (l.Sum != r.Sum || l.Tombstone != r.Tombstone) && (!gone || !l.Tombstone):
-				c.fail(LettersHaveCause, "the dead letter of group %s for %v has another value", q.Group, r)
+				c.fail(DeadLettersHaveCause, "the dead letter of group %s for %v has another value", q.Group, r)
 			}
 		}
 	}
@@ -193,8 +193,8 @@ func (q *queue) work() (w QueueWork) {
 			w.Retried += n
 		}
 	}
-	for _, letters := range q.letters {
-		if letters[0].Letter.Rejected {
+	for _, letters := range q.deadLetters {
+		if letters[0].DeadLetter.Rejected {
 			w.Rejected++
 		} else {
 			w.Exhausted++

@@ -17,9 +17,9 @@ func shared(kind Kind, verdict Verdict, deliveries int16, letters string) Event 
 
 // drainedTo ends a history with a final log, and the dead letters of its offset 0.
 func drainedTo(log string, letters ...Content) []Event {
-	final := Event{Kind: Final, Partition: LettersTopic, End: int64(len(letters))}
+	final := Event{Kind: Final, Partition: DeadLetterTopic, End: int64(len(letters))}
 	for i, l := range letters {
-		l.Letter.Group = "g"
+		l.DeadLetter.Group = "g"
 		final.Records = append(final.Records, Record{Offset: int64(i), Content: l})
 	}
 	return []Event{{Kind: Drained, Group: "g", Offset: int64(len(log))}, span(Final, 0, log), final}
@@ -31,7 +31,7 @@ func TestRulesOfQueues(t *testing.T) {
 		accept, reject      = shared(VerdictSent, Accept, 1, "a"), shared(VerdictSent, Reject, 1, "a")
 		confirmed, released = shared(VerdictConfirmed, Accept, 1, "a"), shared(VerdictConfirmed, Release, 1, "a")
 		first, second       = shared(Delivered, "", 1, "a"), shared(Delivered, "", 2, "a")
-		rejected, exhausted = Content{Letter: Letter{Rejected: true}}, Content{Letter: Letter{Deliveries: 2}}
+		rejected, exhausted = Content{DeadLetter: DeadLetter{Rejected: true}}, Content{DeadLetter: DeadLetter{Deliveries: 2}}
 		concurrent          = second
 	)
 	concurrent.Asked = time.Unix(1, 0)
@@ -49,10 +49,10 @@ func TestRulesOfQueues(t *testing.T) {
 		"an aborted record":     {Atomic, []Event{onlyCommitted, shared(DeliveredCommitted, "", 1, "t"), aborted}, nil},
 		"a forgotten attempt":   {AttemptsCount, []Event{all, released, first}, nil},
 		"an attempt too many":   {AttemptsCount, []Event{all, shared(Delivered, "", 3, "a")}, nil},
-		"nobody rejected it":    {LettersHaveCause, []Event{all}, drainedTo("a", rejected)},
-		"attempts were left":    {LettersHaveCause, []Event{all}, drainedTo("a", Content{Letter: Letter{Deliveries: 1}})},
-		"another value":         {LettersHaveCause, []Event{all}, drainedTo("a", Content{Sum: 1, Letter: exhausted.Letter})},
-		"an aborted letter":     {LettersHaveCause, []Event{onlyCommitted, aborted}, drainedTo("t-", exhausted)},
+		"nobody rejected it":    {DeadLettersHaveCause, []Event{all}, drainedTo("a", rejected)},
+		"attempts were left":    {DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{DeadLetter: DeadLetter{Deliveries: 1}})},
+		"another value":         {DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{Sum: 1, DeadLetter: exhausted.DeadLetter})},
+		"an aborted letter":     {DeadLettersHaveCause, []Event{onlyCommitted, aborted}, drainedTo("t-", exhausted)},
 		"another record":        {OneContent, []Event{all, span(Acked, 0, "b"), first}, nil},
 		"an unknown outcome":    {"", []Event{all, first, accept, second}, drainedTo("a")},
 		"perhaps deleted":       {"", []Event{all, {Kind: DeleteSent, Offset: 1}}, drainedTo("a")},

@@ -45,7 +45,7 @@ func (c *checker) checkProducers() {
 		return // an internal topic
 	}
 	for _, r := range c.log {
-		if r.Marker != "" || r.Letter != (Letter{}) {
+		if r.Marker != "" || r.DeadLetter != (DeadLetter{}) {
 			continue
 		}
 		if !sent[r.Content] {

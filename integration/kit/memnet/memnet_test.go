@@ -74,7 +74,7 @@ func TestConnection(t *testing.T) {
 			p.expect(p.a, "y", nil)
 			p.expect(p.b, "", os.ErrDeadlineExceeded)
 			p.expectDial(context.DeadlineExceeded)
-			time.AfterFunc(time.Second, p.MendAll)
+			time.AfterFunc(time.Second, p.RepairAll)
 			p.expect(p.b, "x", nil)
 		},
 		"a drop stops only the connections to its port": func(p pair) {
@@ -87,21 +87,21 @@ func TestConnection(t *testing.T) {
 			p.send(p.a, "y")
 			p.expect(p.b, "", os.ErrDeadlineExceeded)
 			p.expectDial(context.DeadlineExceeded)
-			p.MendAll()
+			p.RepairAll()
 			p.expect(p.b, "y", nil)
 		},
 		"a refusal resets and lasts": func(p pair) {
 			p.Refuse("b", "a")
 			p.expect(p.a, "", syscall.ECONNRESET)
 			p.expectDial(syscall.ECONNREFUSED)
-			p.MendAll()
+			p.RepairAll()
 			p.expectDial(nil)
 		},
 		"a slow link keeps the order": func(p pair) {
 			start := time.Now()
 			p.Slow("a", "b", time.Second)
 			p.send(p.a, "x")
-			p.Mend("a", "b")
+			p.Repair("a", "b")
 			p.send(p.a, "y")
 			p.expect(p.b, "xy", nil)
 			require.Equal(p, time.Second, time.Since(start))

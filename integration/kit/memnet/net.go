@@ -97,8 +97,8 @@ func (n *Net) Slow(a, b string, d time.Duration) {
 // clock advance.
 func (n *Net) SetLatency(d time.Duration) { n.change(func() { n.latency = d }) }
 
-// Mend undoes Cut, CutOneWay and Slow between two machines.
-func (n *Net) Mend(a, b string) {
+// Repair undoes Cut, CutOneWay and Slow between two machines.
+func (n *Net) Repair(a, b string) {
 	n.change(func() {
 		for _, l := range []link{{a, b}, {b, a}} {
 			delete(n.cut, l)
@@ -107,8 +107,8 @@ func (n *Net) Mend(a, b string) {
 	})
 }
 
-// MendAll repairs every link, and undoes Drop and Refuse too.
-func (n *Net) MendAll() {
+// RepairAll repairs every link, and undoes Drop and Refuse too.
+func (n *Net) RepairAll() {
 	n.change(func() {
 		clear(n.cut)
 		clear(n.dropped)

@@ -39,7 +39,7 @@ func (c *Cluster) checkManifest(tp cluster.TopicPartition, location string) erro
 	if latest == nil {
 		return err
 	}
-	for s, err := range manifests.Live(ctx, latest) {
+	for s, err := range manifests.LiveSegments(ctx, latest) {
 		if err == nil {
 			_, err = c.store.Head(ctx, s.Key)
 		}
@@ -58,7 +58,7 @@ func (c *Cluster) AuditStore() {
 		if err == nil {
 			return
 		}
-		if time.Since(began) > c.plan.Patience {
+		if time.Since(began) > c.plan.RecoveryTimeout {
 			c.history.Addf(history.StoreDiffers, "%v", err)
 			return
 		}

@@ -80,7 +80,7 @@ func (c *Cluster) bundles() (keys []string) {
 // AuditBundles waits until an idle cluster has deleted all bundles.
 func (c *Cluster) AuditBundles() {
 	for began := time.Now(); len(c.bundles()) > 0; time.Sleep(time.Second) {
-		if time.Since(began) > chaos.BundleRetention+c.plan.Patience {
+		if time.Since(began) > chaos.BundleRetention+c.plan.RecoveryTimeout {
 			c.history.Addf(history.StoreDiffers, "%d bundles outlive their retention, such as %s", len(c.bundles()), c.bundles()[0])
 			return
 		}

@@ -186,7 +186,7 @@ func (c *Cluster) Inject(f chaos.Fault) {
 	case chaos.FillDisk:
 		m.full.Store(true)
 	case chaos.StoreDown:
-		p.storeFaults.Outage(true)
+		p.storeFaults.SetOutage(true)
 	case chaos.StoreSlow:
 		p.storeFaults.Add(faultstore.Rule{Delay: f.Amount})
 	case chaos.StoreFlaky:
@@ -206,7 +206,7 @@ func (c *Cluster) anyLogDir() string { return c.logDirs[c.rng.IntN(len(c.logDirs
 
 // Heal implements chaos.Cluster.
 func (c *Cluster) Heal() {
-	c.net.MendAll()
+	c.net.RepairAll()
 	for _, m := range c.machines {
 		m.failure.Store(nil)
 		m.full.Store(false)

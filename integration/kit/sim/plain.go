@@ -54,11 +54,11 @@ func (c *Cluster) Restart() {
 }
 
 // AwaitReady returns once every node is ready, and knows that the others are.
-func (c *Cluster) AwaitReady(patience time.Duration) error {
+func (c *Cluster) AwaitReady(timeout time.Duration) error {
 	began := time.Now()
 	for _, m := range c.machines {
 		for ; m.readyNode() == nil; time.Sleep(10 * time.Millisecond) {
-			if err := c.Exited(m.id); err != nil || time.Since(began) > patience {
+			if err := c.Exited(m.id); err != nil || time.Since(began) > timeout {
 				return errors.Join(fmt.Errorf("node %d is not ready", m.id), err)
 			}
 		}

@@ -32,7 +32,7 @@ type Crash struct {
 		sync.Mutex
 		root *node
 		// pending are the changes of folders that are not durable, oldest first.
-		pending []change
+		pending []dirChange
 		locks   map[string]bool
 		rng     *rand.Rand
 		// usage caches the result of Usage, which tests poll very often. A change resets it to zero.
@@ -49,8 +49,8 @@ type node struct {
 	file                    fileData
 }
 
-// change is one atomic change of one or two folder entries.
-type change []entryChange
+// dirChange is one atomic change of one or two folder entries.
+type dirChange []entryChange
 
 type entryChange struct {
 	dir      *node
@@ -130,13 +130,13 @@ func (c *Crash) Kill() *Crash {
 	defer c.mu.Unlock()
 	seen := map[*node]*node{}
 	out := NewCrash(c.seed + 1)
-	out.mu.root = copyBoth(c.mu.root, seen)
+	out.mu.root = copyWithUnsynced(c.mu.root, seen)
 	for _, ch := range c.mu.pending {
-		copied := make(change, len(ch))
+		copied := make(dirChange, len(ch))
 		for i, e := range ch {
 			copied[i] = entryChange{
-				dir: copyBoth(e.dir, seen), name: e.name,
-				from: copyBoth(e.from, seen), to: copyBoth(e.to, seen),
+				dir: copyWithUnsynced(e.dir, seen), name: e.name,
+				from: copyWithUnsynced(e.from, seen), to: copyWithUnsynced(e.to, seen),
 			}
 		}
 		out.mu.pending = append(out.mu.pending, copied)
@@ -144,7 +144,7 @@ func (c *Crash) Kill() *Crash {
 	return out
 }
 
-func copyBoth(n *node, seen map[*node]*node) *node {
+func copyWithUnsynced(n *node, seen map[*node]*node) *node {
 	if n == nil {
 		return nil
 	}
@@ -159,10 +159,10 @@ func copyBoth(n *node, seen map[*node]*node) *node {
 	}
 	m.entries, m.durableEntries = map[string]*node{}, map[string]*node{}
 	for name, child := range n.entries {
-		m.entries[name] = copyBoth(child, seen)
+		m.entries[name] = copyWithUnsynced(child, seen)
 	}
 	for name, child := range n.durableEntries {
-		m.durableEntries[name] = copyBoth(child, seen)
+		m.durableEntries[name] = copyWithUnsynced(child, seen)
 	}
 	return m
 }
@@ -170,7 +170,7 @@ func copyBoth(n *node, seen map[*node]*node) *node {
 // durableView is the durable folder entries with some pending changes on top.
 type durableView map[*node]map[string]*node
 
-func (v durableView) at(dir *node, name string) *node {
+func (v durableView) lookup(dir *node, name string) *node {
 	if m, ok := v[dir]; ok {
 		if n, ok := m[name]; ok {
 			return n
@@ -179,16 +179,16 @@ func (v durableView) at(dir *node, name string) *node {
 	return dir.durableEntries[name]
 }
 
-func (v durableView) allows(ch change) bool {
+func (v durableView) allows(ch dirChange) bool {
 	for _, e := range ch {
-		if v.at(e.dir, e.name) != e.from {
+		if v.lookup(e.dir, e.name) != e.from {
 			return false
 		}
 	}
 	return true
 }
 
-func (v durableView) apply(ch change) {
+func (v durableView) apply(ch dirChange) {
 	for _, e := range ch {
 		if v[e.dir] == nil {
 			v[e.dir] = map[string]*node{}
@@ -254,7 +254,7 @@ func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-func split(name string) []string {
+func splitPath(name string) []string {
 	clean := strings.Trim(path.Clean("/"+name), "/")
 	if clean == "" {
 		return nil
@@ -265,7 +265,7 @@ func split(name string) []string {
 // findLocked returns the node under a name.
 func (c *Crash) findLocked(name string) (*node, error) {
 	n := c.mu.root
-	for _, part := range split(name) {
+	for _, part := range splitPath(name) {
 		if !n.dir {
 			return nil, syscall.ENOTDIR
 		}
@@ -280,7 +280,7 @@ func (c *Crash) findLocked(name string) (*node, error) {
 
 // parentLocked returns the folder that holds, or would hold, a name.
 func (c *Crash) parentLocked(name string) (*node, string, error) {
-	parts := split(name)
+	parts := splitPath(name)
 	if len(parts) == 0 {
 		return nil, "", os.ErrInvalid
 	}
@@ -462,7 +462,7 @@ func (c *Crash) MkdirAll(dir string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.mu.root
-	for _, part := range split(dir) {
+	for _, part := range splitPath(dir) {
 		next := n.entries[part]
 		if next == nil {
 			next = newDir()
@@ -494,7 +494,7 @@ func (c *Crash) SyncDir(dir string) error {
 		name string
 	}
 	needed := map[entry]bool{}
-	var rest []change
+	var rest []dirChange
 	taken := make([]bool, len(c.mu.pending))
 	for i := len(c.mu.pending) - 1; i >= 0; i-- {
 		for _, e := range c.mu.pending[i] {

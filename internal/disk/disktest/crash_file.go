@@ -30,7 +30,7 @@ func (d *fileData) clone() fileData {
 	}
 }
 
-func (d *fileData) mark(from, to int64) {
+func (d *fileData) markDirty(from, to int64) {
 	if to <= from {
 		return
 	}
@@ -42,8 +42,8 @@ func (d *fileData) mark(from, to int64) {
 	}
 }
 
-// sectors calls fn with the range of every dirty sector.
-func (d *fileData) sectors(fn func(from, to int64)) {
+// eachDirtySector calls fn with the range of every dirty sector.
+func (d *fileData) eachDirtySector(fn func(from, to int64)) {
 	for i, word := range d.dirty {
 		for bit := 0; word != 0; bit++ {
 			if word&1 != 0 {
@@ -58,7 +58,7 @@ func (d *fileData) sectors(fn func(from, to int64)) {
 func (d *fileData) sync() {
 	size := int64(len(d.now))
 	d.durable = resize(d.durable, size)
-	d.sectors(func(from, to int64) {
+	d.eachDirtySector(func(from, to int64) {
 		if from < size {
 			copy(d.durable[from:min(to, size)], d.now[from:])
 		}
@@ -93,7 +93,7 @@ func (d *fileData) afterPowerLoss(rng *rand.Rand, keep float64) fileData {
 		}
 	}
 	out := resize(bytes.Clone(d.durable), size)
-	d.sectors(func(from, to int64) {
+	d.eachDirtySector(func(from, to int64) {
 		if rng.Float64() >= keep || from >= size {
 			return
 		}
@@ -165,11 +165,11 @@ func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	end := off + int64(len(p))
 	if size := int64(len(d.now)); end > size {
-		d.mark(size, end)
+		d.markDirty(size, end)
 		d.now, f.fs.mu.usage = resize(d.now, end), disk.Usage{}
 	}
 	copy(d.now[off:], p)
-	d.mark(off, end)
+	d.markDirty(off, end)
 	f.node.modified = time.Now()
 	return len(p), nil
 }
@@ -192,7 +192,7 @@ func (f *crashFile) Truncate(size int64) error {
 	defer f.fs.mu.Unlock()
 	d := &f.node.file
 	old := int64(len(d.now))
-	d.mark(min(old, size), max(old, size))
+	d.markDirty(min(old, size), max(old, size))
 	d.now, f.fs.mu.usage = resize(d.now, size), disk.Usage{}
 	f.node.modified = time.Now()
 	return nil

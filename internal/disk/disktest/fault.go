@@ -227,19 +227,19 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.fs.check(OpWriteAt, f.Name()); err != nil {
-		return f.torn(err, p, off), err
+		return f.writeTorn(err, p, off), err
 	}
 	return f.File.WriteAt(p, off)
 }
 
 func (f *faultFile) WriteV(bufs [][]byte, off int64) (int, error) {
 	if err := f.fs.check(OpWriteV, f.Name()); err != nil {
-		return f.torn(err, slices.Concat(bufs...), off), err
+		return f.writeTorn(err, slices.Concat(bufs...), off), err
 	}
 	return f.File.WriteV(bufs, off)
 }
 
-func (f *faultFile) torn(err error, p []byte, off int64) int {
+func (f *faultFile) writeTorn(err error, p []byte, off int64) int {
 	if !errors.Is(err, ErrTorn) {
 		return 0
 	}

@@ -80,7 +80,7 @@ func text(s string) Body { return func(b []byte) []byte { return varint.String(b
 // call returns a channel with the call's replies or its failure. Any reply but "more" is the last.
 func (k *kit) call(to cluster.BrokerID, b Body) chan string {
 	outcomes := make(chan string, 10)
-	require.NoError(k, k.caller.Call(k.Context(), to, b, Caller{
+	require.NoError(k, k.caller.Call(k.Context(), to, b, Callbacks{
 		Reply: func(in *varint.Reader) bool {
 			reply := in.String()
 			outcomes <- reply

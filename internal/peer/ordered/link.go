@@ -11,21 +11,21 @@ import (
 // A stream with unanswered calls sends a ping after each silent pingInterval. It ends after
 // silentIntervalsMax of them, so a slow call needs no timeout of its own.
 const (
-	beat      = time.Second
-	silentMax = 4
+	pingInterval       = time.Second
+	silentIntervalsMax = 4
 )
 
-// link is the calling end of a stream. Streams.mu guards its fields.
-type link struct {
+// outgoingStream is the calling end of a stream. Streams.mu guards its fields.
+type outgoingStream struct {
 	*stream
 	lastID uint64
-	calls  map[uint64]Caller
+	calls  map[uint64]Callbacks
 	silent int // ping intervals since the last frame arrived
 }
 
 // Callbacks receives the outcome of a call. Its functions must not block. They run without a
 // lock of this package, and never within Call. The zero value expects no reply.
-type Caller struct {
+type Callbacks struct {
 	// Reply takes a reply, and returns false if another one follows.
 	Reply func(in *varint.Reader) (last bool)
 	// Fail is called if the stream ends before the last reply.
@@ -33,7 +33,7 @@ type Caller struct {
 }
 
 // Call sends a call to another broker. It does not block.
-func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Caller) error {
+func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Callbacks) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Checked under the lock, so a cancelled call cannot follow the one that replaces it.
@@ -42,7 +42,7 @@ func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Calle
 	}
 	l := s.outgoing[to]
 	if l == nil || l.ctx.Err() != nil {
-		l = &link{stream: newStream(s.ctx, s.cfg.BytesMax), calls: map[uint64]Caller{}}
+		l = &outgoingStream{stream: newStream(s.ctx, s.cfg.BytesMax), calls: map[uint64]Callbacks{}}
 		s.outgoing[to] = l
 		s.workers.Go(func() { s.connect(l, to) })
 	}
@@ -58,25 +58,25 @@ func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Calle
 }
 
 // connect opens an outgoing stream and reads its replies until it ends.
-func (s *Streams) connect(l *link, to cluster.BrokerID) {
+func (s *Streams) connect(l *outgoingStream, to cluster.BrokerID) {
 	defer s.disconnect(l)
 	conn, err := s.cfg.Mesh.OpenBroker(l.ctx, to, s.cfg.Kind)
 	if err != nil {
 		s.cfg.Logger.Debug("cannot open a stream", "stream", s.cfg.Kind, "broker", to, "err", err)
 		return
 	}
-	s.workers.Go(func() { s.watch(l) })
+	s.workers.Go(func() { s.watchLiveness(l) })
 	taken := false
 	l.read(conn, func(id uint64, in *varint.Reader) {
 		if !taken { // the broker has closed our older streams (O2)
 			taken = true
 			s.workers.Go(func() { l.write(conn) })
 		}
-		s.replied(l, id, in)
+		s.handleReply(l, id, in)
 	})
 }
 
-func (s *Streams) replied(l *link, id uint64, in *varint.Reader) {
+func (s *Streams) handleReply(l *outgoingStream, id uint64, in *varint.Reader) {
 	s.mu.Lock()
 	c, ok := l.calls[id]
 	l.silent = 0
@@ -89,7 +89,7 @@ func (s *Streams) replied(l *link, id uint64, in *varint.Reader) {
 }
 
 // disconnect ends an outgoing stream and fails its calls.
-func (s *Streams) disconnect(l *link) {
+func (s *Streams) disconnect(l *outgoingStream) {
 	l.end()
 	s.mu.Lock()
 	calls := l.calls
@@ -101,8 +101,8 @@ func (s *Streams) disconnect(l *link) {
 }
 
 // watchLiveness closes an outgoing stream when the other broker stops responding.
-func (s *Streams) watch(l *link) {
-	tick := time.NewTicker(beat)
+func (s *Streams) watchLiveness(l *outgoingStream) {
+	tick := time.NewTicker(pingInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -116,10 +116,10 @@ func (s *Streams) watch(l *link) {
 		}
 		silent := l.silent
 		s.mu.Unlock()
-		if silent > silentMax {
+		if silent > silentIntervalsMax {
 			l.end()
 		} else if silent > 0 {
-			l.send(0, ping)
+			l.send(0, appendPing)
 		}
 	}
 }

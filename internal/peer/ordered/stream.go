@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	headBytes = 12
+	headerBytes = 12
 	// keptBytesMax bounds the buffers that a stream keeps.
 	keptBytesMax = 64 << 10
 )
@@ -47,7 +47,7 @@ func (s *stream) send(id uint64, b Body) {
 		return
 	}
 	s.out = b(binary.BigEndian.AppendUint64(append(s.out, 0, 0, 0, 0), id))
-	binary.BigEndian.PutUint32(s.out[at:], uint32(len(s.out)-at-headBytes))
+	binary.BigEndian.PutUint32(s.out[at:], uint32(len(s.out)-at-headerBytes))
 	chans.Signal(s.filled)
 }
 
@@ -79,7 +79,7 @@ func (s *stream) read(c net.Conn, take func(id uint64, in *varint.Reader)) {
 	defer s.end()
 	context.AfterFunc(s.ctx, func() { _ = c.Close() })
 	r := bufio.NewReader(c)
-	var head [headBytes]byte
+	var head [headerBytes]byte
 	var frame []byte
 	for {
 		_, err := io.ReadFull(r, head[:])

@@ -49,13 +49,13 @@ type Streams struct {
 	workers sync.WaitGroup
 
 	mu       sync.Mutex
-	outgoing map[cluster.BrokerID]*link
+	outgoing map[cluster.BrokerID]*outgoingStream
 	incoming map[cluster.BrokerID]*stream
 }
 
 // New returns streams that take calls once Listen has been called.
 func New(cfg Config) *Streams {
-	s := &Streams{cfg: cfg, outgoing: map[cluster.BrokerID]*link{}, incoming: map[cluster.BrokerID]*stream{}}
+	s := &Streams{cfg: cfg, outgoing: map[cluster.BrokerID]*outgoingStream{}, incoming: map[cluster.BrokerID]*stream{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -93,13 +93,13 @@ func (s *Streams) accept(conn net.Conn, from peer.Identity) {
 	}
 	in := newStream(s.ctx, s.cfg.BytesMax)
 	s.incoming[from.Node] = in
-	in.send(0, ping)
+	in.send(0, appendPing)
 	s.workers.Go(func() { in.write(conn) })
 	s.workers.Go(func() {
 		serve := s.cfg.Accept(in.ctx, from.Node)
 		in.read(conn, func(id uint64, body *varint.Reader) {
 			if id == 0 {
-				in.send(0, ping)
+				in.send(0, appendPing)
 				return
 			}
 			serve(body, func(b Body) { in.send(id, b) })
@@ -107,4 +107,4 @@ func (s *Streams) accept(conn net.Conn, from peer.Identity) {
 	})
 }
 
-func ping(b []byte) []byte { return append(b, 0) }
+func appendPing(b []byte) []byte { return append(b, 0) }

@@ -111,7 +111,7 @@ func TestANewStreamEndsTheOldOneOfThatBroker(t *testing.T) {
 		k.call(2, text("old"))
 		old := k.next()
 		k.net.Host("b1").Vanish()
-		require.NoError(k, k.start(3).Call(k.Context(), 2, text("other"), Caller{}))
+		require.NoError(k, k.start(3).Call(k.Context(), 2, text("other"), Callbacks{}))
 		other := k.next()
 		require.NoError(k, old.stream.Err())
 
@@ -140,7 +140,7 @@ func TestFramesAreSentOnlyAfterTheServerTakesTheStream(t *testing.T) {
 		pingFrame := []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 		require.Empty(k, exchange(nil))
 		require.Equal(k, []byte{0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 1, 1, 'a'}, exchange(pingFrame))
-		<-time.After(beat)
+		<-time.After(pingInterval)
 		require.Equal(k, pingFrame, exchange([]byte{0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 1, 1, 'b'}))
 		require.Equal(k, []string{"b"}, received(outcome))
 		<-time.After(time.Minute)
@@ -151,12 +151,12 @@ func TestFramesAreSentOnlyAfterTheServerTakesTheStream(t *testing.T) {
 func TestASlowCallFailsOnlyIfTheBrokerIsSilent(t *testing.T) {
 	bubble(t, func(k *kit) {
 		outcome := k.call(2, text("slow"))
-		<-time.After(time.Minute + beat/2)
+		<-time.After(time.Minute + pingInterval/2)
 		require.Equal(k, "slow", k.next().text)
 		k.net.Host("b2").Freeze()
-		<-time.After(silentMax * beat)
+		<-time.After(silentIntervalsMax * pingInterval)
 		require.Empty(k, received(outcome))
-		<-time.After(beat)
+		<-time.After(pingInterval)
 		require.Equal(k, []string{failed}, received(outcome))
 	})
 }
@@ -164,10 +164,10 @@ func TestASlowCallFailsOnlyIfTheBrokerIsSilent(t *testing.T) {
 func TestUnansweredCallsAreBounded(t *testing.T) {
 	bubble(t, func(k *kit) {
 		for range testCallsMax {
-			require.NoError(k, k.caller.Call(k.Context(), 2, text("expects no reply"), Caller{}))
+			require.NoError(k, k.caller.Call(k.Context(), 2, text("expects no reply"), Callbacks{}))
 			k.call(2, text("counts"))
 		}
-		require.ErrorIs(k, k.caller.Call(k.Context(), 2, text("refused"), Caller{}), ErrBusy)
+		require.ErrorIs(k, k.caller.Call(k.Context(), 2, text("refused"), Callbacks{}), ErrBusy)
 		calls := received(k.served)
 		require.Len(k, calls, 2*testCallsMax)
 		calls[1].reply(text("done"))
@@ -193,13 +193,13 @@ func TestCallsThatCannotBeSent(t *testing.T) {
 	bubble(t, func(k *kit) {
 		ctx, cancel := context.WithCancel(k.Context())
 		cancel()
-		require.ErrorIs(k, k.caller.Call(ctx, 2, text("cancelled"), Caller{}), ErrEnded)
+		require.ErrorIs(k, k.caller.Call(ctx, 2, text("cancelled"), Callbacks{}), ErrEnded)
 		require.Equal(k, []string{failed}, received(k.call(3, text("broker is down"))))
 		require.Equal(k, []string{failed}, received(k.call(9, text("broker is unknown"))))
 		k.server.Close()
 		require.Equal(k, []string{failed}, received(k.call(2, text("server is closed"))))
 		k.caller.Close()
-		require.ErrorIs(k, k.caller.Call(k.Context(), 2, text("caller is closed"), Caller{}), ErrEnded)
+		require.ErrorIs(k, k.caller.Call(k.Context(), 2, text("caller is closed"), Callbacks{}), ErrEnded)
 		require.Empty(k, received(k.served))
 	})
 }

@@ -25,7 +25,7 @@ var files embed.FS
 var views = page.NewViews(files, nil)
 
 // Routes registers the page.
-func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Access.Path, show) }
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Access.Path, serveAccess) }
 
 var userListing = page.Listing[user.Row]{
 	Noun: "user", Prefix: "user-", PerPage: 20, Text: func(u user.Row) string { return u.User },
@@ -51,39 +51,39 @@ var quotaListing = page.Listing[quota.Line]{
 }
 
 // section is one table of the Access page, with the commands that change its rows.
-type part[T any] struct {
+type section[T any] struct {
 	Table    page.Table[T]
 	Err      error
 	Commands []string
 }
 
-func partOf[T any](r *http.Request, l page.Listing[T], rows []T, err error, commands ...string) part[T] {
+func newSection[T any](r *http.Request, l page.Listing[T], rows []T, err error, commands ...string) section[T] {
 	for i, args := range commands {
-		commands[i] = visit.Of(r).Command(args)
+		commands[i] = visit.FromRequest(r).Command(args)
 	}
-	return part[T]{page.List(r, rows, l), err, commands}
+	return section[T]{page.List(r, rows, l), err, commands}
 }
 
-func show(w http.ResponseWriter, r *http.Request) {
+func serveAccess(w http.ResponseWriter, r *http.Request) {
 	var v struct {
-		Users        part[user.Row]
-		ACLs         part[acl.Row]
-		Quotas       part[quota.Line]
+		Users        section[user.Row]
+		ACLs         section[acl.Row]
+		Quotas       section[quota.Line]
 		NoAuthorizer bool
 	}
 	var parts sync.WaitGroup
 	parts.Go(func() {
 		rows, err := user.List(r.Context(), visit.Client(r))
-		v.Users = partOf(r, userListing, rows, err, "user set NAME", "user delete NAME")
+		v.Users = newSection(r, userListing, rows, err, "user set NAME", "user delete NAME")
 	})
 	parts.Go(func() {
 		rows, err := acl.List(r.Context(), visit.Client(r))
 		v.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
-		v.ACLs = partOf(r, aclListing, rows, err, "acl grant --principal NAME --producer --topic TOPIC",
+		v.ACLs = newSection(r, aclListing, rows, err, "acl grant --principal NAME --producer --topic TOPIC",
 			"acl grant --principal NAME --consumer --topic TOPIC --group GROUP", "acl revoke --principal NAME --all")
 	})
 	rows, err := quota.List(r.Context(), visit.Client(r))
-	v.Quotas = partOf(r, quotaListing, rows, err, "quota set --user NAME producer_byte_rate=10MiB", "quota remove --user NAME")
+	v.Quotas = newSection(r, quotaListing, rows, err, "quota set --user NAME producer_byte_rate=10MiB", "quota remove --user NAME")
 	parts.Wait()
 	views.Render(w, r, "access.html", page.View{Title: "Access", Section: page.Access, Data: v})
 }

@@ -33,15 +33,15 @@ var offsetListing = page.Listing[group.Offset]{
 		{Title: "Partition", Number: true},
 		{Title: "Committed", Number: true, Wide: true},
 		{Title: "Log end", Number: true, Wide: true},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(o group.Offset) int64 { return known(o.Lag) })},
-		{Key: "age", Title: "Behind", Number: true, Compare: page.By(func(o group.Offset) int64 { return known(o.Unread.AgeMs) })},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(o group.Offset) int64 { return sortValue(o.Lag) })},
+		{Key: "age", Title: "Behind", Number: true, Compare: page.By(func(o group.Offset) int64 { return sortValue(o.Unread.AgeMs) })},
 		{Title: "Read by", Wide: true},
 	},
 }
 
-// listings returns the tables of a group. A share group has the work of its queues in
+// groupListings returns the tables of a group. A share group has the work of its queues in
 // place of readers, and held records in place of its members' lag.
-func listings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
+func groupListings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
 	offsets, members := offsetListing, memberListing
 	if g.Table() != "" {
 		offsets.Columns = offsets.Columns[:6]
@@ -63,7 +63,7 @@ func byPartition(a, b group.Offset) int {
 // member is a member with the lag of its partitions, or with the records that it holds.
 type member struct {
 	group.Member
-	Lag    output.Known
+	Lag    output.OptionalInt
 	Moving bool // the member has yet to reach its target assignment
 }
 
@@ -74,20 +74,20 @@ var memberListing = page.Listing[member]{
 		{Key: "client", Title: "Client", Compare: page.By(func(m member) string { return m.ClientID })},
 		{Key: "host", Title: "Host", Wide: true, Compare: page.By(func(m member) string { return m.Host })},
 		{Title: "Assignment"},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(m member) int64 { return known(m.Lag) })},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(m member) int64 { return sortValue(m.Lag) })},
 	},
 }
 
 func membersOf(g *group.Group) (members []member) {
-	lag := map[string]output.Known{}
+	lag := map[string]output.OptionalInt{}
 	for _, o := range g.Offsets {
 		if o.MemberID != nil && o.Lag.OK {
-			lag[*o.MemberID] = output.KnownTo(lag[*o.MemberID].N + o.Lag.N)
+			lag[*o.MemberID] = output.IntOf(lag[*o.MemberID].N + o.Lag.N)
 		}
 	}
 	for _, m := range g.Members {
 		if g.IsShare() {
-			members = append(members, member{Member: m, Lag: g.HeldBy(m.MemberID)})
+			members = append(members, member{Member: m, Lag: g.RecordsHeldBy(m.MemberID)})
 			continue
 		}
 		members = append(members, member{m, lag[m.MemberID], m.Epoch != nil && !reflect.DeepEqual(m.Assignment, m.TargetAssignment)})
@@ -96,7 +96,7 @@ func membersOf(g *group.Group) (members []member) {
 }
 
 type groupView struct {
-	Group      *summary
+	Group      *groupSummary
 	Partitions page.Table[group.Offset]
 	Members    page.Table[member]
 	Deleted    int64 // offsets that left the log unread
@@ -105,36 +105,36 @@ type groupView struct {
 	Command    string
 }
 
-func show(w http.ResponseWriter, r *http.Request) {
+func serveGroup(w http.ResponseWriter, r *http.Request) {
 	name := r.FormValue("name")
 	if name == "" {
-		page.Fail(w, r, page.Groups, errNoName)
+		page.RenderError(w, r, page.Groups, errNoName)
 		return
 	}
 	var g group.Group
 	var abandoned map[string]bool
-	err := visit.Client(r).WithGroups(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
-		if g, err = group.Describe(ctx, conn, group.PageWait, name); err == nil {
-			if left, err := group.HideTables(ctx, conn, detailWait, []group.Group{g}); len(left) == 0 {
+	err := visit.Client(r).WithGroupCoordinator(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
+		if g, err = group.Describe(ctx, conn, group.ConsoleStepTimeout, name); err == nil {
+			if left, err := group.FilterTableGroups(ctx, conn, agesTimeout, []group.Group{g}); len(left) == 0 {
 				return cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
 			}
-			group.AddAges(ctx, conn, detailWait, []group.Group{g})
-			abandoned = group.Abandoned(ctx, conn, detailWait, []group.Group{g}, time.Now().Add(-growthWindow))
+			group.AddTimeLag(ctx, conn, agesTimeout, []group.Group{g})
+			abandoned = group.FindAbandoned(ctx, conn, agesTimeout, []group.Group{g}, time.Now().Add(-growthWindow))
 		}
 		return err
 	})
 	if err != nil {
-		page.Fail(w, r, page.Groups, err)
+		page.RenderError(w, r, page.Groups, err)
 		return
 	}
-	offsets, members := listings(&g)
+	offsets, members := groupListings(&g)
 	v := groupView{
 		Group: summarize(&g), Partitions: page.List(r, g.Offsets, offsets), Members: page.List(r, membersOf(&g), members),
-		AgesMax: group.AgesMax, ReadOnly: visit.Of(r).ReadOnly, Command: command(r, "describe", name, "--members", "--offsets"),
+		AgesMax: group.MaxAgeProbes, ReadOnly: visit.FromRequest(r).ReadOnly, Command: groupCommand(r, "describe", name, "--members", "--offsets"),
 	}
 	v.Group.abandoned = abandoned[name]
 	for _, o := range g.Offsets {
 		v.Deleted += o.Unread.Deleted
 	}
-	views.Render(w, r, "group.html", page.View{Title: output.Shown(name), Section: page.Groups, Data: v})
+	views.Render(w, r, "group.html", page.View{Title: output.SafeName(name), Section: page.Groups, Data: v})
 }

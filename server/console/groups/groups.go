@@ -17,42 +17,42 @@ import (
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"age": age, "text": text, "held": group.HeldRecords})
+var views = page.NewViews(files, template.FuncMap{"age": formatAge, "text": stringOrEmpty, "held": group.HeldRecords})
 
 // Routes registers the pages.
 func Routes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /console/groups", list)
-	mux.HandleFunc("GET /console/group", show)
-	mux.HandleFunc("GET /console/group/reset", preview)
-	mux.HandleFunc("POST /console/group/reset", apply)
+	mux.HandleFunc("GET /console/groups", serveList)
+	mux.HandleFunc("GET /console/group", serveGroup)
+	mux.HandleFunc("GET /console/group/reset", serveResetPreview)
+	mux.HandleFunc("POST /console/group/reset", serveResetApply)
 }
 
 // formatAge formats an age, without the milliseconds once it reaches a second.
-func age(ms int64) string {
+func formatAge(ms int64) string {
 	if ms >= 1000 {
 		ms -= ms % 1000
 	}
 	return units.Millis(ms)
 }
 
-func text(s *string) string { return *cmp.Or(s, new(string)) }
+func stringOrEmpty(s *string) string { return *cmp.Or(s, new(string)) }
 
 // sortValue returns k's number, or a value that sorts below all others if k is unknown.
-func known(k output.Known) int64 {
+func sortValue(k output.OptionalInt) int64 {
 	if !k.OK {
 		return -1 << 63
 	}
 	return k.N
 }
 
-// command returns a command line of `strandline group` for one group.
-func command(r *http.Request, verb, name string, flags ...string) string {
+// groupCommand returns a command line of `strandline group` for one group.
+func groupCommand(r *http.Request, verb, name string, flags ...string) string {
 	args := ""
 	for _, flag := range flags {
-		args += " " + output.ShellWord(flag)
+		args += " " + output.ShellQuote(flag)
 	}
 	if strings.HasPrefix(name, "-") { // it would be read as a flag
-		return visit.Of(r).Command("group "+verb+args) + " -- " + output.ShellWord(name)
+		return visit.FromRequest(r).Command("group "+verb+args) + " -- " + output.ShellQuote(name)
 	}
-	return visit.Of(r).Command("group " + verb + " " + output.ShellWord(name) + args)
+	return visit.FromRequest(r).Command("group " + verb + " " + output.ShellQuote(name) + args)
 }

@@ -22,11 +22,11 @@ const resetTimeout = 15 * time.Second
 // offsetsFile is the placeholder file name for pasted offsets in the command line shown.
 const offsetsFile = "OFFSETS.csv"
 
-// target is one way to choose the new offsets. If it has an Input, the form's field of
+// resetTarget is one way to choose the new offsets. If it has an Input, the form's field of
 // the name Key holds its value.
-type target struct{ Key, Title, Input, Example string }
+type resetTarget struct{ Key, Title, Input, Example string }
 
-var targets = []target{
+var resetTargets = []resetTarget{
 	{Key: "earliest", Title: "The start of the log"},
 	{Key: "latest", Title: "The end of the log"},
 	{Key: "time", Title: "A time, in UTC", Input: "datetime-local"},
@@ -38,7 +38,7 @@ var targets = []target{
 }
 
 // parseResetForm reads the form into the settings of group reset-offsets, and into its flags.
-func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
+func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, err error) {
 	to := form.Get("to")
 	value := strings.TrimSpace(form.Get(to))
 	if to == "file" {
@@ -86,22 +86,22 @@ func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
 type resetView struct {
 	Name     string
 	Form     url.Values
-	Targets  []target
+	Targets  []resetTarget
 	ReadOnly bool
 	Err      error
 
 	group.ResetResult
-	Moves         []move // not paged, since each page would be another preview
-	Back, Forward int64  // offsets that the group reads again, and that it skips
-	Plan          string // the previewed offsets, for the form that applies them
+	Moves         []offsetChange // not paged, since each page would be another preview
+	Back, Forward int64          // offsets that the group reads again, and that it skips
+	Plan          string         // the previewed offsets, for the form that applies them
 	Action        string
 	Command       string
 }
 
 // offsetChange is one partition in a reset's preview. By is unknown if nothing was committed.
-type move struct {
+type offsetChange struct {
 	group.ResetOffset
-	By output.Known
+	By output.OptionalInt
 }
 
 // newResetView reads the query. The form sends the name as id, escaped once more, because
@@ -109,24 +109,24 @@ type move struct {
 func newResetView(r *http.Request) *resetView {
 	form := r.URL.Query()
 	id, _ := url.QueryUnescape(form.Get("id"))
-	return &resetView{Name: cmp.Or(id, form.Get("name")), Form: form, Targets: targets, ReadOnly: visit.Of(r).ReadOnly, Action: r.URL.RequestURI()}
+	return &resetView{Name: cmp.Or(id, form.Get("name")), Form: form, Targets: resetTargets, ReadOnly: visit.FromRequest(r).ReadOnly, Action: r.URL.RequestURI()}
 }
 
 func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) {
 	for _, o := range v.Offsets {
-		m := move{o, output.Known{N: o.New - o.Old.N, OK: o.Old.OK}}
+		m := offsetChange{o, output.OptionalInt{N: o.New - o.Old.N, OK: o.Old.OK}}
 		if v.Moves = append(v.Moves, m); m.By.OK {
 			v.Back, v.Forward = v.Back+max(-m.By.N, 0), v.Forward+max(m.By.N, 0)
 		}
 	}
-	views.Render(w, r, name, page.View{Title: "Reset " + output.Shown(v.Name), Section: page.Groups, Status: page.StatusOf(v.Err), Data: v})
+	views.Render(w, r, name, page.View{Title: "Reset " + output.SafeName(v.Name), Section: page.Groups, Status: page.StatusOf(v.Err), Data: v})
 }
 
-// preview shows the form and, once a target is chosen, the new offsets.
-func preview(w http.ResponseWriter, r *http.Request) {
+// serveResetPreview shows the form and, once a target is chosen, the new offsets.
+func serveResetPreview(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
 	if v.Name == "" {
-		page.Fail(w, r, page.Groups, errNoName)
+		page.RenderError(w, r, page.Groups, errNoName)
 		return
 	}
 	if v.Form.Has("to") {
@@ -136,7 +136,7 @@ func preview(w http.ResponseWriter, r *http.Request) {
 }
 
 func (v *resetView) preview(r *http.Request) error {
-	reset, flags, err := resetOf(v.Form)
+	reset, flags, err := parseResetForm(v.Form)
 	if err != nil {
 		return err
 	}
@@ -146,13 +146,13 @@ func (v *resetView) preview(r *http.Request) error {
 	if v.ResetResult, err = reset.Preview(r.Context(), v.Name); err != nil {
 		return err
 	}
-	v.Command = command(r, "reset-offsets", v.Name, append(flags, "--execute")...)
+	v.Command = groupCommand(r, "reset-offsets", v.Name, append(flags, "--execute")...)
 	v.Plan, err = encodePlan(v.Offsets)
 	return err
 }
 
-// planned is an offset of a preview as the form carries it. Old is -1 if there was none.
-type planned struct {
+// plannedOffset is an offset of a preview as the form carries it. Old is -1 if there was none.
+type plannedOffset struct {
 	Topic     string `json:"t"`
 	Partition int32  `json:"p"`
 	Old       int64  `json:"o"`
@@ -160,23 +160,23 @@ type planned struct {
 }
 
 func encodePlan(offsets []group.ResetOffset) (string, error) {
-	var plan []planned
+	var plan []plannedOffset
 	for _, o := range offsets {
-		plan = append(plan, planned{o.Topic, o.Partition, max(known(o.Old), -1), o.New})
+		plan = append(plan, plannedOffset{o.Topic, o.Partition, max(sortValue(o.Old), -1), o.New})
 	}
 	text, err := json.Marshal(plan)
 	return string(text), err
 }
 
 func decodePlan(text string) (offsets []group.ResetOffset, err error) {
-	var plan []planned
+	var plan []plannedOffset
 	if err := json.Unmarshal([]byte(text), &plan); err != nil {
 		return nil, usage.Errorf("the form holds no preview; preview again")
 	}
 	for _, p := range plan {
 		o := group.ResetOffset{Topic: p.Topic, Partition: p.Partition, New: p.New}
 		if p.Old >= 0 {
-			o.Old = output.KnownTo(p.Old)
+			o.Old = output.IntOf(p.Old)
 		}
 		offsets = append(offsets, o)
 	}
@@ -184,7 +184,7 @@ func decodePlan(text string) (offsets []group.ResetOffset, err error) {
 }
 
 // serveResetApply commits the previewed offsets in the form. The URL only feeds the command shown.
-func apply(w http.ResponseWriter, r *http.Request) {
+func serveResetApply(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
 	if v.Err = v.apply(r); len(v.Offsets) == 0 {
 		v.render(w, r, "reset.html")
@@ -194,7 +194,7 @@ func apply(w http.ResponseWriter, r *http.Request) {
 }
 
 func (v *resetView) apply(r *http.Request) error {
-	if v.Name == "" || r.PostFormValue("confirm") != output.Shown(v.Name) {
+	if v.Name == "" || r.PostFormValue("confirm") != output.SafeName(v.Name) {
 		return usage.Errorf("the name that you typed is not the group's; nothing was reset")
 	}
 	previewed, err := decodePlan(r.PostFormValue("plan"))
@@ -203,15 +203,15 @@ func (v *resetView) apply(r *http.Request) error {
 	}
 	c := visit.Client(r)
 	c.Timeout = resetTimeout
-	result, err := group.Apply(r.Context(), c, v.Name, previewed)
+	result, err := group.ApplyReset(r.Context(), c, v.Name, previewed)
 	if err != nil {
 		return err
 	}
-	if reset, flags, err := resetOf(v.Form); err == nil {
+	if reset, flags, err := parseResetForm(v.Form); err == nil {
 		if len(reset.Topics) > 0 {
 			result.Skipped = nil // the form has chosen the partitions
 		}
-		v.Command = command(r, "reset-offsets", v.Name, append(flags, "--execute")...)
+		v.Command = groupCommand(r, "reset-offsets", v.Name, append(flags, "--execute")...)
 	}
 	v.ResetResult = result
 	return result.Failed

@@ -17,38 +17,38 @@ import (
 )
 
 // logDirsTimeout bounds DescribeLogDirs to a broker that has just answered a status request.
-const disksWait = 2 * time.Second
+const logDirsTimeout = 2 * time.Second
 
-// disks are one broker's log directories.
-type disks struct {
-	Dirs []dir
+// brokerDisks are one broker's log directories.
+type brokerDisks struct {
+	Dirs []logDir
 	Err  error
 }
 
-// dir is a log directory, with the size of its file system.
-type dir struct {
+// logDir is a log directory, with the size of its file system.
+type logDir struct {
 	Path        string
 	Free, Total int64
 	Offline     bool
 }
 
-func (d dir) Used() float64 { return 1 - float64(d.Free)/float64(max(d.Total, 1)) }
+func (d logDir) Used() float64 { return 1 - float64(d.Free)/float64(max(d.Total, 1)) }
 
 // describeDisks reads the log directories of all reachable brokers concurrently.
-func disksOf(r *http.Request, nodes []report.Node) map[cluster.BrokerID]disks {
+func describeDisks(r *http.Request, nodes []report.Node) map[cluster.BrokerID]brokerDisks {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	all := map[cluster.BrokerID]disks{}
+	all := map[cluster.BrokerID]brokerDisks{}
 	for _, n := range nodes {
 		if !n.Answers || n.State == report.Fenced || n.State == report.Starting || !slices.Contains(n.Roles, "broker") {
 			continue
 		}
 		asking.Go(func() {
-			var d disks
+			var d brokerDisks
 			c := visit.Client(r)
-			c.Timeout = disksWait
+			c.Timeout = logDirsTimeout
 			d.Err = c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) (err error) {
-				d.Dirs, err = dirsOf(ctx, conn.Broker(int(n.ID)))
+				d.Dirs, err = describeLogDirs(ctx, conn.Broker(int(n.ID)))
 				return err
 			})
 			mu.Lock()
@@ -60,7 +60,7 @@ func disksOf(r *http.Request, nodes []report.Node) map[cluster.BrokerID]disks {
 	return all
 }
 
-func dirsOf(ctx context.Context, broker kmsg.Requestor) (dirs []dir, _ error) {
+func describeLogDirs(ctx context.Context, broker kmsg.Requestor) (dirs []logDir, _ error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every replica
 	resp, err := req.RequestWith(ctx, broker)
@@ -68,7 +68,7 @@ func dirsOf(ctx context.Context, broker kmsg.Requestor) (dirs []dir, _ error) {
 		return nil, err
 	}
 	for _, d := range resp.Dirs {
-		dirs = append(dirs, dir{Path: d.Dir, Free: d.UsableBytes, Total: d.TotalBytes, Offline: d.ErrorCode != 0})
+		dirs = append(dirs, logDir{Path: d.Dir, Free: d.UsableBytes, Total: d.TotalBytes, Offline: d.ErrorCode != 0})
 	}
 	return dirs, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -30,8 +30,8 @@ var views = page.NewViews(files, template.FuncMap{"votersText": cluster.VotersTe
 // Routes adds the page and its parts to mux.
 func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
-	mux.HandleFunc("GET /{$}", show)
-	mux.HandleFunc("GET /console/traffic", traffic)
+	mux.HandleFunc("GET /{$}", serveOverview)
+	mux.HandleFunc("GET /console/traffic", serveTraffic)
 }
 
 type view struct {
@@ -39,42 +39,42 @@ type view struct {
 	Err    error // why the cluster status is missing; Nodes then holds only what any client may see
 	Denied bool
 
-	Trouble       *cluster.Trouble
-	Disks         map[metadata.BrokerID]disks
+	Trouble       *cluster.HealthProblem
+	Disks         map[metadata.BrokerID]brokerDisks
 	Active, Racks int
 	Leaders       int
 	NoStore       *report.Node // the first broker that cannot use the object store
 	Attention     page.Table[report.Partition]
 }
 
-var attention = page.Listing[report.Partition]{
+var unhealthyPartitionListing = page.Listing[report.Partition]{
 	Noun: "partition", Sort: "state", PerPage: 20,
 	Text: func(p report.Partition) string { return p.Topic },
 	Columns: []page.Column[report.Partition]{
 		{Key: "topic", Title: "Topic", Compare: page.By(func(p report.Partition) string { return p.Topic })},
 		{Title: "Partition", Number: true},
-		{Key: "state", Title: "State", Compare: page.By(cluster.Urgency)},
+		{Key: "state", Title: "State", Compare: page.By(cluster.UrgencyRank)},
 		{Title: "Leader", Wide: true},
 		{Title: "Replicas", Wide: true},
 		{Title: "In sync", Wide: true},
 	},
 }
 
-func show(w http.ResponseWriter, r *http.Request) {
+func serveOverview(w http.ResponseWriter, r *http.Request) {
 	var v view
 	c := visit.Client(r)
-	if v.Err = c.GetPage(r.Context(), report.ClusterPath, &v.Cluster); v.Err == nil {
-		v.Trouble, v.Disks = cluster.TroubleOf(&v.Cluster, visit.Of(r).Command), disksOf(r, v.Nodes)
-		v.Attention = page.List(r, v.Partitions, attention)
-		v.count()
-		v.shareNotes()
-	} else if v.Denied = client.Denied(v.Err); v.Denied {
+	if v.Err = c.GetStatus(r.Context(), report.ClusterPath, &v.Cluster); v.Err == nil {
+		v.Trouble, v.Disks = cluster.CheckHealth(&v.Cluster, visit.FromRequest(r).Command), describeDisks(r, v.Nodes)
+		v.Attention = page.List(r, v.Partitions, unhealthyPartitionListing)
+		v.computeTotals()
+		v.dedupeNodeNotes()
+	} else if v.Denied = client.IsAuthorizationError(v.Err); v.Denied {
 		_ = c.WithAdmin(r.Context(), v.listBrokers) // the page already shows an error
 	}
 	views.Render(w, r, "overview.html", page.View{Title: "Cluster", Section: page.Cluster, Data: &v})
 }
 
-func (v *view) count() {
+func (v *view) computeTotals() {
 	var racks []string
 	for _, n := range v.Nodes {
 		if v.Leaders += n.Leaders; n.State == report.Active {
@@ -91,7 +91,7 @@ func (v *view) count() {
 }
 
 // dedupeNodeNotes shows a cause that several nodes report only in the first such node's row.
-func (v *view) shareNotes() {
+func (v *view) dedupeNodeNotes() {
 	notes := cluster.NotesOf(v.Nodes)
 	for i := range v.Nodes {
 		var own []string
@@ -125,9 +125,9 @@ func (v *view) listBrokers(ctx context.Context, adm *kadm.Client) error {
 }
 
 // serveTraffic answers with the current data point of the traffic graphs.
-func traffic(w http.ResponseWriter, r *http.Request) {
+func serveTraffic(w http.ResponseWriter, r *http.Request) {
 	var now report.Traffic
-	if err := visit.Client(r).GetPage(r.Context(), report.TrafficPath, &now); err != nil {
+	if err := visit.Client(r).GetStatus(r.Context(), report.TrafficPath, &now); err != nil {
 		http.Error(w, client.Explain(err), page.StatusOf(err))
 		return
 	}

@@ -19,24 +19,24 @@ import (
 	"strandline/admin/usage"
 )
 
-var funcs = template.FuncMap{
-	"shown":       func(v any) string { return output.Shown(fmt.Sprint(v)) },
-	"code":        func(line string) string { return Visible([]byte(line), "\t") },
-	"prose":       prose,
+var templateFuncs = template.FuncMap{
+	"shown":       func(v any) string { return output.SafeName(fmt.Sprint(v)) },
+	"code":        func(line string) string { return EscapeInvisible([]byte(line), "\t") },
+	"prose":       messageHTML,
 	"heldUploads": HeldUploads,
-	"command":     command,
-	"tone":        GroupTone,
-	"problem":     problemOf,
-	"count":       count,
-	"counted":     counted,
-	"bytes":       numeric(func(n float64) string { return units.Bytes(int64(n)) }),
-	"rate":        numeric(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
-	"millis":      numeric(func(n float64) string { return units.Millis(int64(n)) }),
-	"seconds":     numeric(func(n float64) string { return duration(time.Duration(n * float64(time.Second))) }),
-	"percent":     numeric(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
-	"money":       numeric(output.Dollars),
+	"command":     commandHTML,
+	"tone":        GroupStateClass,
+	"problem":     newErrorBox,
+	"count":       formatCount,
+	"counted":     countWithNoun,
+	"bytes":       numberFormatter(func(n float64) string { return units.Bytes(int64(n)) }),
+	"rate":        numberFormatter(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
+	"millis":      numberFormatter(func(n float64) string { return units.Millis(int64(n)) }),
+	"seconds":     numberFormatter(func(n float64) string { return formatDuration(time.Duration(n * float64(time.Second))) }),
+	"percent":     numberFormatter(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
+	"money":       numberFormatter(output.Dollars),
 	"width":       func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
-	"duration":    duration,
+	"duration":    formatDuration,
 	"time":        timeElement,
 	"ids": func(ids any) string {
 		return output.OrDash(strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ", "))
@@ -59,13 +59,13 @@ func URL(path string, pairs ...any) string {
 	return path
 }
 
-// unwrapNumber unwraps a pointer or an output.Known. The result is not valid if the number is missing.
-func numberIn(v any) reflect.Value {
+// unwrapNumber unwraps a pointer or an output.OptionalInt. The result is not valid if the number is missing.
+func unwrapNumber(v any) reflect.Value {
 	n := reflect.Indirect(reflect.ValueOf(v))
 	if !n.IsValid() {
 		return n
 	}
-	if known, ok := n.Interface().(output.Known); ok {
+	if known, ok := n.Interface().(output.OptionalInt); ok {
 		if !known.OK {
 			return reflect.Value{}
 		}
@@ -74,10 +74,10 @@ func numberIn(v any) reflect.Value {
 	return n
 }
 
-// numeric lets a format take any type of number, and prints a missing one as a dash.
-func numeric(format func(float64) string) func(any) string {
+// numberFormatter lets a format take any type of number, and prints a missing one as a dash.
+func numberFormatter(format func(float64) string) func(any) string {
 	return func(v any) string {
-		n := numberIn(v)
+		n := unwrapNumber(v)
 		if !n.IsValid() {
 			return "-"
 		}
@@ -85,11 +85,11 @@ func numeric(format func(float64) string) func(any) string {
 	}
 }
 
-func count(v any) string {
-	if n := numberIn(v); n.CanInt() {
+func formatCount(v any) string {
+	if n := unwrapNumber(v); n.CanInt() {
 		return humanize.Comma(n.Int()) // a float would round large offsets
 	}
-	return numeric(func(n float64) string {
+	return numberFormatter(func(n float64) string {
 		if math.Abs(n) < 10 {
 			return humanize.CommafWithDigits(math.Round(10*n)/10, 1)
 		}
@@ -97,8 +97,8 @@ func count(v any) string {
 	})(v)
 }
 
-func counted(v any, noun string) string {
-	n := count(v)
+func countWithNoun(v any, noun string) string {
+	n := formatCount(v)
 	if n != "1" {
 		noun += "s"
 	}
@@ -106,7 +106,7 @@ func counted(v any, noun string) string {
 }
 
 // formatDuration formats d, without the milliseconds once it reaches a second.
-func duration(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d >= time.Second {
 		d = d.Truncate(time.Second)
 	}
@@ -116,7 +116,7 @@ func duration(d time.Duration) string {
 // timeElement shows a time.Time or Unix milliseconds in UTC, as the commands do.
 func timeElement(v any) template.HTML {
 	var t time.Time
-	if n := numberIn(v); n.CanInt() && n.Int() >= 0 {
+	if n := unwrapNumber(v); n.CanInt() && n.Int() >= 0 {
 		t = time.UnixMilli(n.Int())
 	} else if n.IsValid() {
 		t, _ = n.Interface().(time.Time)
@@ -127,9 +127,9 @@ func timeElement(v any) template.HTML {
 	return template.HTML(t.UTC().Format(`<time datetime="2006-01-02T15:04:05.000Z">2006-01-02 15:04:05 UTC</time>`))
 }
 
-// Visible replaces control, bidirectional and other invisible characters by their
+// EscapeInvisible replaces control, bidirectional and other invisible characters by their
 // escapes, apart from those in kept.
-func Visible(text []byte, kept string) string {
+func EscapeInvisible(text []byte, kept string) string {
 	var out strings.Builder
 	for _, r := range string(text) {
 		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
@@ -152,10 +152,10 @@ func ParseTime(text string) (time.Time, error) {
 }
 
 // messageHTML renders a command-line message as HTML. Text between backquotes becomes code.
-func prose(message string) template.HTML {
+func messageHTML(message string) template.HTML {
 	var lines []string
 	for line := range strings.Lines(strings.TrimSpace(message)) {
-		parts := strings.Split(output.Shown(strings.TrimSpace(line)), "`")
+		parts := strings.Split(output.SafeName(strings.TrimSpace(line)), "`")
 		html := ""
 		for i, part := range parts {
 			switch part = template.HTMLEscapeString(part); {
@@ -172,15 +172,15 @@ func prose(message string) template.HTML {
 	return template.HTML(strings.Join(lines, "<br>"))
 }
 
-var flagWord = regexp.MustCompile(` (--?[a-z][a-z-]{0,23})`)
+var flagPattern = regexp.MustCompile(` (--?[a-z][a-z-]{0,23})`)
 
-// command shows a command line. A browser would otherwise break a line after a flag's hyphen.
-func command(line string) template.HTML {
-	return template.HTML(flagWord.ReplaceAllString(template.HTMLEscapeString(line), ` <span class="nowrap">$1</span>`))
+// commandHTML shows a command line. A browser would otherwise break a line after a flag's hyphen.
+func commandHTML(line string) template.HTML {
+	return template.HTML(flagPattern.ReplaceAllString(template.HTMLEscapeString(line), ` <span class="nowrap">$1</span>`))
 }
 
 // GroupStateClass returns the colour class of a group's state.
-func GroupTone(state string) string {
+func GroupStateClass(state string) string {
 	switch state {
 	case "Stable":
 		return "ok"

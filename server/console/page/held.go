@@ -7,20 +7,20 @@ import (
 	"strandline/admin/report"
 )
 
-// Held is a partition on which an open transaction keeps sealed segments from the store.
-type Held struct {
+// HeldUpload is a partition on which an open transaction keeps sealed segments from the store.
+type HeldUpload struct {
 	Topic     string
 	Partition int32
 	*report.OpenTransaction
 }
 
 // HeldUploads lists the partitions where an open transaction blocks uploads, the longest blocked first.
-func HeldUploads(partitions []report.TierPartition) (held []Held) {
+func HeldUploads(partitions []report.TierPartition) (held []HeldUpload) {
 	for _, p := range partitions {
 		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
-			held = append(held, Held{p.Topic, p.Partition, t})
+			held = append(held, HeldUpload{p.Topic, p.Partition, t})
 		}
 	}
-	slices.SortStableFunc(held, func(a, b Held) int { return cmp.Compare(b.AgeSeconds, a.AgeSeconds) })
+	slices.SortStableFunc(held, func(a, b HeldUpload) int { return cmp.Compare(b.AgeSeconds, a.AgeSeconds) })
 	return held
 }

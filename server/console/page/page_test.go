@@ -32,8 +32,8 @@ func TestFormats(t *testing.T) {
 	}{
 		{"{{count .}}", int64(1<<62 + 1), "4,611,686,018,427,387,905"},
 		{"{{count .}}", 0.26, "0.3"},
-		{"{{count .}}", output.Known{}, "-"},
-		{"{{bytes .}}", output.KnownTo(1536), "1.5 KiB"},
+		{"{{count .}}", output.OptionalInt{}, "-"},
+		{"{{bytes .}}", output.IntOf(1536), "1.5 KiB"},
 		{"{{seconds .}}", (*float64)(nil), "-"},
 		{"{{seconds .}}", new(61.4), "1 min 1 s"},
 		{"{{money .}}", 1234.5, "$1234.50"},
@@ -79,13 +79,13 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 
 func TestRefusedInputIsNotValid(t *testing.T) {
 	for _, err := range []error{kerr.InvalidTopicException, kerr.InvalidConfig} {
-		require.Equal(t, "Not valid", problemOf(err).Title)
+		require.Equal(t, "Not valid", newErrorBox(err).Title)
 	}
 }
 
 func TestStorageErrorNamesTheStore(t *testing.T) {
 	for _, err := range []error{kerr.KafkaStorageError, fmt.Errorf("partition 0: %w", kerr.KafkaStorageError)} {
-		require.Regexp(t, "KAFKA_STORAGE_ERROR: .* or the object store", problemOf(err).Text)
+		require.Regexp(t, "KAFKA_STORAGE_ERROR: .* or the object store", newErrorBox(err).Text)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestFailGivesTheStatusOfTheError(t *testing.T) {
 		http.StatusBadGateway:         kerr.UnknownServerError,
 	} {
 		w := httptest.NewRecorder()
-		Fail(w, With(httptest.NewRequest(http.MethodGet, "/", nil), Visitor{User: "<b>"}), Topics, fmt.Errorf("<b>: %w", err))
+		RenderError(w, WithVisitor(httptest.NewRequest(http.MethodGet, "/", nil), Visitor{User: "<b>"}), Topics, fmt.Errorf("<b>: %w", err))
 		require.Equal(t, status, w.Code)
 		require.Equal(t, status == http.StatusServiceUnavailable, w.Header().Get("Refresh") != "")
 		require.Contains(t, w.Body.String(), `aria-current="page">Topics`)

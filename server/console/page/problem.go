@@ -32,7 +32,7 @@ func StatusOf(err error) int {
 		return http.StatusOK
 	case own != nil:
 		return own.Status
-	case client.Denied(err):
+	case client.IsAuthorizationError(err):
 		return http.StatusForbidden
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):
 		return http.StatusNotFound
@@ -51,17 +51,17 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded)
 }
 
-// problem is an error as a page shows it.
-type problem struct {
+// errorBox is an error as a page shows it.
+type errorBox struct {
 	Title, Text string
 	Denied      bool
 }
 
-func problemOf(err error) problem {
-	p := problem{Title: "Failed", Text: client.Explain(err)}
+func newErrorBox(err error) errorBox {
+	p := errorBox{Title: "Failed", Text: client.Explain(err)}
 	switch StatusOf(err) {
 	case http.StatusForbidden:
-		p.Title, p.Text, p.Denied = "Denied", client.Describe(err), true
+		p.Title, p.Text, p.Denied = "Denied", client.DescribeError(err), true
 	case http.StatusNotFound:
 		p.Title = "Not found"
 	case http.StatusBadRequest:
@@ -75,13 +75,13 @@ func problemOf(err error) problem {
 	return p
 }
 
-// Fail answers with a page that holds only an error. While a broker is missing, the browser
+// RenderError answers with a page that holds only an error. While a broker is missing, the browser
 // tries a GET again by itself.
-func Fail(w http.ResponseWriter, r *http.Request, section Section, err error) {
+func RenderError(w http.ResponseWriter, r *http.Request, section Section, err error) {
 	if r.Method == http.MethodGet && StatusOf(err) == http.StatusServiceUnavailable {
 		w.Header().Set("Refresh", "5")
 	}
-	frame.Render(w, r, "failure", View{Title: problemOf(err).Title, Section: section, Status: StatusOf(err), Data: struct {
+	layoutViews.Render(w, r, "failure", View{Title: newErrorBox(err).Title, Section: section, Status: StatusOf(err), Data: struct {
 		Section Section
 		Err     error
 	}{section, err}})

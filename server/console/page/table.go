@@ -66,7 +66,7 @@ func List[T any](r *http.Request, rows []T, l Listing[T]) Table[T] {
 		return t.Path + "?" + changed.Encode()
 	}
 
-	rows = l.matching(rows, t.Filter)
+	rows = l.filterRows(rows, t.Filter)
 	order := l.sort(rows, query.Get(l.Prefix+"sort"))
 	for _, c := range l.Columns {
 		h := Heading{Title: c.Title, Number: c.Number, Wide: c.Wide}
@@ -98,8 +98,8 @@ func List[T any](r *http.Request, rows []T, l Listing[T]) Table[T] {
 	return t
 }
 
-// matching returns a copy of the rows that hold each word of the filter, in any case.
-func (l Listing[T]) matching(rows []T, filter string) []T {
+// filterRows returns a copy of the rows that hold each word of the filter, in any case.
+func (l Listing[T]) filterRows(rows []T, filter string) []T {
 	rows, words := slices.Clone(rows), strings.Fields(strings.ToLower(filter))
 	if l.Text == nil || len(words) == 0 {
 		return rows

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// Static is the path of the style sheet and the scripts. They hold no data of the cluster.
-const Static = "/console/static/"
+// StaticPath is the path of the style sheet and the scripts. They hold no data of the cluster.
+const StaticPath = "/console/static/"
 
 //go:embed *.html *.css *.js *.svg
 var files embed.FS
 
-var frame = NewViews(files, nil)
+var layoutViews = NewViews(files, nil)
 
 // Section is an entry of the navigation bar.
 type Section struct{ Name, Path string }
@@ -45,8 +45,8 @@ type Visitor struct {
 
 type visitorKey struct{}
 
-// With attaches a visitor to a request.
-func With(r *http.Request, v Visitor) *http.Request {
+// WithVisitor attaches a visitor to a request.
+func WithVisitor(r *http.Request, v Visitor) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), visitorKey{}, v))
 }
 
@@ -73,7 +73,7 @@ type Views struct {
 // with the shared templates.
 func NewViews(own fs.FS, more template.FuncMap) *Views {
 	return &Views{own, sync.OnceValues(func() (*template.Template, error) {
-		shared, err := template.New("").Funcs(funcs).Funcs(more).ParseFS(files, "parts.html")
+		shared, err := template.New("").Funcs(templateFuncs).Funcs(more).ParseFS(files, "parts.html")
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +98,7 @@ func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	frame.write(w, view.Status, "frame.html", struct {
+	layoutViews.write(w, view.Status, "frame.html", struct {
 		View
 		Visitor
 		Sections []Section
@@ -119,14 +119,14 @@ func (v *Views) write(w http.ResponseWriter, status int, name string, data any) 
 }
 
 // Mount serves the shared style sheet, script and icon.
-func Mount(mux *http.ServeMux) { frame.Mount(mux) }
+func Mount(mux *http.ServeMux) { layoutViews.Mount(mux) }
 
 // Mount serves the area's files other than templates under Static.
 func (v *Views) Mount(mux *http.ServeMux) {
 	names, _ := fs.Glob(v.files, "*.*")
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".html") {
-			mux.HandleFunc("GET "+Static+name, func(w http.ResponseWriter, r *http.Request) { v.serveFile(w, r, name) })
+			mux.HandleFunc("GET "+StaticPath+name, func(w http.ResponseWriter, r *http.Request) { v.serveFile(w, r, name) })
 		}
 	}
 }

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	inKey    = `(.key // "" | tostring | contains($text))`
-	inValue  = `(.value // "" | tostring | contains($text))`
-	inHeader = `any(.headers[]; .key + "=" + .value | contains($text))`
+	jqKeyContains    = `(.key // "" | tostring | contains($text))`
+	jqValueContains  = `(.value // "" | tostring | contains($text))`
+	jqHeaderContains = `any(.headers[]; .key + "=" + .value | contains($text))`
 )
 
 // jqConditions holds the jq filter for each part of a record that scan.Search can search.
-var conditions = map[string]string{
-	"key": inKey, "value": inValue, "header": inHeader, "exact": ".key != null and (.key | tostring) == $text",
-	"": inKey + " or " + inValue + " or " + inHeader,
+var jqConditions = map[string]string{
+	"key": jqKeyContains, "value": jqValueContains, "header": jqHeaderContains, "exact": ".key != null and (.key | tostring) == $text",
+	"": jqKeyContains + " or " + jqValueContains + " or " + jqHeaderContains,
 }
 
 // consumeCommand returns the command that prints a list's records.
-func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decoded bool) string {
-	args, command := "consume "+output.ShellWord(q.Topic), v.Command
+func consumeCommand(v visit.Visit, q listRequest, t *scan.Topic, p scan.Page, decoded bool) string {
+	args, command := "consume "+output.ShellQuote(q.Topic), v.Command
 	if decoded {
 		args, command = args+" --decode", v.RegistryCommand
 	}
@@ -40,19 +40,19 @@ func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decode
 	if q.Text == "" {
 		return command(args)
 	}
-	text, condition := q.Text, conditions[q.Place]
+	text, condition := q.Text, jqConditions[q.Place]
 	if q.Place == "field" || q.Place == "keyfield" {
 		c, _ := scan.ParseCondition(q.Text) // parseRequest has validated the search
-		text, condition = c.Operand, fieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
+		text, condition = c.Operand, jqFieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
 	}
-	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellWord(text), output.ShellWord("select("+condition+")"))
+	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellQuote(text), output.ShellQuote("select("+condition+")"))
 }
 
 // pathStep is a name or an index of a field's path.
 var pathStep = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
 
 // jqFieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
-func fieldCondition(part string, c scan.Condition) string {
+func jqFieldCondition(part string, c scan.Condition) string {
 	values := part + " | fromjson? // ."
 	for _, step := range pathStep.FindAllString(c.Path, -1) {
 		if i, _ := scan.CutIndex(step); i >= 0 {
@@ -84,7 +84,7 @@ func fieldCondition(part string, c scan.Condition) string {
 
 // rangeFlags selects the page's records exactly in one partition. The command has no flag
 // for a place in each of several partitions, so there it reads on to the end.
-func rangeFlags(q request, t *scan.Topic, p scan.Page) string {
+func rangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
 	browsing, first := q.Text == "", q.before == nil && q.after == nil
 	switch {
 	case q.Follow && browsing:

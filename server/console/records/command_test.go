@@ -23,8 +23,8 @@ func TestJQAgreesWithAFieldSearch(t *testing.T) {
 	} {
 		c, err := scan.ParseCondition(text)
 		require.NoError(t, err)
-		require.Equal(t, want, c.Holds([]byte(document)), text)
-		jq := exec.CommandContext(t.Context(), "jq", "--arg", "text", c.Operand, fieldCondition(".value", c))
+		require.Equal(t, want, c.Matches([]byte(document)), text)
+		jq := exec.CommandContext(t.Context(), "jq", "--arg", "text", c.Operand, jqFieldCondition(".value", c))
 		jq.Stdin = strings.NewReader(`{"value":` + document + `} {"value":` + strconv.Quote(document) + `}`) // decoded, and plain
 		out, err := jq.CombinedOutput()
 		require.NoError(t, err, "%s: %s", text, out)

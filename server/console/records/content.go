@@ -15,34 +15,34 @@ import (
 )
 
 // cellBytesMax is how much of a field a table's cell gets.
-const lineBytes = 240
+const cellBytesMax = 240
 
-// content is a key, a value or a part of a header as a page shows it.
-type content struct {
+// fieldContent is a key, a value or a part of a header as a page shows it.
+type fieldContent struct {
 	scan.Field
 	Kind string // null, empty, JSON, text or hex
 }
 
-func contentOf(f scan.Field) content {
+func contentOf(f scan.Field) fieldContent {
 	text := f.Bytes
 	if f.Cut() {
-		text = wholeRunes(text)
+		text = trimPartialRune(text)
 	}
 	switch {
 	case f.Bytes == nil:
-		return content{f, "null"}
+		return fieldContent{f, "null"}
 	case f.Size == 0:
-		return content{f, "empty"}
+		return fieldContent{f, "empty"}
 	case !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
-		return content{f, "hex"}
-	case !f.Cut() && output.IsDocument(text):
-		return content{f, "JSON"}
+		return fieldContent{f, "hex"}
+	case !f.Cut() && output.IsIndentableJSON(text):
+		return fieldContent{f, "JSON"}
 	}
-	return content{scan.Field{Bytes: text, Size: f.Size}, "text"}
+	return fieldContent{scan.Field{Bytes: text, Size: f.Size}, "text"}
 }
 
 // trimPartialRune removes an incomplete UTF-8 character from the end of truncated bytes.
-func wholeRunes(b []byte) []byte {
+func trimPartialRune(b []byte) []byte {
 	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
 		if utf8.RuneStart(b[i]) && !utf8.FullRune(b[i:]) {
 			return b[:i]
@@ -52,18 +52,18 @@ func wholeRunes(b []byte) []byte {
 }
 
 // Line returns the start of the content as one line, for a table cell.
-func (c content) Line() string {
-	b, line := c.Bytes[:min(len(c.Bytes), lineBytes)], ""
+func (c fieldContent) Line() string {
+	b, line := c.Bytes[:min(len(c.Bytes), cellBytesMax)], ""
 	switch c.Kind {
 	case "hex":
-		b = b[:min(len(b), lineBytes/3)]
+		b = b[:min(len(b), cellBytesMax/3)]
 		line = fmt.Sprintf("% x", b)
 	case "JSON":
 		var compact bytes.Buffer
 		_ = json.Compact(&compact, c.Bytes) // c.Bytes is known to be valid JSON
-		return content{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
+		return fieldContent{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
 	default:
-		line = page.Visible(wholeRunes(b), "")
+		line = page.EscapeInvisible(trimPartialRune(b), "")
 	}
 	if len(b) < c.Size {
 		line += "…"
@@ -72,20 +72,20 @@ func (c content) Line() string {
 }
 
 // Block returns the content as formatted lines. Indenting JSON changes only its white space.
-func (c content) Block() string {
+func (c fieldContent) Block() string {
 	switch c.Kind {
 	case "hex":
 		return hex.Dump(c.Bytes)
 	case "JSON":
 		var indented bytes.Buffer
 		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // c.Bytes is known to be valid JSON
-		return page.Visible(indented.Bytes(), "\n")
+		return page.EscapeInvisible(indented.Bytes(), "\n")
 	}
-	return page.Visible(c.Bytes, "\n\t")
+	return page.EscapeInvisible(c.Bytes, "\n\t")
 }
 
-// instant formats a record's timestamp.
-func instant(millis int64) string {
+// formatTimestamp formats a record's timestamp.
+func formatTimestamp(millis int64) string {
 	if millis < 0 {
 		return "none"
 	}

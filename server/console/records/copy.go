@@ -14,37 +14,37 @@ import (
 
 const copyPath = "/console/record/copy"
 
-// whole keeps all of a record. Only the number of headers is bounded, since each takes far more
+// keepWholeRecord keeps all of a record. Only the number of headers is bounded, since each takes far more
 // memory than it does on the wire.
-var whole = scan.Keep{Bytes: 1<<31 - 1, Headers: 1000}
+var keepWholeRecord = scan.RecordLimits{Bytes: 1<<31 - 1, Headers: 1000}
 
 // checkComplete returns why a record read with keepWholeRecord is incomplete, or nil.
-func checkWhole(r scan.Record) error {
+func checkComplete(r scan.Record) error {
 	switch {
 	case r.Err != nil:
 		return usage.Errorf("partition %d, offsets %d to %d: %w", r.Partition, r.Offset, r.Last, r.Err)
 	case len(r.Headers) < r.HeaderCount:
-		return usage.Errorf("partition %d, offset %d: the record has more than %d headers; `strandline consume` prints it", r.Partition, r.Offset, whole.Headers)
+		return usage.Errorf("partition %d, offset %d: the record has more than %d headers; `strandline consume` prints it", r.Partition, r.Offset, keepWholeRecord.Headers)
 	}
 	return nil
 }
 
-// copying is the data of copy.html.
-type copying struct {
-	single
+// copyView is the data of copy.html.
+type copyView struct {
+	recordView
 	Action          string
 	To, ToPartition string
-	Origin          origin
+	Origin          deadLetterOrigin
 
 	Written *kgo.Record
 	Failure error
 }
 
-// origin is where a dead letter came from. Partition and Offset are known only for a share group's.
-type origin struct{ Topic, Partition, Offset string }
+// deadLetterOrigin is where a dead letter came from. Partition and Offset are known only for a share group's.
+type deadLetterOrigin struct{ Topic, Partition, Offset string }
 
 // originOf reads the headers that share groups, Kafka Connect and Spring give a dead letter.
-func originOf(r scan.Record) (o origin) {
+func originOf(r scan.Record) (o deadLetterOrigin) {
 	for _, h := range r.Headers {
 		switch value := string(h.Value.Bytes); string(h.Name.Bytes) {
 		case "__dlq.errors.topic", "__connect.errors.topic", "kafka_dlt-original-topic":
@@ -61,21 +61,21 @@ func originOf(r scan.Record) (o origin) {
 // serveCopy shows the form, and for a POST writes the record to another topic. The record's
 // bytes never pass through the browser.
 func serveCopy(w http.ResponseWriter, r *http.Request) {
-	keep := whole
+	keep := keepWholeRecord
 	keep.Decode = newDecoder(r).decode
-	s, err := readSingle(r, keep)
+	s, err := readRecord(r, keep)
 	if err == nil && s.Missing {
 		serveRecord(w, r) // the record's page explains the failure
 		return
 	}
 	if err == nil {
-		err = checkWhole(s.Record)
+		err = checkComplete(s.Record)
 	}
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	c := &copying{single: s, Origin: originOf(s.Record)}
+	c := &copyView{recordView: s, Origin: originOf(s.Record)}
 	c.To, c.Action = c.Origin.Topic, page.URL(copyPath, "topic", s.Topic, "partition", s.Partition, "offset", s.Offset, "id", s.TopicID)
 	if r.Method == http.MethodPost {
 		c.To, c.ToPartition = strings.TrimSpace(r.PostFormValue("to")), r.PostFormValue("to-partition")
@@ -84,16 +84,16 @@ func serveCopy(w http.ResponseWriter, r *http.Request) {
 	views.Render(w, r, "copy.html", page.View{Title: "Write a record again", Section: page.Topics, Status: page.StatusOf(c.Failure), Data: c})
 }
 
-func (c *copying) write(r *http.Request) (*kgo.Record, error) {
-	partition, err := partitionOf(c.ToPartition)
+func (c *copyView) write(r *http.Request) (*kgo.Record, error) {
+	partition, err := parsePartition(c.ToPartition)
 	switch {
 	case err != nil:
 		return nil, err
 	case c.To == "":
 		return nil, usage.Errorf("give the topic to write to")
 	}
-	record := produce.Single{Topic: c.To, Partition: partition, Key: c.Key.Bytes, Value: c.Value.Bytes, RawHeaders: headersOf(c.Record)}
-	return record.Write(r.Context(), writer(r))
+	record := produce.SingleRecord{Topic: c.To, Partition: partition, Key: c.Key.Bytes, Value: c.Value.Bytes, RawHeaders: headersOf(c.Record)}
+	return record.Write(r.Context(), produceClient(r))
 }
 
 func headersOf(r scan.Record) (headers []kgo.RecordHeader) {

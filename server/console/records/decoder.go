@@ -19,7 +19,7 @@ import (
 // bytes can decode to megabytes.
 const lookUpTime, decodeTime = 3 * time.Second, 15 * time.Second
 
-var errSlow = errors.New("the records take too long to decode; use `strandline consume --decode`")
+var errDecodeTimeout = errors.New("the records take too long to decode; use `strandline consume --decode`")
 
 // decoder decodes the keys and values of one request. Its cache ends with the request, so it
 // never holds a schema that another user has fetched.
@@ -34,12 +34,12 @@ type decoder struct {
 
 func newDecoder(r *http.Request) *decoder {
 	d := &decoder{r: r}
-	d.renew()
+	d.resetTimeLimits()
 	return d
 }
 
 // resetTimeLimits gives the decoder its full time for lookups and decoding again.
-func (d *decoder) renew() { d.lookUps, d.decoding = lookUpTime, decodeTime }
+func (d *decoder) resetTimeLimits() { d.lookUps, d.decoding = lookUpTime, decodeTime }
 
 // Missed says why some records were not decoded although they may be good. It is nil if
 // there is no registry at all.
@@ -56,10 +56,10 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	if !framed {
 		return nil
 	}
-	text, err := d.text(b)
-	if errors.As(err, new(*serde.UnavailableError)) || errors.Is(err, errSlow) {
+	text, err := d.decodeToJSON(b)
+	if errors.As(err, new(*serde.UnavailableError)) || errors.Is(err, errDecodeTimeout) {
 		none := errors.Is(err, client.ErrNoRegistry)
-		if err = schemas.Explain(err); !none && d.missed == nil {
+		if err = schemas.ExplainError(err); !none && d.missed == nil {
 			d.missed = err
 		}
 	}
@@ -73,9 +73,9 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	return &scan.Decoded{SchemaID: id, Message: d.codec.Message(d.r.Context(), b), JSON: scan.Field{Bytes: text, Size: len(text)}}
 }
 
-func (d *decoder) text(b []byte) ([]byte, error) {
+func (d *decoder) decodeToJSON(b []byte) ([]byte, error) {
 	if d.decoding <= 0 || d.r.Context().Err() != nil {
-		return nil, &page.StatusError{Status: http.StatusServiceUnavailable, Err: errSlow}
+		return nil, &page.StatusError{Status: http.StatusServiceUnavailable, Err: errDecodeTimeout}
 	}
 	if d.codec == nil {
 		registry, err := visit.Registry(d.r)

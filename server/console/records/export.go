@@ -24,8 +24,8 @@ const exportPath = listPath + "/export"
 // memory, and does not keep other scans from fetching.
 const exportBytes, exportRecords = 4 << 20, 5000
 
-// attach makes the answer a download.
-func attach(w http.ResponseWriter, contentType, filename string) {
+// setDownloadHeaders makes the answer a download.
+func setDownloadHeaders(w http.ResponseWriter, contentType, filename string) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": filename}))
@@ -39,7 +39,7 @@ func serveExport(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = export(r, q, func(lines []byte) error {
 			if !begun {
-				attach(w, "application/x-ndjson", q.Topic+".jsonl")
+				setDownloadHeaders(w, "application/x-ndjson", q.Topic+".jsonl")
 			}
 			begun = true
 			_, err := w.Write(lines)
@@ -48,7 +48,7 @@ func serveExport(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err != nil && !begun:
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 	case err != nil:
 		_ = json.NewEncoder(w).Encode(map[string]string{"error": "the export is incomplete: " + client.Explain(err)})
 		_ = http.NewResponseController(w).Flush()
@@ -57,7 +57,7 @@ func serveExport(w http.ResponseWriter, r *http.Request) {
 }
 
 // export reads one partition after the other, up to the ends that they have at the start.
-func export(r *http.Request, q request, send func(lines []byte) error) error {
+func export(r *http.Request, q listRequest, send func(lines []byte) error) error {
 	ctx, conn, err := visit.Client(r).Connect(r.Context())
 	if err != nil {
 		return err
@@ -74,16 +74,16 @@ func export(r *http.Request, q request, send func(lines []byte) error) error {
 	starts, logs, d := t.Seek(ctx, q.position), t.Logs, newDecoder(r)
 	for _, log := range logs {
 		if log.Err != nil {
-			return problemsOf([]scan.Log{log})[0]
+			return groupPartitionErrors([]scan.Log{log})[0]
 		}
 	}
-	query := scan.Query{Count: exportRecords, Bytes: exportBytes, Keep: whole, Filter: q.filter(d.decode)}
+	query := scan.Query{Count: exportRecords, Bytes: exportBytes, Keep: keepWholeRecord, Filter: q.filter(d.decode)}
 	for i := range logs {
 		t.Logs, query.From = logs[i:i+1], starts[i:i+1]
 		for more := true; more; {
-			d.renew()
+			d.resetTimeLimits()
 			p, err := t.Scan(ctx, query)
-			if err = cmp.Or(err, cmp.Or(problemsOf(p.Failed)...)); err == nil && query.Filter != nil {
+			if err = cmp.Or(err, cmp.Or(groupPartitionErrors(p.Failed)...)); err == nil && query.Filter != nil {
 				err = d.Missed()
 			}
 			if err == nil {
@@ -101,7 +101,7 @@ func export(r *http.Request, q request, send func(lines []byte) error) error {
 func sendRecords(records []scan.Record, d *decoder, send func(lines []byte) error) error {
 	var lines bytes.Buffer
 	for _, record := range records {
-		if err := checkWhole(record); err != nil {
+		if err := checkComplete(record); err != nil {
 			return err
 		}
 		key, value := decodedForExport(d, record.Key), decodedForExport(d, record.Value)
@@ -116,19 +116,19 @@ func sendRecords(records []scan.Record, d *decoder, send func(lines []byte) erro
 				return err
 			}
 			lines.Reset()
-			d.renew()
+			d.resetTimeLimits()
 		}
 	}
 	return send(lines.Bytes())
 }
 
-func decodedForExport(d *decoder, f scan.Field) *consume.Decoded {
+func decodedForExport(d *decoder, f scan.Field) *consume.DecodedPayload {
 	switch decoded := d.decode(f.Bytes); {
 	case decoded == nil:
 		return nil
 	case decoded.Err != nil:
-		return &consume.Decoded{SchemaID: decoded.SchemaID, Reason: client.Describe(decoded.Err)}
+		return &consume.DecodedPayload{SchemaID: decoded.SchemaID, Reason: client.DescribeError(decoded.Err)}
 	default:
-		return &consume.Decoded{SchemaID: decoded.SchemaID, JSON: decoded.JSON.Bytes, Message: decoded.Message}
+		return &consume.DecodedPayload{SchemaID: decoded.SchemaID, JSON: decoded.JSON.Bytes, Message: decoded.Message}
 	}
 }

@@ -17,9 +17,9 @@ import (
 	"strandline/server/console/visit"
 )
 
-// list is the data of list.html.
-type list struct {
-	request
+// listView is the data of list.html.
+type listView struct {
+	listRequest
 	Partitions int64
 	Only       *scan.Log // the partition's offset range, if only one partition is read
 	Records    []scan.Record
@@ -39,8 +39,8 @@ type list struct {
 	Skipped                       int64 // offsets that a live list has passed over
 }
 
-// read opens the topic and scans one page.
-func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.Page, err error) {
+// scanPage opens the topic and scans one page.
+func scanPage(r *http.Request, q listRequest, query scan.Query) (t *scan.Topic, p scan.Page, err error) {
 	ctx, conn, err := visit.Client(r).Connect(r.Context())
 	if err != nil {
 		return nil, p, err
@@ -53,7 +53,7 @@ func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.P
 	if query.From == nil {
 		query.From = t.Seek(ctx, q.position)
 	}
-	if q.Follow && q.recreated(t) {
+	if q.Follow && q.topicRecreated(t) {
 		query.Floor = nil // every record of a recreated topic is new
 	}
 	if q.Follow && q.since == nil && q.Text != "" {
@@ -66,25 +66,25 @@ func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.P
 func serveList(w http.ResponseWriter, r *http.Request) {
 	q, err := parseRequest(r.URL.Query())
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	query, d := q.scan(), newDecoder(r)
+	query, d := q.scanQuery(), newDecoder(r)
 	query.Filter, query.Keep.Decode = q.filter(d.decode), d.decode
-	t, p, err := read(r, q, query)
+	t, p, err := scanPage(r, q, query)
 	if q.Follow && q.id != "" && errors.Is(err, kerr.UnknownTopicOrPartition) { // the browser's script will poll again
-		what := "topic " + output.Shown(q.Topic)
+		what := "topic " + output.SafeName(q.Topic)
 		if q.Partition >= 0 {
 			what = fmt.Sprintf("partition %d of %s", q.Partition, what)
 		}
 		err = &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("%s has been deleted; this page waits until it is created again", what)}
 	}
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	l := newList(q, t, p)
-	l.ReadOnly, l.Command = visit.Of(r).ReadOnly, consumeCommand(visit.Of(r), q, t, p, d.decoded)
+	l := newListView(q, t, p)
+	l.ReadOnly, l.Command = visit.FromRequest(r).ReadOnly, consumeCommand(visit.FromRequest(r), q, t, p, d.decoded)
 	missed := d.Missed()
 	if missed == nil && q.missed {
 		missed = errors.New("some earlier records were not decoded, so the search may have missed them; search again")
@@ -94,17 +94,17 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 			l.Continuation += "&missed"
 		}
 	}
-	view := page.View{Title: "Records of " + output.Shown(q.Topic), Section: page.Topics, Data: l}
-	if len(p.Failed) > 0 && client.Denied(p.Failed[0].Err) {
+	view := page.View{Title: "Records of " + output.SafeName(q.Topic), Section: page.Topics, Data: l}
+	if len(p.Failed) > 0 && client.IsAuthorizationError(p.Failed[0].Err) {
 		view.Status = http.StatusForbidden
 	}
 	views.Render(w, r, "list.html", view)
 }
 
-func newList(q request, t *scan.Topic, p scan.Page) list {
-	backward := q.scan().Backward
-	l := list{
-		request: q, Partitions: int64(t.Partitions), Records: slices.Clone(p.Records), Problems: problemsOf(p.Failed),
+func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
+	backward := q.scanQuery().Backward
+	l := listView{
+		listRequest: q, Partitions: int64(t.Partitions), Records: slices.Clone(p.Records), Problems: groupPartitionErrors(p.Failed),
 		FollowLink: q.link("follow", "1"), Upward: backward != q.NewestFirst(),
 		Empty: !slices.ContainsFunc(t.Logs, func(log scan.Log) bool { return log.End > log.Start || log.Err != nil }),
 		Ended: p.Ending == scan.AtEnd, OutOfBytes: p.Ending == scan.OutOfBytes,
@@ -114,8 +114,8 @@ func newList(q request, t *scan.Topic, p scan.Page) list {
 		l.Only = &t.Logs[0]
 	}
 	if q.Follow {
-		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followedTo(q, t, p).String(), "id", t.ID)
-		l.Recreated = q.recreated(t)
+		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followCursor(q, t, p).String(), "id", t.ID)
+		l.Recreated = q.topicRecreated(t)
 		if q.since == nil {
 			l.Skipped = 0
 		}
@@ -144,12 +144,12 @@ func newList(q request, t *scan.Topic, p scan.Page) list {
 
 // followCursor returns the end of what a live list has shown or skipped. A partition that
 // could not be read stays where it was.
-func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
+func followCursor(q listRequest, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
 	for _, failed := range p.Failed {
 		switch i := int(failed.Partition - t.Logs[0].Partition); {
 		case q.since == nil || p.To[i] != p.From[i]:
-		case i < len(q.since) && !q.recreated(t):
+		case i < len(q.since) && !q.topicRecreated(t):
 			to[i] = q.since[i]
 		default: // the partition is new
 			to[i] = 0
@@ -159,7 +159,7 @@ func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
 }
 
 // groupPartitionErrors joins the partitions that have failed in the same way.
-func problemsOf(failed []scan.Log) (problems []error) {
+func groupPartitionErrors(failed []scan.Log) (problems []error) {
 	var causes []error
 	partitions := map[string][]int32{}
 	for _, log := range failed {
@@ -174,7 +174,7 @@ func problemsOf(failed []scan.Log) (problems []error) {
 		if len(ids) == 1 {
 			which = "Partition " + output.IDList(ids)
 		} else if len(ids) > 10 {
-			which = output.Counted(int64(len(ids)), "partition")
+			which = output.Pluralize(int64(len(ids)), "partition")
 		}
 		problems = append(problems, fmt.Errorf("%s cannot be read: %w", which, cause))
 	}
@@ -182,11 +182,11 @@ func problemsOf(failed []scan.Log) (problems []error) {
 }
 
 // Limits returns the choices for how many MiB a search may read.
-func (l list) Limits() []int64 {
+func (l listView) Limits() []int64 {
 	limits := []int64{10, defaultLimit, 1 << 10, limitMax, l.Limit}
 	slices.Sort(limits)
 	return slices.Compact(limits)
 }
 
 // Stay returns the link to the newest records with live updates off.
-func (l list) Stay() string { return l.link() }
+func (l listView) Stay() string { return l.link() }

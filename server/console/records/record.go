@@ -15,8 +15,8 @@ import (
 // default. A download has no such bound.
 const shownBytesMax = 2 << 20
 
-// single is the data of record.html.
-type single struct {
+// recordView is the data of record.html.
+type recordView struct {
 	scan.Record
 	Topic, TopicID string
 	ReadOnly       bool
@@ -26,7 +26,7 @@ type single struct {
 }
 
 // readRecord reads the record that the query names.
-func readSingle(r *http.Request, keep scan.Keep) (s single, err error) {
+func readRecord(r *http.Request, keep scan.RecordLimits) (s recordView, err error) {
 	q, err := parseRequest(r.URL.Query())
 	if err != nil {
 		return s, err
@@ -35,17 +35,17 @@ func readSingle(r *http.Request, keep scan.Keep) (s single, err error) {
 		return s, usage.Errorf("the link of a record needs a partition and an offset")
 	}
 	offset := q.position.N
-	t, p, err := read(r, q, scan.Query{Count: 1, Ceiling: offset + 1, Floor: scan.Cursor{offset}, Keep: keep})
+	t, p, err := scanPage(r, q, scan.Query{Count: 1, Ceiling: offset + 1, Floor: scan.Cursor{offset}, Keep: keep})
 	switch {
 	case err != nil:
 		return s, err
 	case len(p.Failed) > 0:
-		return s, problemsOf(p.Failed)[0]
-	case q.recreated(t):
+		return s, groupPartitionErrors(p.Failed)[0]
+	case q.topicRecreated(t):
 		return s, usage.Errorf("topic %s was deleted and created again, so the offset now means another record", q.Topic)
 	}
-	s = single{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, TopicID: t.ID, Log: t.Logs[0], Missing: len(p.Records) == 0}
-	if s.ReadOnly = visit.Of(r).ReadOnly; !s.Missing {
+	s = recordView{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, TopicID: t.ID, Log: t.Logs[0], Missing: len(p.Records) == 0}
+	if s.ReadOnly = visit.FromRequest(r).ReadOnly; !s.Missing {
 		s.Record = p.Records[0]
 	}
 	return s, nil
@@ -53,24 +53,24 @@ func readSingle(r *http.Request, keep scan.Keep) (s single, err error) {
 
 func serveRecord(w http.ResponseWriter, r *http.Request) {
 	d, download := newDecoder(r), r.URL.Query().Has("download")
-	keep := scan.Keep{Bytes: shownBytesMax, Headers: whole.Headers, Decode: d.decode}
+	keep := scan.RecordLimits{Bytes: shownBytesMax, Headers: keepWholeRecord.Headers, Decode: d.decode}
 	if download {
-		keep = whole
+		keep = keepWholeRecord
 	}
-	s, err := readSingle(r, keep)
+	s, err := readRecord(r, keep)
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	view := page.View{Title: fmt.Sprintf("Offset %d of %s", s.Offset, output.Shown(s.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
+	view := page.View{Title: fmt.Sprintf("Offset %d of %s", s.Offset, output.SafeName(s.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
 	if !s.Missing {
-		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellWord(s.Topic), s.Partition, s.Offset)
-		if s.Command, view.Status = visit.Of(r).Command(args), http.StatusOK; d.decoded {
-			s.Command = visit.Of(r).RegistryCommand(args + " --decode")
+		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellQuote(s.Topic), s.Partition, s.Offset)
+		if s.Command, view.Status = visit.FromRequest(r).Command(args), http.StatusOK; d.decoded {
+			s.Command = visit.FromRequest(r).RegistryCommand(args + " --decode")
 		}
 	}
 	if download && !s.Missing && s.Err == nil {
-		attach(w, "application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", s.Topic, s.Partition, s.Offset))
+		setDownloadHeaders(w, "application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", s.Topic, s.Partition, s.Offset))
 		_, _ = w.Write(s.Value.Bytes)
 		return
 	}

@@ -19,8 +19,8 @@ const (
 	defaultLimit, limitMax = 100, 10 << 10
 )
 
-// request is the query of a list of records.
-type request struct {
+// listRequest is the query of a list of records.
+type listRequest struct {
 	Topic              string
 	Partition          int32  // -1: all
 	From, Offset, Time string // From is end, start, offset or time
@@ -40,7 +40,7 @@ type request struct {
 	form url.Values // the keys that every link keeps
 }
 
-func parseRequest(query url.Values) (q request, err error) {
+func parseRequest(query url.Values) (q listRequest, err error) {
 	number := func(key string, otherwise, most int64) int64 {
 		if query.Get(key) == "" {
 			return otherwise
@@ -58,7 +58,7 @@ func parseRequest(query url.Values) (q request, err error) {
 		}
 		return c
 	}
-	q = request{
+	q = listRequest{
 		Topic: query.Get("topic"), Partition: int32(number("partition", -1, 1<<31-1)),
 		From: query.Get("from"), Offset: query.Get("offset"), Time: query.Get("time"),
 		Text: query.Get("q"), Place: query.Get("in"), Limit: max(number("limit", defaultLimit, limitMax), 1),
@@ -103,7 +103,7 @@ func parseRequest(query url.Values) (q request, err error) {
 }
 
 // filter returns nil unless the request is a search.
-func (q request) filter(decode scan.Decoder) scan.Filter {
+func (q listRequest) filter(decode scan.Decoder) scan.Filter {
 	if q.Text == "" {
 		return nil
 	}
@@ -112,12 +112,12 @@ func (q request) filter(decode scan.Decoder) scan.Filter {
 }
 
 // Export returns the link that downloads all that the list would show.
-func (q request) Export() string { return exportPath + "?" + q.form.Encode() }
+func (q listRequest) Export() string { return exportPath + "?" + q.form.Encode() }
 
-// recreated reports whether the link was made for an earlier topic of this name.
-func (q request) recreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
+// topicRecreated reports whether the link was made for an earlier topic of this name.
+func (q listRequest) topicRecreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
 
-func (q request) isolation() string {
+func (q listRequest) isolation() string {
 	if q.Committed {
 		return client.ReadCommitted
 	}
@@ -125,13 +125,13 @@ func (q request) isolation() string {
 }
 
 // NewestFirst reports the order of the rows. It is the same on all pages of a list.
-func (q request) NewestFirst() bool { return q.From == "end" }
+func (q listRequest) NewestFirst() bool { return q.From == "end" }
 
-// scan returns the query for the page, apart from its filter and a first page's cursor.
-func (q request) scan() scan.Query {
+// scanQuery returns the query for the page, apart from its filter and a first page's cursor.
+func (q listRequest) scanQuery() scan.Query {
 	s := scan.Query{
 		From: q.before, Backward: q.before != nil || q.after == nil && q.NewestFirst(), Floor: q.since,
-		Count: pageRecords - int(q.found), Keep: scan.Keep{Bytes: 4 << 10, Headers: 20}, Bytes: q.Limit<<20 - q.bytes,
+		Count: pageRecords - int(q.found), Keep: scan.RecordLimits{Bytes: 4 << 10, Headers: 20}, Bytes: q.Limit<<20 - q.bytes,
 	}
 	if !s.Backward {
 		s.From = q.after
@@ -146,7 +146,7 @@ func (q request) scan() scan.Query {
 }
 
 // link returns the list's URL with further pairs of key and value.
-func (q request) link(pairs ...string) string {
+func (q listRequest) link(pairs ...string) string {
 	query := maps.Clone(q.form)
 	for i := 0; i < len(pairs); i += 2 {
 		query.Set(pairs[i], pairs[i+1])

@@ -14,7 +14,7 @@ const listPath = "/console/records"
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"content": contentOf, "instant": instant,
+	"content": contentOf, "instant": formatTimestamp,
 	"mebibytes": func(n int64) int64 { return n << 20 },
 	"previous":  func(n int64) int64 { return n - 1 },
 })

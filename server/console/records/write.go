@@ -22,11 +22,11 @@ import (
 
 const writePath = "/console/produce"
 
-// writing is the data of write.html: the form as it was sent, and the outcome.
-type writing struct {
+// writeForm is the data of write.html: the form as it was sent, and the outcome.
+type writeForm struct {
 	Topic, Partition, Key, Value, Headers string
 	Tombstone, ReadOnly                   bool
-	KeySchema, ValueSchema                encoding
+	KeySchema, ValueSchema                schemaChoice
 	HasRegistry                           bool
 	Subjects                              []string // registry subjects that the form suggests
 	RegistryErr                           error    // why the subjects could not be listed
@@ -36,8 +36,8 @@ type writing struct {
 	Command string
 }
 
-// encoding is the schema of a key or a value. Without a subject, the text is written as it is.
-type encoding struct{ Subject, Message string }
+// schemaChoice is the schema of a key or a value. Without a subject, the text is written as it is.
+type schemaChoice struct{ Subject, Message string }
 
 // suggestionsMax bounds the subjects that the form suggests.
 const suggestionsMax = 500
@@ -45,38 +45,38 @@ const suggestionsMax = 500
 // serveWrite writes only for a POST to writePath. Any other request shows the form and its command.
 func serveWrite(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
-		page.Fail(w, r, page.Topics, usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
+		page.RenderError(w, r, page.Topics, usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
 		return
 	}
 	// A browser sends each line end of a text area as \r\n.
 	area := func(key string) string { return strings.ReplaceAll(r.PostFormValue(key), "\r\n", "\n") }
-	f := &writing{
+	f := &writeForm{
 		Topic: r.FormValue("topic"), Partition: r.FormValue("partition"), Key: r.PostFormValue("key"), Value: area("value"), Headers: area("headers"),
-		Tombstone: r.PostFormValue("tombstone") != "", ReadOnly: visit.Of(r).ReadOnly, HasRegistry: r.PostForm.Has("schema"),
-		KeySchema:   encoding{r.PostFormValue("key-schema"), r.PostFormValue("key-message")},
-		ValueSchema: encoding{r.PostFormValue("schema"), r.PostFormValue("message")},
+		Tombstone: r.PostFormValue("tombstone") != "", ReadOnly: visit.FromRequest(r).ReadOnly, HasRegistry: r.PostForm.Has("schema"),
+		KeySchema:   schemaChoice{r.PostFormValue("key-schema"), r.PostFormValue("key-message")},
+		ValueSchema: schemaChoice{r.PostFormValue("schema"), r.PostFormValue("message")},
 	}
 	if r.Method != http.MethodPost {
 		if _, err := visit.Client(r).FindTopic(r.Context(), f.Topic); err != nil {
-			page.Fail(w, r, page.Topics, err)
+			page.RenderError(w, r, page.Topics, err)
 			return
 		}
-		f.suggest(r)
+		f.suggestSubjects(r)
 	}
 	record, invalid := f.record()
 	if invalid == nil {
-		f.Command = f.command(visit.Of(r), record)
+		f.Command = f.command(visit.FromRequest(r), record)
 	}
 	if r.Method == http.MethodPost {
 		if f.Err = invalid; f.Err == nil && r.URL.Path == writePath {
 			f.Written, f.Err = f.write(r, record)
 		}
 	}
-	views.Render(w, r, "write.html", page.View{Title: "Write to " + output.Shown(f.Topic), Section: page.Topics, Status: page.StatusOf(f.Err), Data: f})
+	views.Render(w, r, "write.html", page.View{Title: "Write to " + output.SafeName(f.Topic), Section: page.Topics, Status: page.StatusOf(f.Err), Data: f})
 }
 
-// suggest chooses the subjects that are named after the topic, since its consumers expect them.
-func (f *writing) suggest(r *http.Request) {
+// suggestSubjects chooses the subjects that are named after the topic, since its consumers expect them.
+func (f *writeForm) suggestSubjects(r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookUpTime)
 	defer cancel()
 	_, subjects, err := schemas.Subjects(ctx, r)
@@ -92,7 +92,7 @@ func (f *writing) suggest(r *http.Request) {
 	f.Subjects = subjects[:min(len(subjects), suggestionsMax)]
 }
 
-func (f *writing) command(v visit.Visit, record produce.Single) string {
+func (f *writeForm) command(v visit.Visit, record produce.SingleRecord) string {
 	input, args := record.Arguments()
 	flags := f.ValueSchema.flags("--", record.Value) + f.KeySchema.flags("--key-", record.Key)
 	if flags == "" {
@@ -104,39 +104,39 @@ func (f *writing) command(v visit.Visit, record produce.Single) string {
 	return "printf %s " + input + " | " + v.RegistryCommand(args+flags)
 }
 
-func (e encoding) flags(prefix string, text []byte) (flags string) {
+func (e schemaChoice) flags(prefix string, text []byte) (flags string) {
 	if e.Subject == "" || text == nil {
 		return ""
 	}
-	if flags = " " + prefix + "schema " + output.ShellWord(e.Subject); e.Message != "" {
-		flags += " " + prefix + "message " + output.ShellWord(e.Message)
+	if flags = " " + prefix + "schema " + output.ShellQuote(e.Subject); e.Message != "" {
+		flags += " " + prefix + "message " + output.ShellQuote(e.Message)
 	}
 	return flags
 }
 
-func (f *writing) write(r *http.Request, record produce.Single) (_ *kgo.Record, err error) {
+func (f *writeForm) write(r *http.Request, record produce.SingleRecord) (_ *kgo.Record, err error) {
 	if record.Key, err = f.KeySchema.encode(r, "key", record.Key); err != nil {
 		return nil, err
 	}
 	if record.Value, err = f.ValueSchema.encode(r, "value", record.Value); err != nil {
 		return nil, err
 	}
-	return record.Write(r.Context(), writer(r))
+	return record.Write(r.Context(), produceClient(r))
 }
 
 // encode converts the JSON of a key or a value. A null one stays null.
-func (e encoding) encode(r *http.Request, part string, text []byte) ([]byte, error) {
+func (e schemaChoice) encode(r *http.Request, part string, text []byte) ([]byte, error) {
 	if e.Subject == "" || text == nil {
 		return text, nil
 	}
 	subject, _ := serde.SplitVersion(e.Subject)
-	registry, err := schemas.Open(r, subject)
+	registry, err := schemas.RegistryFor(r, subject)
 	if err != nil {
 		return nil, err
 	}
 	encoder, err := serde.New(registry).Encoder(r.Context(), e.Subject, e.Message)
 	if errors.As(err, new(*serde.UnavailableError)) {
-		return nil, schemas.Explain(err)
+		return nil, schemas.ExplainError(err)
 	} else if err != nil {
 		return nil, usage.Errorf("%w", err)
 	}
@@ -147,14 +147,14 @@ func (e encoding) encode(r *http.Request, part string, text []byte) ([]byte, err
 }
 
 // produceClient has a longer timeout than reads, because a write that times out has an unknown outcome.
-func writer(r *http.Request) *client.Flags {
+func produceClient(r *http.Request) *client.Flags {
 	c := visit.Client(r)
 	c.Timeout *= 3
 	return c
 }
 
 // parsePartition reads the partition to write to. An empty field gives -1.
-func partitionOf(field string) (int32, error) {
+func parsePartition(field string) (int32, error) {
 	if field == "" {
 		return -1, nil
 	}
@@ -165,9 +165,9 @@ func partitionOf(field string) (int32, error) {
 	return int32(n), nil
 }
 
-func (f *writing) record() (s produce.Single, err error) {
-	s = produce.Single{Topic: f.Topic, Value: []byte(f.Value)}
-	if s.Partition, err = partitionOf(f.Partition); err != nil {
+func (f *writeForm) record() (s produce.SingleRecord, err error) {
+	s = produce.SingleRecord{Topic: f.Topic, Value: []byte(f.Value)}
+	if s.Partition, err = parsePartition(f.Partition); err != nil {
 		return s, err
 	}
 	if f.Key != "" {

@@ -11,24 +11,24 @@ import (
 // last difference count as changed.
 const comparisonsMax = 4 << 20
 
-// line is a line of a diff. Sign is "-", "+" or " ".
-type line struct{ Sign, Text string }
+// diffLine is a line of a diff. Sign is "-", "+" or " ".
+type diffLine struct{ Sign, Text string }
 
 // linesOf indents a schema that is JSON, unless deep nesting would blow it up.
 func linesOf(schema string) []string {
-	return strings.Split(strings.TrimSpace(strings.ReplaceAll(output.Indented(schema), "\r\n", "\n")), "\n")
+	return strings.Split(strings.TrimSpace(strings.ReplaceAll(output.IndentJSON(schema), "\r\n", "\n")), "\n")
 }
 
 // diff keeps a longest common subsequence of the lines. A comma at the end of a line is no
 // difference, since it only says that something follows.
-func diff(before, after []string) (lines []line) {
+func diff(before, after []string) (lines []diffLine) {
 	same := func(a, b string) bool { return strings.TrimSuffix(a, ",") == strings.TrimSuffix(b, ",") }
-	var tail []line
+	var tail []diffLine
 	for len(before) > 0 && len(after) > 0 && same(before[0], after[0]) {
-		lines, before, after = append(lines, line{" ", after[0]}), before[1:], after[1:]
+		lines, before, after = append(lines, diffLine{" ", after[0]}), before[1:], after[1:]
 	}
 	for i, j := len(before)-1, len(after)-1; i >= 0 && j >= 0 && same(before[i], after[j]); i, j = i-1, j-1 {
-		tail, before, after = append(tail, line{" ", after[j]}), before[:i], after[:j]
+		tail, before, after = append(tail, diffLine{" ", after[j]}), before[:i], after[:j]
 	}
 	// common[i*width+j] counts the lines that before[i:] and after[j:] share.
 	var common []int32
@@ -46,11 +46,11 @@ func diff(before, after []string) (lines []line) {
 	for i, j := 0, 0; i < len(before) || j < len(after); {
 		switch both := i < len(before) && j < len(after); {
 		case both && common != nil && same(before[i], after[j]):
-			lines, i, j = append(lines, line{" ", after[j]}), i+1, j+1
+			lines, i, j = append(lines, diffLine{" ", after[j]}), i+1, j+1
 		case j == len(after) || both && (common == nil || common[(i+1)*width+j] >= common[i*width+j+1]):
-			lines, i = append(lines, line{"-", before[i]}), i+1
+			lines, i = append(lines, diffLine{"-", before[i]}), i+1
 		default:
-			lines, j = append(lines, line{"+", after[j]}), j+1
+			lines, j = append(lines, diffLine{"+", after[j]}), j+1
 		}
 	}
 	slices.Reverse(tail)

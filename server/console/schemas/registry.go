@@ -22,7 +22,7 @@ var ErrNoRegistry = errors.New("the cluster has no schema registry; set `schema.
 
 // ExplainError gives a registry error an HTTP status and advice that suits the console.
 // The original advice names command-line flags.
-func Explain(err error) error {
+func ExplainError(err error) error {
 	if err == nil || errors.As(err, new(*page.StatusError)) {
 		return err
 	}
@@ -45,7 +45,7 @@ func Explain(err error) error {
 	case status != http.StatusForbidden && status != http.StatusServiceUnavailable && !serde.NotFound(err):
 		status = http.StatusBadGateway
 	}
-	return &page.StatusError{Status: status, Err: errors.New(client.Describe(serde.Explain(err)))}
+	return &page.StatusError{Status: status, Err: errors.New(client.DescribeError(serde.Explain(err)))}
 }
 
 // topicOf returns the topic with the ACLs that guard a subject.
@@ -56,11 +56,11 @@ func topicOf(subject string) string {
 	return strings.TrimSuffix(subject, "-value")
 }
 
-// visible drops the subjects that the user may not read. The cluster's own registry does that
+// readableSubjects drops the subjects that the user may not read. The cluster's own registry does that
 // by itself. Another one sees only the console's login, so the same rule is applied here:
 // a subject needs Describe on its topic.
-func visible(r *http.Request, subjects []string) ([]string, error) {
-	if visit.Of(r).OtherRegistry == nil || len(subjects) == 0 {
+func readableSubjects(r *http.Request, subjects []string) ([]string, error) {
+	if visit.FromRequest(r).OtherRegistry == nil || len(subjects) == 0 {
 		return subjects, nil
 	}
 	req, allowed := kmsg.NewPtrMetadataRequest(), map[string]bool{}
@@ -82,44 +82,44 @@ func visible(r *http.Request, subjects []string) ([]string, error) {
 	return slices.DeleteFunc(subjects, func(subject string) bool { return !allowed[topicOf(subject)] }), err
 }
 
-// Open returns the registry, if the user may read a subject.
-func Open(r *http.Request, subject string) (*sr.Client, error) {
-	switch left, err := visible(r, []string{subject}); {
+// RegistryFor returns the registry, if the user may read a subject.
+func RegistryFor(r *http.Request, subject string) (*sr.Client, error) {
+	switch left, err := readableSubjects(r, []string{subject}); {
 	case err != nil:
 		return nil, err
 	case len(left) == 0:
 		return nil, client.KafkaErrorf(kerr.TopicAuthorizationFailed, "subject %q needs Describe on topic %q", subject, topicOf(subject))
 	}
 	registry, err := visit.Registry(r)
-	return registry, Explain(err)
+	return registry, ExplainError(err)
 }
 
 // Subjects lists the subjects that the user may read.
 func Subjects(ctx context.Context, r *http.Request) (*sr.Client, []string, error) {
 	registry, err := visit.Registry(r)
 	if err != nil {
-		return nil, nil, Explain(err)
+		return nil, nil, ExplainError(err)
 	}
 	subjects, err := registry.Subjects(ctx)
 	if err != nil {
-		return nil, nil, Explain(err)
+		return nil, nil, ExplainError(err)
 	}
 	slices.Sort(subjects)
-	subjects, err = visible(r, subjects)
+	subjects, err = readableSubjects(r, subjects)
 	return registry, subjects, err
 }
 
-// Current is the latest schema of a topic's keys or values.
-type Current struct {
+// TopicSchema is the latest schema of a topic's keys or values.
+type TopicSchema struct {
 	sr.SubjectSchema
 	Part  string   // "Key" or "Value"
 	Lines []string // nil for a long text, which only the subject's page shows
 }
 
 // OfTopic returns the schemas of a topic. Without a registry it has none.
-func OfTopic(r *http.Request, topic string) (found []Current, _ error) {
+func OfTopic(r *http.Request, topic string) (found []TopicSchema, _ error) {
 	const textMax = 16 << 10
-	registry, err := Open(r, topic+"-value")
+	registry, err := RegistryFor(r, topic+"-value")
 	if err != nil {
 		return nil, err
 	}
@@ -129,11 +129,11 @@ func OfTopic(r *http.Request, topic string) (found []Current, _ error) {
 			return nil, nil
 		case serde.NotFound(err):
 		case err != nil:
-			return found, Explain(err)
+			return found, ExplainError(err)
 		case len(latest.Schema.Schema) > textMax:
-			found = append(found, Current{latest, part, nil})
+			found = append(found, TopicSchema{latest, part, nil})
 		default:
-			found = append(found, Current{latest, part, linesOf(latest.Schema.Schema)})
+			found = append(found, TopicSchema{latest, part, linesOf(latest.Schema.Schema)})
 		}
 	}
 	return found, nil

@@ -29,7 +29,7 @@ import (
 const subjectPath = "/console/subject"
 
 // concurrentLookups bounds the requests for the latest versions in the list.
-const rowsAtOnce = 4
+const concurrentLookups = 4
 
 //go:embed *.html
 var files embed.FS
@@ -38,41 +38,41 @@ var views = page.NewViews(files, nil)
 
 // Routes registers the pages.
 func Routes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+page.Schemas.Path, list)
+	mux.HandleFunc("GET "+page.Schemas.Path, serveList)
 	mux.HandleFunc("GET "+subjectPath, showSubject)
-	mux.HandleFunc("GET /console/schema", showID)
+	mux.HandleFunc("GET /console/schema", redirectToSchemaID)
 }
 
-// row is a subject. Latest is nil if it did not arrive in time.
-type row struct {
+// subjectRow is a subject. Latest is nil if it did not arrive in time.
+type subjectRow struct {
 	Name   string
 	Latest *sr.SubjectSchema
 }
 
-func nameOf(r *row) string { return r.Name }
+func nameOf(r *subjectRow) string { return r.Name }
 
-var listing = page.Listing[*row]{
+var subjectListing = page.Listing[*subjectRow]{
 	Noun: "subject", Sort: "name", Text: nameOf,
-	Columns: []page.Column[*row]{{Key: "name", Title: "Subject", Compare: page.By(nameOf)}, {Title: "Type"}, {Title: "Latest version", Number: true}, {Title: "Schema id", Number: true, Wide: true}},
+	Columns: []page.Column[*subjectRow]{{Key: "name", Title: "Subject", Compare: page.By(nameOf)}, {Title: "Type"}, {Title: "Latest version", Number: true}, {Title: "Schema id", Number: true, Wide: true}},
 }
 
-func list(w http.ResponseWriter, r *http.Request) {
+func serveList(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), visit.Timeout)
 	defer cancel()
 	registry, subjects, err := Subjects(ctx, r)
-	var rows []*row
+	var rows []*subjectRow
 	for _, name := range subjects {
-		rows = append(rows, &row{Name: name})
+		rows = append(rows, &subjectRow{Name: name})
 	}
 	v := struct {
-		Table   page.Table[*row]
+		Table   page.Table[*subjectRow]
 		Err     error
 		Off     bool
 		Command string
-	}{page.List(r, rows, listing), err, errors.Is(err, ErrNoRegistry), visit.Of(r).RegistryCommand("schema list")}
+	}{page.List(r, rows, subjectListing), err, errors.Is(err, ErrNoRegistry), visit.FromRequest(r).RegistryCommand("schema list")}
 	var next atomic.Int32
 	var fetching sync.WaitGroup
-	for range rowsAtOnce {
+	for range concurrentLookups {
 		fetching.Go(func() {
 			for i := int(next.Add(1)) - 1; i < len(v.Table.Rows); i = int(next.Add(1)) - 1 {
 				if latest, err := registry.SchemaByVersion(ctx, v.Table.Rows[i].Name, serde.Latest); err == nil {
@@ -89,10 +89,10 @@ func list(w http.ResponseWriter, r *http.Request) {
 }
 
 // redirectToSchemaID redirects to a subject version with the given schema id, even a soft-deleted one.
-func showID(w http.ResponseWriter, r *http.Request) {
+func redirectToSchemaID(w http.ResponseWriter, r *http.Request) {
 	link, err := linkOfID(r)
 	if err != nil {
-		page.Fail(w, r, page.Schemas, err)
+		page.RenderError(w, r, page.Schemas, err)
 		return
 	}
 	http.Redirect(w, r, link, http.StatusSeeOther)
@@ -101,22 +101,22 @@ func showID(w http.ResponseWriter, r *http.Request) {
 func linkOfID(r *http.Request) (string, error) {
 	id, err := strconv.ParseUint(r.FormValue("id"), 10, 31)
 	if err != nil {
-		return "", usage.Errorf("id %s: want a schema id", output.Shown(r.FormValue("id")))
+		return "", usage.Errorf("id %s: want a schema id", output.SafeName(r.FormValue("id")))
 	}
 	registry, err := visit.Registry(r)
 	if err != nil {
-		return "", Explain(err)
+		return "", ExplainError(err)
 	}
 	for _, ctx := range []context.Context{r.Context(), sr.WithParams(r.Context(), sr.ShowDeleted)} {
 		uses, err := registry.SchemaVersionsByID(ctx, int(id))
 		if err != nil && !serde.NotFound(err) {
-			return "", Explain(err)
+			return "", ExplainError(err)
 		}
 		var subjects []string
 		for _, use := range uses {
 			subjects = append(subjects, use.Subject)
 		}
-		if subjects, err = visible(r, subjects); err != nil {
+		if subjects, err = readableSubjects(r, subjects); err != nil {
 			return "", err
 		}
 		if i := slices.IndexFunc(uses, func(use sr.SubjectVersion) bool { return slices.Contains(subjects, use.Subject) }); i >= 0 {
@@ -126,8 +126,8 @@ func linkOfID(r *http.Request) (string, error) {
 	return "", &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("no subject that you may read has schema id %d", id)}
 }
 
-// subject is the data of subject.html: one version, compared with another if there is one.
-type subject struct {
+// subjectView is the data of subject.html: one version, compared with another if there is one.
+type subjectView struct {
 	Name, Level, Command string
 	Versions             []int // without the deleted ones, unless they are shown
 	Shown                sr.SubjectSchema
@@ -135,7 +135,7 @@ type subject struct {
 	Lines                []string
 
 	Against *sr.SubjectSchema
-	Diff    []line
+	Diff    []diffLine
 	// Backward says why the shown version cannot read records of the other, and Forward the reverse.
 	Backward, Forward []format.Problem
 	CompareErr        error
@@ -144,27 +144,27 @@ type subject struct {
 func showSubject(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), 2*visit.Timeout)
 	defer cancel()
-	s := &subject{Name: r.FormValue("name")}
+	s := &subjectView{Name: r.FormValue("name")}
 	version, bad := strconv.ParseUint(cmp.Or(r.FormValue("version"), "0"), 10, 31)
 	against, alsoBad := strconv.ParseUint(cmp.Or(r.FormValue("against"), "0"), 10, 31)
 	if s.Name == "" || bad != nil || alsoBad != nil {
-		page.Fail(w, r, page.Schemas, usage.Errorf("the link needs a subject, and its versions must be numbers"))
+		page.RenderError(w, r, page.Schemas, usage.Errorf("the link needs a subject, and its versions must be numbers"))
 		return
 	}
-	registry, err := Open(r, s.Name)
+	registry, err := RegistryFor(r, s.Name)
 	if err == nil {
-		err = Explain(s.load(ctx, registry, int(version), int(against)))
+		err = ExplainError(s.load(ctx, registry, int(version), int(against)))
 	}
 	if err != nil {
-		page.Fail(w, r, page.Schemas, err)
+		page.RenderError(w, r, page.Schemas, err)
 		return
 	}
-	s.Command = visit.Of(r).RegistryCommand("schema get " + output.ShellWord(fmt.Sprint(s.Name, ":", s.Shown.Version)))
-	views.Render(w, r, "subject.html", page.View{Title: output.Shown(s.Name), Section: page.Schemas, Data: s})
+	s.Command = visit.FromRequest(r).RegistryCommand("schema get " + output.ShellQuote(fmt.Sprint(s.Name, ":", s.Shown.Version)))
+	views.Render(w, r, "subject.html", page.View{Title: output.SafeName(s.Name), Section: page.Schemas, Data: s})
 }
 
 // load reads a version (0: the latest) and compares it with version against (0: the previous one).
-func (s *subject) load(ctx context.Context, registry *sr.Client, version, against int) (err error) {
+func (s *subjectView) load(ctx context.Context, registry *sr.Client, version, against int) (err error) {
 	if s.Versions, err = registry.SubjectVersions(ctx, s.Name); err != nil && (version == 0 || !serde.NotFound(err)) {
 		return err
 	}
@@ -196,7 +196,7 @@ func (s *subject) load(ctx context.Context, registry *sr.Client, version, agains
 	codec := serde.New(registry)
 	shown, err := codec.Schema(ctx, s.Shown.ID)
 	before, otherErr := codec.Schema(ctx, other.ID)
-	if s.CompareErr = Explain(cmp.Or(err, otherErr)); s.CompareErr == nil {
+	if s.CompareErr = ExplainError(cmp.Or(err, otherErr)); s.CompareErr == nil {
 		s.Backward, s.Forward = format.Incompatibilities(shown, before), format.Incompatibilities(before, shown)
 	}
 	return nil

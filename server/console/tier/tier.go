@@ -20,15 +20,15 @@ import (
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost, "tuning": func() string { return tier.Tuning },
-	"zoneBill": tier.ZoneBillOf, "zoneItem": tier.ZoneItemOf, "zoneCost": tier.ZoneCostText, "switchText": tier.SwitchText,
+	"bill": tier.BillOf, "loss": tier.DataAtRiskText, "whyNoCost": tier.WhyNoCost, "tuning": func() string { return tier.ProducerTuningAdvice },
+	"zoneBill": tier.ZoneBillOf, "zoneItem": tier.ZoneItemOf, "zoneCost": tier.ZoneCostText, "switchText": tier.BucketPathSavingText,
 })
 
 // Routes adds the page to mux.
-func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, show) }
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, serveTier) }
 
-// usage sums up the partitions of one topic, or of all.
-type usage struct {
+// topicUsage sums up the partitions of one topic, or of all.
+type topicUsage struct {
 	Topic                                 string
 	LocalBytes, RemoteBytes, PendingBytes int64
 	PendingSegments                       int
@@ -42,7 +42,7 @@ type usage struct {
 	Partial  bool   // a leader did not report
 }
 
-func (u *usage) add(p *report.TierPartition) {
+func (u *topicUsage) add(p *report.TierPartition) {
 	u.Partial = u.Partial || p.LeaderMissing
 	u.LocalBytes += p.LocalBytes
 	u.RemoteBytes += p.RemoteBytes
@@ -50,9 +50,9 @@ func (u *usage) add(p *report.TierPartition) {
 	u.PendingSegments += p.PendingSegments
 	u.UnsavedRecords += p.UnsavedRecords
 	u.PendingSeconds, u.UnsavedSeconds = max(u.PendingSeconds, p.OldestPendingSeconds), max(u.UnsavedSeconds, p.UnsavedSeconds)
-	troubles := []string{p.LastError, output.HeldText(p.OpenTransaction)}
+	troubles := []string{p.LastError, output.OpenTransactionText(p.OpenTransaction)}
 	if p.TierCompaction != nil {
-		troubles = append(troubles, output.CompactionTroubles(p.TierCompaction)...)
+		troubles = append(troubles, output.CompactionWarnings(p.TierCompaction)...)
 	}
 	if trouble := cmp.Or(troubles...); trouble != "" {
 		u.Trouble = cmp.Or(u.Trouble, fmt.Sprintf("Partition %d: %s", p.Partition, trouble))
@@ -60,12 +60,12 @@ func (u *usage) add(p *report.TierPartition) {
 	}
 }
 
-func byTopic(status *report.Tier) (topics []*usage, total usage) {
-	named := map[string]*usage{}
+func usageByTopic(status *report.Tier) (topics []*topicUsage, total topicUsage) {
+	named := map[string]*topicUsage{}
 	for i := range status.Partitions {
 		p := &status.Partitions[i]
 		if named[p.Topic] == nil {
-			named[p.Topic] = &usage{Topic: p.Topic}
+			named[p.Topic] = &topicUsage{Topic: p.Topic}
 			topics = append(topics, named[p.Topic])
 		}
 		named[p.Topic].add(p)
@@ -80,19 +80,19 @@ func byTopic(status *report.Tier) (topics []*usage, total usage) {
 	return topics, total
 }
 
-func listing(billed bool) page.Listing[*usage] {
-	name := func(u *usage) string { return u.Topic }
-	columns := []page.Column[*usage]{
+func usageListing(billed bool) page.Listing[*topicUsage] {
+	name := func(u *topicUsage) string { return u.Topic }
+	columns := []page.Column[*topicUsage]{
 		{Key: "name", Title: "Topic", Compare: page.By(name)},
-		{Key: "store", Title: "In the store", Number: true, Compare: page.By(func(u *usage) int64 { return u.RemoteBytes })},
-		{Key: "disk", Title: "On leaders' disks", Number: true, Wide: true, Compare: page.By(func(u *usage) int64 { return u.LocalBytes })},
-		{Key: "backlog", Title: "Backlog", Number: true, Compare: page.By(func(u *usage) int64 { return u.PendingBytes })},
-		{Key: "unsaved", Title: "Only on disk", Number: true, Wide: true, Compare: page.By(func(u *usage) int64 { return u.UnsavedRecords })},
+		{Key: "store", Title: "In the store", Number: true, Compare: page.By(func(u *topicUsage) int64 { return u.RemoteBytes })},
+		{Key: "disk", Title: "On leaders' disks", Number: true, Wide: true, Compare: page.By(func(u *topicUsage) int64 { return u.LocalBytes })},
+		{Key: "backlog", Title: "Backlog", Number: true, Compare: page.By(func(u *topicUsage) int64 { return u.PendingBytes })},
+		{Key: "unsaved", Title: "Only on disk", Number: true, Wide: true, Compare: page.By(func(u *topicUsage) int64 { return u.UnsavedRecords })},
 	}
 	if billed {
-		columns = append(columns, page.Column[*usage]{Key: "cost", Title: "A month", Number: true, Compare: page.By(func(u *usage) float64 { return u.Dollars })})
+		columns = append(columns, page.Column[*topicUsage]{Key: "cost", Title: "A month", Number: true, Compare: page.By(func(u *topicUsage) float64 { return u.Dollars })})
 	}
-	return page.Listing[*usage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
+	return page.Listing[*topicUsage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
 }
 
 var uncoveredListing = page.Listing[report.UncoveredTopic]{
@@ -108,7 +108,7 @@ func zoneListing() page.Listing[*billing.ZoneTopic] {
 			Key: cause, Title: strings.ToUpper(cause[:1]) + cause[1:], Number: true, Wide: true, Compare: page.By(func(t topic) float64 { return t.Causes[cause].PerMonth }),
 		})
 	}
-	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.Unknown].DollarsPerMonth }
+	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.UnknownCause].DollarsPerMonth }
 	columns = append(columns, page.Column[topic]{Key: "cost", Title: "A month", Number: true, Compare: page.By(most)}, page.Column[topic]{Title: "write.path=bucket"})
 	return page.Listing[topic]{Noun: "topic", Prefix: "zones.", PerPage: 20, Sort: "-cost", Text: name, Columns: columns}
 }
@@ -117,22 +117,22 @@ type view struct {
 	report.Tier
 	Stale      bool
 	BadObjects int
-	Total      usage
-	Topics     page.Table[*usage]
+	Total      topicUsage
+	Topics     page.Table[*topicUsage]
 	Uncovered  page.Table[report.UncoveredTopic]
 	ZoneTopics page.Table[*billing.ZoneTopic]
 }
 
-func show(w http.ResponseWriter, r *http.Request) {
+func serveTier(w http.ResponseWriter, r *http.Request) {
 	var v view
 	c := visit.Client(r)
 	c.Timeout *= 6 // every broker describes each of its replicas
-	if err := c.GetPage(r.Context(), report.TierPath, &v.Tier); err != nil {
-		page.Fail(w, r, page.Tier, err)
+	if err := c.GetStatus(r.Context(), report.TierPath, &v.Tier); err != nil {
+		page.RenderError(w, r, page.Tier, err)
 		return
 	}
-	topics, total := byTopic(&v.Tier)
-	v.Stale, v.Total, v.Topics = c.Stale, total, page.List(r, topics, listing(v.Cost != nil))
+	topics, total := usageByTopic(&v.Tier)
+	v.Stale, v.Total, v.Topics = c.Stale, total, page.List(r, topics, usageListing(v.Cost != nil))
 	for _, d := range v.Damage {
 		v.BadObjects += d.Objects
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // actionForm is the state of a form that changes a topic, before and after it is submitted.
-type action struct {
+type actionForm struct {
 	heading
 	Command string
 	Losses  []string // the data that the action would discard
@@ -32,7 +32,7 @@ type action struct {
 }
 
 // run calls act if the request is a POST. If data would be lost, the user must have typed the topic's name.
-func (a *action) run(r *http.Request, act func() error) {
+func (a *actionForm) run(r *http.Request, act func() error) {
 	switch {
 	case r.Method != http.MethodPost:
 	case len(a.Losses) > 0 && r.PostFormValue(confirmField) != a.Name:
@@ -43,7 +43,7 @@ func (a *action) run(r *http.Request, act func() error) {
 	}
 }
 
-func actor(r *http.Request) *client.Flags {
+func actionClient(r *http.Request) *client.Flags {
 	c := visit.Client(r)
 	c.Timeout = actionTimeout
 	return c
@@ -57,12 +57,12 @@ func formOf(r *http.Request) (url.Values, error) {
 }
 
 // configDropdown is a select box in the form for a new topic. Options are pairs of value and label.
-type choice struct {
+type configDropdown struct {
 	Key, Title string
 	Options    [][2]string
 }
 
-var choices = []choice{
+var configDropdowns = []configDropdown{
 	{"cleanup.policy", "Cleanup", [][2]string{{"delete", "Delete old records"}, {"compact", "Keep the last record of each key"}, {"compact,delete", "Both"}}},
 	{"retention.ms", "Retention", [][2]string{
 		{"3600000", "1 hour"}, {"86400000", "1 day"}, {"604800000", "7 days"}, {"2592000000", "30 days"}, {"31536000000", "365 days"}, {"-1", "Forever"},
@@ -70,13 +70,13 @@ var choices = []choice{
 	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and store"}, {"false", "Disks only"}}},
 }
 
-// create shows the form of a new topic with the command for its fields, and creates the topic on POST.
-func create(w http.ResponseWriter, r *http.Request) {
+// serveCreate shows the form of a new topic with the command for its fields, and creates the topic on POST.
+func serveCreate(w http.ResponseWriter, r *http.Request) {
 	form, formErr := formOf(r)
-	partitions, partitionsErr := countIn(form, "partitions", 32)
-	replicas, replicasErr := countIn(form, "replicas", 16)
+	partitions, partitionsErr := parseCount(form, "partitions", 32)
+	replicas, replicasErr := parseCount(form, "replicas", 16)
 	var settings, flags []string
-	for _, c := range choices {
+	for _, c := range configDropdowns {
 		if value := form.Get(c.Key); value != "" {
 			settings = append(settings, c.Key+"="+value)
 		}
@@ -95,41 +95,41 @@ func create(w http.ResponseWriter, r *http.Request) {
 		flags = append(flags, "--replication-factor", strconv.FormatInt(replicas, 10))
 	}
 	name := strings.TrimSpace(form.Get("name"))
-	a := action{
-		heading: heading{Name: name, ReadOnly: visit.Of(r).ReadOnly}, Err: cmp.Or(formErr, partitionsErr, replicasErr),
-		Command: command(r, "create", cmp.Or(name, "NAME"), append(flags, repeated("--config", settings)...)...),
+	a := actionForm{
+		heading: heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly}, Err: cmp.Or(formErr, partitionsErr, replicasErr),
+		Command: topicCommand(r, "create", cmp.Or(name, "NAME"), append(flags, repeatFlag("--config", settings)...)...),
 	}
 	var gap string
 	if a.Err == nil {
 		a.run(r, func() error {
-			created, err := topic.Create(r.Context(), actor(r), name, int32(partitions), int16(replicas), settings)
-			gap = topic.BackupGap(created, visit.Of(r).Command)
+			created, err := topic.Create(r.Context(), actionClient(r), name, int32(partitions), int16(replicas), settings)
+			gap = topic.BackupWarning(created, visit.FromRequest(r).Command)
 			return err
 		})
 	}
 	render(w, r, "create.html", "Create a topic", a.Err, struct {
-		action
+		actionForm
 		Form      url.Values
-		Choices   []choice
+		Choices   []configDropdown
 		BackupGap string
-	}{a, form, choices, gap})
+	}{a, form, configDropdowns, gap})
 }
 
-// remove asks for a topic's name, and deletes the topic on POST.
-func remove(w http.ResponseWriter, r *http.Request, h heading) {
+// serveDelete asks for a topic's name, and deletes the topic on POST.
+func serveDelete(w http.ResponseWriter, r *http.Request, h heading) {
 	if _, err := visit.Client(r).FindTopic(r.Context(), h.Name); err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	a := action{
-		heading: h, Command: command(r, "delete", h.Name),
+	a := actionForm{
+		heading: h, Command: topicCommand(r, "delete", h.Name),
 		Losses: []string{"All records of the topic are deleted, on the disks and in the store. So are the groups' offsets in it."},
 	}
-	if loss := topic.InternalLoss(h.Name); loss != "" {
+	if loss := topic.InternalTopicWarning(h.Name); loss != "" {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")
 	}
 	a.run(r, func() error {
-		_, err := topic.Delete(r.Context(), actor(r), h.Name, topic.DeleteOptions{})
+		_, err := topic.Delete(r.Context(), actionClient(r), h.Name, topic.DeleteOptions{})
 		return err
 	})
 	render(w, r, "delete.html", "Delete "+h.Name, a.Err, a)

@@ -62,7 +62,7 @@ func configRows(settings topic.Settings) (rows []configRow) {
 	for _, c := range settings {
 		source := config.Source(c.Source)
 		key, _ := config.TopicKey(c.Key)
-		row := configRow{Key: c.Key, Value: c.MaybeValue(), Meaning: meaning(c.Key, c.MaybeValue()), Doc: key.Doc, Source: source.Place(), Own: source == config.SourceTopic}
+		row := configRow{Key: c.Key, Value: c.MaybeValue(), Meaning: valueWithUnits(c.Key, c.MaybeValue()), Doc: key.Doc, Source: source.Description(), Own: source == config.SourceTopic}
 		if key.Effect == config.Ignored {
 			row.Doc = "No effect: " + key.Reason + "."
 		}
@@ -79,7 +79,7 @@ func configRows(settings topic.Settings) (rows []configRow) {
 }
 
 // valueWithUnits returns a config value in readable units, or "" if it has none.
-func meaning(key, value string) string {
+func valueWithUnits(key, value string) string {
 	printed, text := output.SettingText(key, value)
 	if printed != value {
 		return printed
@@ -87,8 +87,8 @@ func meaning(key, value string) string {
 	return text
 }
 
-// current reads a topic's settings and its number of partitions.
-func current(r *http.Request, name string) (settings topic.Settings, partitions int, settingsErr, topicErr error) {
+// readTopic reads a topic's settings and its number of partitions.
+func readTopic(r *http.Request, name string) (settings topic.Settings, partitions int, settingsErr, topicErr error) {
 	var detail kadm.TopicDetail
 	var parts sync.WaitGroup
 	parts.Go(func() { detail, topicErr = visit.Client(r).FindTopic(r.Context(), name) })
@@ -97,11 +97,11 @@ func current(r *http.Request, name string) (settings topic.Settings, partitions 
 	return settings, len(detail.Partitions), settingsErr, topicErr
 }
 
-func configs(w http.ResponseWriter, r *http.Request, h heading) {
+func serveConfigs(w http.ResponseWriter, r *http.Request, h heading) {
 	h.Tab = "configs"
-	settings, partitions, err, topicErr := current(r, h.Name)
+	settings, partitions, err, topicErr := readTopic(r, h.Name)
 	if topicErr != nil {
-		page.Fail(w, r, page.Topics, topicErr)
+		page.RenderError(w, r, page.Topics, topicErr)
 		return
 	}
 	render(w, r, "configs.html", h.Name, err, struct {
@@ -113,7 +113,7 @@ func configs(w http.ResponseWriter, r *http.Request, h heading) {
 }
 
 // parseChange reads the form of configs. An emptied field resets its key.
-func changeIn(form url.Values) (change topic.Change, err error) {
+func parseChange(form url.Values) (change topic.Change, err error) {
 	for field := range form {
 		key, ok := strings.CutPrefix(field, valueField)
 		switch value := strings.TrimSpace(form.Get(field)); {
@@ -126,7 +126,7 @@ func changeIn(form url.Values) (change topic.Change, err error) {
 	}
 	slices.Sort(change.Set)
 	slices.Sort(change.Reset)
-	n, err := countIn(form, "partitions", 32)
+	n, err := parseCount(form, "partitions", 32)
 	if change.Partitions = int32(n); form.Get("partitions") == form.Get("shown-partitions") {
 		change.Partitions = -1
 	}
@@ -134,72 +134,72 @@ func changeIn(form url.Values) (change topic.Change, err error) {
 }
 
 // parseCount reads a form field as a positive integer of the given bit size. An empty field gives -1.
-func countIn(form url.Values, field string, bits int) (int64, error) {
+func parseCount(form url.Values, field string, bits int) (int64, error) {
 	text := strings.TrimSpace(form.Get(field))
 	if text == "" {
 		return -1, nil
 	}
 	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil || n < 1 {
-		return -1, usage.Errorf("%s %s: want a number from 1 to %d", field, output.Shown(text), int64(1)<<(bits-1)-1)
+		return -1, usage.Errorf("%s %s: want a number from 1 to %d", field, output.SafeName(text), int64(1)<<(bits-1)-1)
 	}
 	return n, nil
 }
 
 // configEdit is one changed setting, as shown for review before it is applied.
-type edit struct{ Key, Before, After string }
+type configEdit struct{ Key, Before, After string }
 
-func editsOf(settings topic.Settings, partitions int, change topic.Change) (edits []edit) {
+func editsOf(settings topic.Settings, partitions int, change topic.Change) (edits []configEdit) {
 	if change.Partitions >= 0 {
-		edits = append(edits, edit{"partitions", strconv.Itoa(partitions), strconv.Itoa(int(change.Partitions))})
+		edits = append(edits, configEdit{"partitions", strconv.Itoa(partitions), strconv.Itoa(int(change.Partitions))})
 	}
 	text := func(key, value string) string {
-		if m := meaning(key, value); m != "" {
+		if m := valueWithUnits(key, value); m != "" {
 			return value + " (" + m + ")"
 		}
 		return value
 	}
-	before, inherited := map[string]string{}, settings.Inherited()
+	before, inherited := map[string]string{}, settings.InheritedValues()
 	for _, c := range settings {
 		before[c.Key] = text(c.Key, c.MaybeValue())
 	}
 	for _, pair := range change.Set {
 		key, value, _ := strings.Cut(pair, "=")
-		edits = append(edits, edit{key, before[key], text(key, value)})
+		edits = append(edits, configEdit{key, before[key], text(key, value)})
 	}
 	for _, key := range change.Reset {
 		after := "the default"
 		if value := inherited[key]; value != "" {
 			after += ", " + text(key, value)
 		}
-		edits = append(edits, edit{key, before[key], after})
+		edits = append(edits, configEdit{key, before[key], after})
 	}
 	return edits
 }
 
-// alter shows a change for review, and applies it on POST.
-func alter(w http.ResponseWriter, r *http.Request, h heading) {
+// serveAlter shows a change for review, and applies it on POST.
+func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	form, formErr := formOf(r)
-	change, changeErr := changeIn(form)
-	settings, partitions, settingsErr, topicErr := current(r, h.Name)
+	change, changeErr := parseChange(form)
+	settings, partitions, settingsErr, topicErr := readTopic(r, h.Name)
 	if err := cmp.Or(formErr, changeErr, topicErr, settingsErr); err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	flags := slices.Concat(repeated("--config", change.Set), repeated("--delete-config", change.Reset))
+	flags := slices.Concat(repeatFlag("--config", change.Set), repeatFlag("--delete-config", change.Reset))
 	if change.Partitions >= 0 {
 		flags = append(flags, "--partitions", strconv.Itoa(int(change.Partitions)))
 	}
-	a := action{heading: h, Command: command(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
+	a := actionForm{heading: h, Command: topicCommand(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
 	edits := editsOf(settings, partitions, change)
 	if len(edits) > 0 {
-		a.run(r, func() error { return topic.Alter(r.Context(), actor(r), h.Name, change) })
+		a.run(r, func() error { return topic.Alter(r.Context(), actionClient(r), h.Name, change) })
 	}
 	form.Del(confirmField)
 	form.Del("name")
 	render(w, r, "alter.html", "Change "+h.Name, a.Err, struct {
-		action
-		Edits []edit
+		actionForm
+		Edits []configEdit
 		Form  url.Values
 		Grows bool
 	}{a, edits, form, change.Partitions >= 0})

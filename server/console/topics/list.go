@@ -15,15 +15,15 @@ import (
 )
 
 // listedGroupsMax is how many groups a row of the list names.
-const listedGroups = 2
+const listedGroupsMax = 2
 
 type listRow struct {
-	topic.Listed
-	Size    output.Known
-	Lag     output.Known // lag of the group that is furthest behind
-	Partial bool         // the lag of some partitions is unknown
-	Readers []*reader    // the groups that are furthest behind
-	Others  int          // number of consuming groups not in Readers
+	topic.Summary
+	Size    output.OptionalInt
+	Lag     output.OptionalInt // lag of the group that is furthest behind
+	Partial bool               // the lag of some partitions is unknown
+	Readers []*consumingGroup  // the groups that are furthest behind
+	Others  int                // number of consuming groups not in Readers
 }
 
 var topicTable = page.Listing[listRow]{
@@ -49,37 +49,37 @@ var topicTable = page.Listing[listRow]{
 type activity struct {
 	traffic    report.Traffic
 	TrafficErr error
-	Groups     survey
+	Groups     groupsByTopic
 }
 
 // readActivityDuring reads the traffic and the groups while main runs.
-func activityDuring(r *http.Request, main func()) (a activity) {
+func readActivityDuring(r *http.Request, main func()) (a activity) {
 	var parts sync.WaitGroup
 	parts.Go(func() { a.traffic, a.TrafficErr = topic.Traffic(r.Context(), visit.Client(r)) })
-	parts.Go(func() { a.Groups = surveyGroups(r) })
+	parts.Go(func() { a.Groups = readGroups(r) })
 	main()
 	parts.Wait()
 	return a
 }
 
 // missingData lists what a page could not load, for the warnings that it shows.
-type gaps struct {
+type missingData struct {
 	Stale      bool
-	Unanswered []report.Unanswered
-	Parts      []gap
+	Unanswered []report.UnansweredBroker
+	Parts      []failedPart
 }
 
 // Live reports whether the page refreshes itself. After an ACL denial it does not, to spare the audit log.
-func (g gaps) Live() bool {
-	return !slices.ContainsFunc(g.Parts, func(p gap) bool { return client.Denied(p.Err) })
+func (g missingData) Live() bool {
+	return !slices.ContainsFunc(g.Parts, func(p failedPart) bool { return client.IsAuthorizationError(p.Err) })
 }
 
-type gap struct {
+type failedPart struct {
 	What string
 	Err  error
 }
 
-func (g *gaps) add(what string, err error) {
+func (g *missingData) add(what string, err error) {
 	if err == nil {
 		return
 	}
@@ -87,37 +87,37 @@ func (g *gaps) add(what string, err error) {
 		g.Parts[n-1].What += " and " + what
 		return
 	}
-	g.Parts = append(g.Parts, gap{what, err})
+	g.Parts = append(g.Parts, failedPart{what, err})
 }
 
-func list(w http.ResponseWriter, r *http.Request) {
+func serveList(w http.ResponseWriter, r *http.Request) {
 	var l topic.Listing
 	var err error
 	c := visit.Client(r)
-	a := activityDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
+	a := readActivityDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
 	if a.TrafficErr == nil {
 		l.SetTraffic(a.traffic)
 	}
-	missing := gaps{Stale: c.Stale, Unanswered: l.Unanswered}
+	missing := missingData{Stale: c.Stale, Unanswered: l.Unanswered}
 	missing.add("sizes", cmp.Or(l.LocalErr, l.RemoteErr))
 	missing.add("traffic", a.TrafficErr)
 	missing.add("some groups", a.Groups.Err)
 	rows := make([]listRow, len(l.Topics))
 	for i, t := range l.Topics {
 		readers := a.Groups.readers[t.Topic]
-		slices.SortStableFunc(readers, func(a, b *reader) int { return cmp.Compare(b.Lag.N, a.Lag.N) })
-		shown := min(len(readers), listedGroups)
+		slices.SortStableFunc(readers, func(a, b *consumingGroup) int { return cmp.Compare(b.Lag.N, a.Lag.N) })
+		shown := min(len(readers), listedGroupsMax)
 		rows[i] = listRow{
-			Listed: t, Size: output.Known{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
+			Summary: t, Size: output.OptionalInt{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
 			Readers: readers[:shown], Others: len(readers) - shown,
 		}
 		for _, g := range readers {
-			rows[i].Lag, rows[i].Partial = larger(rows[i].Lag, g.Lag), rows[i].Partial || g.Partial
+			rows[i].Lag, rows[i].Partial = maxKnown(rows[i].Lag, g.Lag), rows[i].Partial || g.Partial
 		}
 	}
-	render(w, r, "list.html", "Topics", nil, map[string]any{"Table": page.List(r, rows, topicTable), "Gaps": missing, "ReadOnly": visit.Of(r).ReadOnly})
+	render(w, r, "list.html", "Topics", nil, map[string]any{"Table": page.List(r, rows, topicTable), "Gaps": missing, "ReadOnly": visit.FromRequest(r).ReadOnly})
 }

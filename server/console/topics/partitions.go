@@ -24,17 +24,17 @@ const (
 	// fewPartitions is the most partitions that a page shows without a filter and a bar chart.
 	fewPartitions = 12
 	// detailedGroupsMax is how many groups the details of a partition name.
-	detailedGroups = 10
+	detailedGroupsMax = 10
 )
 
 type partitionRow struct {
 	report.PartitionState
 	Topic     string
-	Strip     strip
+	Strip     offsetChart
 	Records   int64 // offsets, some of which compaction and markers leave without a record
-	Lag       output.Known
-	Positions []position // committed offsets of the groups that are furthest behind
-	Trouble   string     // a word for the badge and the filter
+	Lag       output.OptionalInt
+	Positions []groupPosition // committed offsets of the groups that are furthest behind
+	Trouble   string          // a word for the badge and the filter
 	// Compactions says what compaction does next, and what goes wrong.
 	Compactions []string
 }
@@ -52,71 +52,71 @@ var partitionTable = page.Listing[partitionRow]{
 	},
 }
 
-var readerTable = page.Listing[*reader]{
-	Noun: "group", Prefix: "group-", Sort: "name", PerPage: 10, Text: func(g *reader) string { return g.Group },
-	Columns: []page.Column[*reader]{
+var groupTable = page.Listing[*consumingGroup]{
+	Noun: "group", Prefix: "group-", Sort: "name", PerPage: 10, Text: func(g *consumingGroup) string { return g.Group },
+	Columns: []page.Column[*consumingGroup]{
 		{Title: "Mark"},
-		{Key: "name", Title: "Group", Compare: page.By(func(g *reader) string { return g.Group })},
-		{Key: "state", Title: "State", Wide: true, Compare: page.By(func(g *reader) string { return g.State })},
-		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.By(func(g *reader) int { return len(g.Offsets) })},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(g *reader) int64 { return g.Lag.N })},
+		{Key: "name", Title: "Group", Compare: page.By(func(g *consumingGroup) string { return g.Group })},
+		{Key: "state", Title: "State", Wide: true, Compare: page.By(func(g *consumingGroup) string { return g.State })},
+		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.By(func(g *consumingGroup) int { return len(g.Offsets) })},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(g *consumingGroup) int64 { return g.Lag.N })},
 	},
 }
 
 // topicView is a topic's first tab. Err is set if only the groups are known.
 type topicView struct {
 	heading
-	Gaps       gaps
+	Gaps       missingData
 	Err        error
 	Tiered     bool
 	WritePath  string // "" if the configs cannot be read
-	Schemas    []schemas.Current
+	Schemas    []schemas.TopicSchema
 	SchemasErr error
-	Iceberg    *reader // the group of the topic's Iceberg table, or nil
+	Iceberg    *consumingGroup // the group of the topic's Iceberg table, or nil
 	Rate       *report.Rate
 	Total      struct{ Records, Local, Remote int64 }
 	Troubles   map[string]int // partitions by their Trouble
-	Held       []page.Held
+	Held       []page.HeldUpload
 	Legend     []legendEntry
-	Skyline    *skyline
+	Skyline    *partitionBarChart
 	Table      page.Table[partitionRow]
-	Readers    page.Table[*reader]
+	Readers    page.Table[*consumingGroup]
 }
 
-func partitions(w http.ResponseWriter, r *http.Request, h heading) {
+func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	h.Tab = "partitions"
 	v, c := topicView{heading: h}, visit.Client(r)
 	var status report.Topic
 	var facts sync.WaitGroup
-	brief, cancel := context.WithTimeout(r.Context(), group.PageWait)
+	brief, cancel := context.WithTimeout(r.Context(), group.ConsoleStepTimeout)
 	defer cancel()
 	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
-	a := activityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
+	a := readActivityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	err := v.Err
-	if client.Denied(err) { // the status response needs a right on the cluster too
+	if client.IsAuthorizationError(err) { // the status response needs a right on the cluster too
 		_, err = c.FindTopic(r.Context(), h.Name)
 	}
 	if err != nil {
-		page.Fail(w, r, page.Topics, err)
+		page.RenderError(w, r, page.Topics, err)
 		return
 	}
 	v.WritePath = writePath(r, h.Name, status, v.Err != nil)
-	v.Gaps, v.Tiered = gaps{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
+	v.Gaps, v.Tiered = missingData{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
 	if v.Err == nil {
 		v.Gaps.add("traffic", a.TrafficErr)
-		v.Gaps.Unanswered = topic.WithTrafficGaps(status.Unanswered, a.traffic)
+		v.Gaps.Unanswered = topic.MergeUnansweredBrokers(status.Unanswered, a.traffic)
 	}
 	v.Gaps.add("some groups", a.Groups.Err)
 	if a.TrafficErr == nil {
 		v.Rate = new(a.traffic.Topics[status.ID])
 	}
 	readers := a.Groups.readers[h.Name]
-	if i := slices.IndexFunc(readers, func(g *reader) bool { return g.Table }); i >= 0 {
+	if i := slices.IndexFunc(readers, func(g *consumingGroup) bool { return g.Table }); i >= 0 {
 		v.Iceberg = readers[i]
 	}
 	rows := partitionRows(status, readers)
-	v.Table, v.Readers = page.List(r, rows, partitionTable), page.List(r, readers, readerTable)
+	v.Table, v.Readers = page.List(r, rows, partitionTable), page.List(r, readers, groupTable)
 	v.summarize(rows)
 	render(w, r, "partitions.html", h.Name, nil, v)
 }
@@ -139,21 +139,21 @@ func writePath(r *http.Request, name string, status report.Topic, ask bool) stri
 	return config.WritePathDirect
 }
 
-func partitionRows(t report.Topic, readers []*reader) []partitionRow {
-	positions := map[int32][]position{}
+func partitionRows(t report.Topic, readers []*consumingGroup) []partitionRow {
+	positions := map[int32][]groupPosition{}
 	for _, g := range readers {
 		for _, o := range g.Offsets {
-			positions[o.Partition] = append(positions[o.Partition], position{g, o.Committed.N, o.Lag})
+			positions[o.Partition] = append(positions[o.Partition], groupPosition{g, o.Committed.N, o.Lag})
 		}
 	}
 	uploads := t.Tiered && !slices.ContainsFunc(t.Overrides, func(c report.ConfigSource) bool { return c.Key == "remote.log.copy.disable" && c.Value == "true" })
 	rows := make([]partitionRow, len(t.Partitions))
 	for i, p := range t.Partitions {
 		at := positions[p.Partition]
-		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newStrip(p, t.Tiered, uploads, at)}
-		row.Records, row.Positions = row.Strip.End-row.Strip.Start, at[:min(len(at), detailedGroups)]
+		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newOffsetChart(p, t.Tiered, uploads, at)}
+		row.Records, row.Positions = row.Strip.End-row.Strip.Start, at[:min(len(at), detailedGroupsMax)]
 		for _, g := range at {
-			row.Lag = larger(row.Lag, g.Behind)
+			row.Lag = maxKnown(row.Lag, g.Behind)
 		}
 		switch {
 		case p.Leader < 0:
@@ -164,7 +164,7 @@ func partitionRows(t report.Topic, readers []*reader) []partitionRow {
 			row.Trouble = "under-replicated"
 		}
 		if c := p.TierCompaction; c != nil {
-			row.Compactions = append([]string{output.NextStepText(c)}, output.CompactionTroubles(c)...)
+			row.Compactions = append([]string{output.NextStepText(c)}, output.CompactionWarnings(c)...)
 		} else if p.Compaction != "" {
 			row.Compactions = []string{p.Compaction}
 		}
@@ -187,7 +187,7 @@ func (v *topicView) summarize(rows []partitionRow) {
 			v.Troubles[p.Trouble]++
 		}
 		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
-			v.Held = append(v.Held, page.Held{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})
+			v.Held = append(v.Held, page.HeldUpload{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})
 		}
 		for _, l := range p.Strip.Lanes {
 			lanes[l.Name] = true
@@ -195,6 +195,6 @@ func (v *topicView) summarize(rows []partitionRow) {
 	}
 	v.Legend = slices.DeleteFunc(slices.Clone(legend), func(e legendEntry) bool { return !lanes[e.Lane] })
 	if len(rows) > fewPartitions {
-		v.Skyline = new(newSkyline(rows))
+		v.Skyline = new(newPartitionBarChart(rows))
 	}
 }

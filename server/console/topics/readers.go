@@ -12,50 +12,50 @@ import (
 	"strandline/server/console/visit"
 )
 
-// reader is a group that has committed offsets in a topic.
-type reader struct {
+// consumingGroup is a group that has committed offsets in a topic.
+type consumingGroup struct {
 	Group, State string
 	Table        bool   // the group shows the position of the topic's table
 	Mark         string // the letter that labels the group in the offset charts
-	Lag          output.Known
+	Lag          output.OptionalInt
 	Partial      bool   // the lag of some partitions is unknown
 	LeftOut      string // the partitions that have records and no commit
 	Offsets      []group.Offset
 }
 
 // groupsByTopic holds each topic's consuming groups, sorted by name. Err says why some may be missing.
-type survey struct {
-	readers map[string][]*reader
+type groupsByTopic struct {
+	readers map[string][]*consumingGroup
 	Err     error
 }
 
-func surveyGroups(r *http.Request) survey {
+func readGroups(r *http.Request) groupsByTopic {
 	var groups []group.Group
 	var gap error
 	c := visit.Client(r)
-	c.Timeout += group.PageWait // reading the groups has timeouts of its own
+	c.Timeout += group.ConsoleStepTimeout // reading the groups has timeouts of its own
 	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
-		groups, gap = group.Survey(ctx, conn, group.PageWait)
+		groups, gap = group.ListWithLag(ctx, conn, group.ConsoleStepTimeout)
 		return nil
 	})
-	s := byTopic(groups)
+	s := indexByTopic(groups)
 	s.Err = cmp.Or(err, gap, s.Err)
 	return s
 }
 
-func byTopic(groups []group.Group) survey {
-	s := survey{readers: map[string][]*reader{}}
+func indexByTopic(groups []group.Group) groupsByTopic {
+	s := groupsByTopic{readers: map[string][]*consumingGroup{}}
 	for _, g := range groups {
 		if g.OffsetsErr != nil && s.Err == nil {
-			s.Err = fmt.Errorf("the offsets of group %s are unknown: %w", output.Shown(g.Group), g.OffsetsErr)
+			s.Err = fmt.Errorf("the offsets of group %s are unknown: %w", output.SafeName(g.Group), g.OffsetsErr)
 		}
-		var in *reader
+		var in *consumingGroup
 		for _, o := range g.Offsets { // sorted by topic
 			if !o.Committed.OK {
 				continue
 			}
 			if in == nil || in.Offsets[0].Topic != o.Topic {
-				in = &reader{Group: g.Group, State: g.ShownState(), Table: g.Table() != "", Mark: mark(len(s.readers[o.Topic]))}
+				in = &consumingGroup{Group: g.Group, State: g.ShownState(), Table: g.Table() != "", Mark: letterLabel(len(s.readers[o.Topic]))}
 				for _, u := range g.Uncommitted {
 					if u.Topic == o.Topic && u.MayHaveRecords() {
 						in.Partial, in.LeftOut = true, u.String()
@@ -65,24 +65,24 @@ func byTopic(groups []group.Group) survey {
 			}
 			in.Offsets = append(in.Offsets, o)
 			if in.Partial = in.Partial || !o.Lag.OK; o.Lag.OK {
-				in.Lag = output.KnownTo(in.Lag.N + o.Lag.N)
+				in.Lag = output.IntOf(in.Lag.N + o.Lag.N)
 			}
 		}
 	}
 	return s
 }
 
-// mark returns A to Z, then AA, AB and so on.
-func mark(index int) string {
+// letterLabel returns A to Z, then AA, AB and so on.
+func letterLabel(index int) string {
 	letter := string(rune('A' + index%26))
 	if index < 26 {
 		return letter
 	}
-	return mark(index/26-1) + letter
+	return letterLabel(index/26-1) + letter
 }
 
-// larger returns the larger of two numbers, where any known number exceeds an unknown one.
-func larger(a, b output.Known) output.Known {
+// maxKnown returns the larger of two numbers, where any known number exceeds an unknown one.
+func maxKnown(a, b output.OptionalInt) output.OptionalInt {
 	if !a.OK || b.OK && b.N > a.N {
 		return b
 	}

@@ -14,19 +14,19 @@ import (
 //go:embed *.html *.js
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"held": output.HeldText})
+var views = page.NewViews(files, template.FuncMap{"held": output.OpenTransactionText})
 
 // Routes adds the pages and actions of topics.
 func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
-	mux.HandleFunc("GET /console/topics", list)
-	mux.HandleFunc("GET /console/topic", named(partitions))
-	mux.HandleFunc("GET /console/topic/configs", named(configs))
+	mux.HandleFunc("GET /console/topics", serveList)
+	mux.HandleFunc("GET /console/topic", withTopicName(servePartitions))
+	mux.HandleFunc("GET /console/topic/configs", withTopicName(serveConfigs))
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
-		mux.HandleFunc(method+" /console/topics/create", create)
-		mux.HandleFunc(method+" /console/topic/alter", named(alter))
-		mux.HandleFunc(method+" /console/topic/delete", named(remove))
-		mux.HandleFunc(method+" /console/topic/trim", named(trim))
+		mux.HandleFunc(method+" /console/topics/create", serveCreate)
+		mux.HandleFunc(method+" /console/topic/alter", withTopicName(serveAlter))
+		mux.HandleFunc(method+" /console/topic/delete", withTopicName(serveDelete))
+		mux.HandleFunc(method+" /console/topic/trim", withTopicName(serveTrim))
 	}
 }
 
@@ -37,14 +37,14 @@ type heading struct {
 }
 
 // withTopicName passes the topic in the URL to serve. Without a topic it redirects to the list.
-func named(serve func(http.ResponseWriter, *http.Request, heading)) http.HandlerFunc {
+func withTopicName(serve func(http.ResponseWriter, *http.Request, heading)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Query().Get("name")
 		if name == "" {
 			http.Redirect(w, r, page.Topics.Path, http.StatusSeeOther)
 			return
 		}
-		serve(w, r, heading{Name: name, ReadOnly: visit.Of(r).ReadOnly})
+		serve(w, r, heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly})
 	}
 }
 
@@ -53,20 +53,20 @@ func render(w http.ResponseWriter, r *http.Request, file, title string, err erro
 	views.Render(w, r, file, page.View{Title: title, Section: page.Topics, Status: page.StatusOf(err), Data: data})
 }
 
-// command returns the command line of `topic VERB NAME FLAGS`.
-func command(r *http.Request, verb, name string, flags ...string) string {
+// topicCommand returns the command line of `topic VERB NAME FLAGS`.
+func topicCommand(r *http.Request, verb, name string, flags ...string) string {
 	var rest strings.Builder
 	for _, word := range flags {
-		rest.WriteString(" " + output.ShellWord(word))
+		rest.WriteString(" " + output.ShellQuote(word))
 	}
 	if strings.HasPrefix(name, "-") { // it would be read as a flag
-		return visit.Of(r).Command("topic "+verb+rest.String()) + " -- " + output.ShellWord(name)
+		return visit.FromRequest(r).Command("topic "+verb+rest.String()) + " -- " + output.ShellQuote(name)
 	}
-	return visit.Of(r).Command("topic " + verb + " " + output.ShellWord(name) + rest.String())
+	return visit.FromRequest(r).Command("topic " + verb + " " + output.ShellQuote(name) + rest.String())
 }
 
-// repeated returns a flag with each of its values.
-func repeated(flag string, values []string) (words []string) {
+// repeatFlag returns a flag with each of its values.
+func repeatFlag(flag string, values []string) (words []string) {
 	for _, value := range values {
 		words = append(words, flag, value)
 	}

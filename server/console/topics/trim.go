@@ -16,11 +16,11 @@ import (
 )
 
 // parseTrimForm reads the form into the settings of topic trim, and into its flags.
-func trimOf(form url.Values) (t topic.Trim, flags []string, err error) {
+func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(form.Get("partition"), ",", " ")) {
 		n, err := strconv.ParseUint(word, 10, 31)
 		if err != nil {
-			return t, nil, usage.Errorf("partition %s: want a partition's number", output.Shown(word))
+			return t, nil, usage.Errorf("partition %s: want a partition's number", output.SafeName(word))
 		}
 		t.Partitions, flags = append(t.Partitions, int32(n)), append(flags, "--partition", word)
 	}
@@ -49,16 +49,16 @@ func trimOf(form url.Values) (t topic.Trim, flags []string, err error) {
 
 // serveTrim shows the form that deletes records, and a preview once they are chosen. A POST
 // deletes the previewed records in its body; its URL only feeds the command shown.
-func trim(w http.ResponseWriter, r *http.Request, h heading) {
+func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 	v := struct {
-		action
+		actionForm
 		Form         url.Values
 		Plan         topic.TrimPlan
 		Carried, URL string
-	}{action: action{heading: h, Losses: []string{"The records are deleted on the disks and in the store."}}, Form: r.URL.Query(), URL: r.URL.RequestURI()}
-	t, flags, invalid := trimOf(v.Form)
+	}{actionForm: actionForm{heading: h, Losses: []string{"The records are deleted on the disks and in the store."}}, Form: r.URL.Query(), URL: r.URL.RequestURI()}
+	t, flags, invalid := parseTrimForm(v.Form)
 	if invalid == nil {
-		v.Command = command(r, "trim", h.Name, append(flags, "--execute")...)
+		v.Command = topicCommand(r, "trim", h.Name, append(flags, "--execute")...)
 	}
 	switch {
 	case r.Method == http.MethodPost:
@@ -67,19 +67,19 @@ func trim(w http.ResponseWriter, r *http.Request, h heading) {
 			if json.Unmarshal([]byte(r.PostFormValue("plan")), &plan) != nil || plan.Topic != h.Name || len(plan.Cuts) == 0 {
 				return usage.Errorf("the form holds no preview; preview again")
 			}
-			v.Plan, err = plan.Apply(r.Context(), actor(r))
+			v.Plan, err = plan.Apply(r.Context(), actionClient(r))
 			return err
 		})
 		v.Done = len(v.Plan.Cuts) > 0 // with an error too, the trim succeeded only in part
 	case !v.Form.Has("before"):
-		if _, err := actor(r).FindTopic(r.Context(), h.Name); err != nil {
-			page.Fail(w, r, page.Topics, err)
+		if _, err := actionClient(r).FindTopic(r.Context(), h.Name); err != nil {
+			page.RenderError(w, r, page.Topics, err)
 			return
 		}
 	case invalid != nil:
 		v.Err = invalid
 	default:
-		plan, err := t.Preview(r.Context(), actor(r), h.Name)
+		plan, err := t.Preview(r.Context(), actionClient(r), h.Name)
 		carried, unfit := json.Marshal(plan)
 		v.Plan, v.Carried, v.Err = plan, string(carried), cmp.Or(err, unfit)
 	}

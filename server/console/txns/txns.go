@@ -22,7 +22,7 @@ var files embed.FS
 var views = page.NewViews(files, template.FuncMap{"inSeconds": func(ms int64) float64 { return float64(ms) / 1000 }})
 
 // Routes registers the page.
-func Routes(mux *http.ServeMux) { mux.HandleFunc("GET /console/transactions", show) }
+func Routes(mux *http.ServeMux) { mux.HandleFunc("GET /console/transactions", serveTransactions) }
 
 var openListing = page.Listing[txn.Row]{
 	Noun: "transaction", Sort: "-open",
@@ -38,9 +38,9 @@ var openListing = page.Listing[txn.Row]{
 	},
 }
 
-var hangingListing = page.Listing[txn.Hanging]{
+var hangingListing = page.Listing[txn.HangingTxn]{
 	Noun: "hanging transaction", Prefix: "h",
-	Columns: []page.Column[txn.Hanging]{
+	Columns: []page.Column[txn.HangingTxn]{
 		{Title: "Topic"},
 		{Title: "Partition", Number: true},
 		{Title: "Start offset", Number: true},
@@ -52,34 +52,34 @@ var hangingListing = page.Listing[txn.Hanging]{
 
 type view struct {
 	Open                page.Table[txn.Row]
-	Hanging             page.Table[txn.Hanging]
+	Hanging             page.Table[txn.HangingTxn]
 	OpenErr, HangingErr error
-	Held                []page.Held
+	Held                []page.HeldUpload
 	Visit               visit.Visit
 }
 
 // HoldsUploads reports whether a producer's transaction keeps segments from the store.
 func (v view) HoldsUploads(producer int64) bool {
-	return slices.ContainsFunc(v.Held, func(h page.Held) bool { return int64(h.ProducerID) == producer })
+	return slices.ContainsFunc(v.Held, func(h page.HeldUpload) bool { return int64(h.ProducerID) == producer })
 }
 
-func show(w http.ResponseWriter, r *http.Request) {
-	v := view{Visit: visit.Of(r)}
+func serveTransactions(w http.ResponseWriter, r *http.Request) {
+	v := view{Visit: visit.FromRequest(r)}
 	var searching sync.WaitGroup
 	searching.Go(func() {
-		var hanging []txn.Hanging
+		var hanging []txn.HangingTxn
 		err := visit.Client(r).WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
 			hanging, v.HangingErr = txn.FindHanging(ctx, conn)
 			return nil // the page refreshes itself, so it does not wait for a failover
 		})
 		v.Hanging, v.HangingErr = page.List(r, hanging, hangingListing), cmp.Or(err, v.HangingErr)
 	})
-	open, err := txn.Open(r.Context(), visit.Client(r))
+	open, err := txn.ListOpen(r.Context(), visit.Client(r))
 	v.Open, v.OpenErr = page.List(r, open, openListing), err
 	searching.Wait()
 	if v.Open.Total+v.Hanging.Total > 0 {
 		var tier report.Tier
-		_ = visit.Client(r).GetPage(r.Context(), report.TierPath, &tier) // optional: transactions are listed even without the tier's status
+		_ = visit.Client(r).GetStatus(r.Context(), report.TierPath, &tier) // optional: transactions are listed even without the tier's status
 		v.Held = page.HeldUploads(tier.Partitions)
 	}
 	views.Render(w, r, "txns.html", page.View{Title: "Transactions", Section: page.Transactions, Data: v})

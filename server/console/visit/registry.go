@@ -12,29 +12,29 @@ import (
 
 // ExternalRegistry is the schema registry of console.schema.registry.url. All visits share its
 // login and its connections.
-type OtherRegistry struct {
+type ExternalRegistry struct {
 	settings map[string]string
 	opened   atomic.Pointer[sr.Client]
 }
 
 // NewExternalRegistry takes the settings by Confluent's names. It returns nil if there are none.
 // It reads the key stores at the first use, and again after a failure.
-func NewOtherRegistry(settings map[string]string) *OtherRegistry {
+func NewExternalRegistry(settings map[string]string) *ExternalRegistry {
 	if len(settings) == 0 {
 		return nil
 	}
-	return &OtherRegistry{settings: settings}
+	return &ExternalRegistry{settings: settings}
 }
 
 // Registry returns a client of the external schema registry if one is set. Otherwise the client
 // uses the cluster's own registry, as the logged-in user.
 func Registry(r *http.Request) (*sr.Client, error) {
-	other := Of(r).OtherRegistry
+	other := FromRequest(r).OtherRegistry
 	if other == nil {
 		return Client(r).Registry()
 	}
 	if other.opened.Load() == nil {
-		opened, err := client.RegistryWith(other.settings, Timeout)
+		opened, err := client.RegistryFromSettings(other.settings, Timeout)
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ func Registry(r *http.Request) (*sr.Client, error) {
 // RegistryCommand is Command for a command that uses the schema registry.
 func (v Visit) RegistryCommand(args string) string {
 	if v.OtherRegistry != nil {
-		args += " --schema-registry " + output.ShellWord(v.OtherRegistry.settings["schema.registry.url"])
+		args += " --schema-registry " + output.ShellQuote(v.OtherRegistry.settings["schema.registry.url"])
 	}
 	return v.Command(args)
 }

@@ -23,31 +23,33 @@ type Visit struct {
 	Bootstrap string        // this broker's address for the user's clients
 	Dial      client.Dialer // connects to a broker as the user, until the request ends
 
-	OtherRegistry *OtherRegistry // nil: the console uses the cluster's own schema registry
+	OtherRegistry *ExternalRegistry // nil: the console uses the cluster's own schema registry
 }
 
-type key struct{}
+type contextKey struct{}
 
-// With returns a context that carries v.
-func With(ctx context.Context, v Visit) context.Context { return context.WithValue(ctx, key{}, v) }
+// NewContext returns a context that carries v.
+func NewContext(ctx context.Context, v Visit) context.Context {
+	return context.WithValue(ctx, contextKey{}, v)
+}
 
-// Of returns the visit of a request. It is the zero value before a login.
-func Of(r *http.Request) Visit {
-	v, _ := r.Context().Value(key{}).(Visit)
+// FromRequest returns the visit of a request. It is the zero value before a login.
+func FromRequest(r *http.Request) Visit {
+	v, _ := r.Context().Value(contextKey{}).(Visit)
 	return v
 }
 
 // Client returns new Kafka client settings that connect as the request's user.
 // Each goroutine of a page needs its own.
 func Client(r *http.Request) *client.Flags {
-	v := Of(r)
-	return client.Through(v.Dial, v.Bootstrap, Timeout)
+	v := FromRequest(r)
+	return client.FlagsWithDialer(v.Dial, v.Bootstrap, Timeout)
 }
 
 // Command returns the command line that runs args on this cluster. The caller quotes args.
 func (v Visit) Command(args string) string {
 	if v.Bootstrap != "" && v.Bootstrap != client.DefaultBootstrap {
-		args += " -b " + output.ShellWord(v.Bootstrap)
+		args += " -b " + output.ShellQuote(v.Bootstrap)
 	}
 	if v.Principal != "" {
 		args += " --command-config CLIENT.properties"

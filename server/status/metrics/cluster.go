@@ -64,7 +64,7 @@ func Cluster(r *status.Reporter) prometheus.Collector {
 	for _, g := range clusterGauges {
 		descs = append(descs, g.desc)
 	}
-	return collector{descs, func(out samples) {
+	return collector{descs, func(out sampleWriter) {
 		if !r.Serving() {
 			return
 		}

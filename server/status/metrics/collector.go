@@ -6,7 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // list the metrics without running components.
 type collector struct {
 	descs   []*prometheus.Desc
-	collect func(samples)
+	collect func(sampleWriter)
 }
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
@@ -22,13 +22,13 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 // sampleWriter receives the metric values of one scrape.
-type samples chan<- prometheus.Metric
+type sampleWriter chan<- prometheus.Metric
 
-func (s samples) gauge(d *prometheus.Desc, value float64, labels ...string) {
+func (s sampleWriter) gauge(d *prometheus.Desc, value float64, labels ...string) {
 	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-func (s samples) counter(d *prometheus.Desc, value float64, labels ...string) {
+func (s sampleWriter) counter(d *prometheus.Desc, value float64, labels ...string) {
 	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...)
 }
 

@@ -21,11 +21,11 @@ var (
 )
 
 // compactionCollector exports the counters of local log compaction.
-func compaction(r *status.Reporter, index *keyindex.Index) prometheus.Collector {
+func compactionCollector(r *status.Reporter, index *keyindex.Index) prometheus.Collector {
 	return collector{[]*prometheus.Desc{
 		compactionPasses, compactionFailures, compactionRecords, compactionRead, compactionWritten, compactionFreed,
 		compactionRunning, compactionStuck, compactionRatio, keyIndexDisk,
-	}, func(out samples) {
+	}, func(out sampleWriter) {
 		out.gauge(keyIndexDisk, float64(index.DiskBytes()))
 		s := r.Replicas.Compaction.Stats()
 		for d, v := range map[*prometheus.Desc]int64{

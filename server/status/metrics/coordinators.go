@@ -20,8 +20,8 @@ var (
 )
 
 // CoordinatorViews exports the size, roles and lag of the coordinators' materialized views.
-func Views(views *coordruntime.Views, runtimes map[string]*coordruntime.Runtime) prometheus.Collector {
-	return collector{[]*prometheus.Desc{viewsDisk, coordinatorPartitions, coordinatorLag, coordinatorRebuilt}, func(out samples) {
+func CoordinatorViews(views *coordruntime.Views, runtimes map[string]*coordruntime.Runtime) prometheus.Collector {
+	return collector{[]*prometheus.Desc{viewsDisk, coordinatorPartitions, coordinatorLag, coordinatorRebuilt}, func(out sampleWriter) {
 		out.gauge(viewsDisk, float64(views.Stats().DiskBytes))
 		for topic, r := range runtimes {
 			s := r.Status()
@@ -48,7 +48,7 @@ var (
 
 // Groups exports the group coordinator's counters.
 func Groups(g *groupcoord.Groups) prometheus.Collector {
-	return collector{[]*prometheus.Desc{groupCount, groupOffsets, groupCommits, groupExpired, groupRebalances}, func(out samples) {
+	return collector{[]*prometheus.Desc{groupCount, groupOffsets, groupCommits, groupExpired, groupRebalances}, func(out sampleWriter) {
 		s := g.Stats()
 		for _, kind := range s.Groups {
 			out.gauge(groupCount, float64(kind.Count), string(kind.Type), string(kind.State))
@@ -74,7 +74,7 @@ var (
 
 // Transactions exports the transaction coordinator's counts.
 func Transactions(c *txncoord.Coordinator) prometheus.Collector {
-	return collector{[]*prometheus.Desc{txnsOpen, txnsCompleted, txnsTimedOut, txnIDsExpired}, func(out samples) {
+	return collector{[]*prometheus.Desc{txnsOpen, txnsCompleted, txnsTimedOut, txnIDsExpired}, func(out sampleWriter) {
 		s := c.Stats()
 		for state, count := range s.Open {
 			out.gauge(txnsOpen, float64(count), state.String())

@@ -23,7 +23,7 @@ var (
 
 // Cost exports this broker's part of the object store's estimated bill.
 func Cost(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{remoteStored, billedRequests, remotePrice, remoteCost, storageCost}, func(out samples) {
+	return collector{[]*prometheus.Desc{remoteStored, billedRequests, remotePrice, remoteCost, storageCost}, func(out sampleWriter) {
 		if !r.Serving() {
 			return
 		}

@@ -12,19 +12,19 @@ import (
 )
 
 // gatherTimeout is how long a scrape waits for collectors that may be waiting for a disk.
-const gatherMax = 2 * time.Second
+const gatherTimeout = 2 * time.Second
 
 var diskHung = desc("strandline_disk_hung", "1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0.", "dir")
 
 // Watchdog knows which disks hang, and answers without touching them.
 type Watchdog interface {
 	Condition() cluster.Condition
-	Hung() []string
+	HungDirs() []string
 }
 
 func hungDisks(w Watchdog, dirs []string) prometheus.Collector {
-	return collector{[]*prometheus.Desc{diskHung}, func(out samples) {
-		hung := w.Hung()
+	return collector{[]*prometheus.Desc{diskHung}, func(out sampleWriter) {
+		hung := w.HungDirs()
 		for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 			out.gauge(diskHung, float64(oneIf(slices.Contains(hung, dir))), dir)
 		}
@@ -38,14 +38,14 @@ func WithHungDisks(others prometheus.Gatherer, w Watchdog, dirs []string) promet
 	own.MustRegister(hungDisks(w, dirs))
 	var gathering singleflight.Group
 	return prometheus.Gatherers{own, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		if w.Condition() == cluster.Fit {
+		if w.Condition() == cluster.Healthy {
 			return others.Gather()
 		}
 		select {
 		case r := <-gathering.DoChan("", func() (any, error) { return others.Gather() }):
 			families, _ := r.Val.([]*dto.MetricFamily)
 			return families, r.Err
-		case <-time.After(gatherMax):
+		case <-time.After(gatherTimeout):
 			return nil, nil
 		}
 	})}

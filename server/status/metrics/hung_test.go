@@ -13,8 +13,8 @@ import (
 
 type hanging []string
 
-func (hanging) Condition() cluster.Condition { return cluster.Unfit }
-func (h hanging) Hung() []string             { return h }
+func (hanging) Condition() cluster.Condition { return cluster.Unhealthy }
+func (h hanging) HungDirs() []string         { return h }
 
 func TestAScrapeShowsAHungDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

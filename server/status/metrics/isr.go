@@ -16,8 +16,8 @@ var (
 )
 
 // isrCollector exports the ISR and truncation metrics of this broker's replicas.
-func isr(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{ledUnderReplicated, ledUnderMinISR, isrShrinks, isrExpands, isrFailures, logTruncations}, func(out samples) {
+func isrCollector(r *status.Reporter) prometheus.Collector {
+	return collector{[]*prometheus.Desc{ledUnderReplicated, ledUnderMinISR, isrShrinks, isrExpands, isrFailures, logTruncations}, func(out sampleWriter) {
 		s := r.Replicas.ReplicationStats()
 		out.gauge(ledUnderReplicated, float64(s.UnderReplicated))
 		out.gauge(ledUnderMinISR, float64(s.UnderMinISR))

@@ -28,7 +28,7 @@ func buildInfo(version, commit string) prometheus.Collector {
 
 // Replicas returns the collectors that read r.Replicas.
 func Replicas(r *status.Reporter, index *keyindex.Index) []prometheus.Collector {
-	return []prometheus.Collector{disks(r), topicSizes(r), partitions(r), openTransactions(r), compaction(r, index), isr(r)}
+	return []prometheus.Collector{diskCollector(r), topicSizes(r), partitionCollector(r), openTransactions(r), compactionCollector(r, index), isrCollector(r)}
 }
 
 var (
@@ -57,9 +57,9 @@ func FetchSessions(h *api.Handler) []prometheus.Collector {
 	}
 }
 
-// disks reports the space in the directories, and what retention frees.
-func disks(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureSegments}, func(out samples) {
+// diskCollector reports the space in the directories, and what retention frees.
+func diskCollector(r *status.Reporter) prometheus.Collector {
+	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureSegments}, func(out sampleWriter) {
 		b := r.Broker
 		seen := map[string]bool{}
 		for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {

@@ -14,23 +14,23 @@ import (
 
 const (
 	// openTxnSeriesMax bounds the partitions that are named in the metrics.
-	heldSeriesMax = 10
+	openTxnSeriesMax = 10
 	// lateTxnMargin is the time that a coordinator gets to abort after the longest timeout.
-	lateMargin = 5 * time.Minute
+	lateTxnMargin = 5 * time.Minute
 )
 
 var (
-	heldPartitions = desc("strandline_open_transaction_partitions", "Partitions led by this broker that have an open transaction.")
-	heldLongest    = desc("strandline_oldest_open_transaction_seconds", "Age of the oldest open transaction on the partitions led by this broker, or 0.")
-	heldLate       = desc("strandline_late_transaction_partitions", "Partitions led by this broker with a transaction that has been open for 5 minutes longer than transaction.max.timeout.ms.")
-	heldSeconds    = desc("strandline_partition_open_transaction_seconds", "Age of a partition's oldest open transaction, for the 10 oldest on this broker.", "topic", "partition")
-	heldRecords    = desc("strandline_partition_held_records", "Offsets that an open transaction hides from read_committed consumers, for the 10 oldest on this broker.", "topic", "partition")
+	openTxnPartitions = desc("strandline_open_transaction_partitions", "Partitions led by this broker that have an open transaction.")
+	oldestOpenTxn     = desc("strandline_oldest_open_transaction_seconds", "Age of the oldest open transaction on the partitions led by this broker, or 0.")
+	lateTxnPartitions = desc("strandline_late_transaction_partitions", "Partitions led by this broker with a transaction that has been open for 5 minutes longer than transaction.max.timeout.ms.")
+	openTxnSeconds    = desc("strandline_partition_open_transaction_seconds", "Age of a partition's oldest open transaction, for the 10 oldest on this broker.", "topic", "partition")
+	heldRecords       = desc("strandline_partition_held_records", "Offsets that an open transaction hides from read_committed consumers, for the 10 oldest on this broker.", "topic", "partition")
 )
 
 // openTransactions reports open transactions as the partitions see them, so it includes
 // those that no coordinator knows.
 func openTransactions(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{heldPartitions, heldLongest, heldLate, heldSeconds, heldRecords}, func(out samples) {
+	return collector{[]*prometheus.Desc{openTxnPartitions, oldestOpenTxn, lateTxnPartitions, openTxnSeconds, heldRecords}, func(out sampleWriter) {
 		type held struct {
 			*partition.Partition
 			age time.Duration
@@ -49,14 +49,14 @@ func openTransactions(r *status.Reporter) prometheus.Collector {
 				all, longest = append(all, held{p, age}), max(longest, age)
 			}
 		}
-		late := r.Broker.Transactions.MaxTimeout + lateMargin
-		out.gauge(heldPartitions, float64(len(all)))
-		out.gauge(heldLongest, longest.Seconds())
-		out.gauge(heldLate, float64(countWhere(all, func(h held) bool { return h.age > late })))
+		late := r.Broker.Transactions.MaxTimeout + lateTxnMargin
+		out.gauge(openTxnPartitions, float64(len(all)))
+		out.gauge(oldestOpenTxn, longest.Seconds())
+		out.gauge(lateTxnPartitions, float64(countWhere(all, func(h held) bool { return h.age > late })))
 		slices.SortFunc(all, func(a, b held) int { return cmp.Compare(b.age, a.age) })
-		for _, h := range all[:min(len(all), heldSeriesMax, int(r.Broker.PartitionSeriesMax))] {
+		for _, h := range all[:min(len(all), openTxnSeriesMax, int(r.Broker.PartitionSeriesMax))] {
 			number := strconv.Itoa(int(h.TopicPartition().Partition))
-			out.gauge(heldSeconds, h.age.Seconds(), h.Topic(), number)
+			out.gauge(openTxnSeconds, h.age.Seconds(), h.Topic(), number)
 			out.gauge(heldRecords, float64(max(0, h.HighWatermark()-h.LastStableOffset())), h.Topic(), number)
 		}
 	}}

@@ -25,10 +25,10 @@ var (
 		"Size of a whole topic's live objects in the store, for the topics of strandline_cluster_topic_partitions.", "topic")
 )
 
-// partitions reports figures in which a partition counts once, however many
+// partitionCollector reports figures in which a partition counts once, however many
 // replicas it has.
-func partitions(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemote}, func(out samples) {
+func partitionCollector(r *status.Reporter) prometheus.Collector {
+	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemote}, func(out sampleWriter) {
 		if r.Serving() {
 			img, limit := r.Meta.Image(), int(r.Broker.PartitionSeriesMax)
 			out.gauge(replicaLimit, float64(r.ReplicaLimit))
@@ -38,7 +38,7 @@ func partitions(r *status.Reporter) prometheus.Collector {
 	}}
 }
 
-func collectLeaders(out samples, r *status.Reporter, img *image.Image, limit int) {
+func collectLeaders(out sampleWriter, r *status.Reporter, img *image.Image, limit int) {
 	type leader struct {
 		*partition.Partition
 		end cluster.Offset
@@ -65,7 +65,7 @@ func collectLeaders(out samples, r *status.Reporter, img *image.Image, limit int
 	}
 }
 
-func collectTopics(out samples, r *status.Reporter, img *image.Image, limit int) {
+func collectTopics(out sampleWriter, r *status.Reporter, img *image.Image, limit int) {
 	topics, remote := slices.Collect(img.Topics()), map[cluster.TopicID]int64{}
 	catalog := r.Meta.Catalog()
 	for tp := range catalog.Partitions() {

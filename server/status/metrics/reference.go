@@ -60,18 +60,18 @@ func describeMetrics() ([]metricDesc, error) {
 	replication.DescribeMetrics(r)
 	forward.DescribeMetrics(r)
 	replicaquota.New(replicaquota.Config{Registry: r})
-	api.NewConversions(r)
+	api.NewConversionCounts(r)
 	api.NewErrorCounts(r)
-	api.NewRefusals(r)
+	api.NewRefusalCounts(r)
 	quota.New(quota.Config{Registry: r})
 	audit.New(nil, r)
 	rest.New(nil, nil, r)
-	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Zones(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
+	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Zones(nil), CoordinatorViews(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(new(queuecoord.Queues))
 	r.MustRegister(slices.Concat(
-		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Keeper).Collectors(),
+		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Writer).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(),
-		sweep.New(sweep.Config{Due: new(due.Board).Queue}).Collectors(),
+		sweep.New(sweep.Config{Due: new(due.ChangeFeed).NewQueue}).Collectors(),
 	)...)
 	var list []metricDesc
 	for _, c := range r.collectors {

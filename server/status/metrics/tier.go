@@ -30,7 +30,7 @@ func TierCompaction(compactor *tiercompaction.Compactor) prometheus.Collector {
 	return collector{[]*prometheus.Desc{
 		tierCompactionBytes, tierCompactionPartitions, tierCompactionOverdue, tierCompactionFailing, tierCompactionFailures,
 		tierCompactionRewrites, tierCompactionTraffic, tierCompactionFreed, tierCompactionRecords,
-	}, func(out samples) {
+	}, func(out sampleWriter) {
 		var all tiercompaction.Status
 		failing, activities := 0, map[tiercompaction.Activity]int{}
 		for _, s := range compactor.Statuses() {

@@ -31,9 +31,9 @@ type topicSums struct {
 	replicas map[weak.Pointer[partition.Partition]]topicBytes
 }
 
-// sums adds the traffic since the last scrape to each topic's counters. A plain sum
+// update adds the traffic since the last scrape to each topic's counters. A plain sum
 // would fall when a replica moves away, and Prometheus would take that for a restart.
-func (c *topicSums) sums(r *status.Reporter) map[string]topicBytes {
+func (c *topicSums) update(r *status.Reporter) map[string]topicBytes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	topics, replicas := map[string]topicBytes{}, map[weak.Pointer[partition.Partition]]topicBytes{}
@@ -56,8 +56,8 @@ func (c *topicSums) sums(r *status.Reporter) map[string]topicBytes {
 
 func topicSizes(r *status.Reporter) prometheus.Collector {
 	var c topicSums
-	return collector{[]*prometheus.Desc{topicIn, topicOut, topicStored, topicsOmitted}, func(out samples) {
-		topics := c.sums(r)
+	return collector{[]*prometheus.Desc{topicIn, topicOut, topicStored, topicsOmitted}, func(out sampleWriter) {
+		topics := c.update(r)
 		names := slices.SortedFunc(maps.Keys(topics), func(a, b string) int {
 			x, y := topics[a], topics[b]
 			return cmp.Or(cmp.Compare(y.local+y.remote, x.local+x.remote), cmp.Compare(a, b))

@@ -22,7 +22,7 @@ var (
 
 // Zones reports this broker's bytes between zones.
 func Zones(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{zoneBytes, topicZoneBytes, zonePrice}, func(out samples) {
+	return collector{[]*prometheus.Desc{zoneBytes, topicZoneBytes, zonePrice}, func(out sampleWriter) {
 		if !r.Serving() || r.Broker.Rack == "" {
 			return
 		}

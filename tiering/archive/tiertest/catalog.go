@@ -31,7 +31,7 @@ type Catalog struct {
 	subs    map[int]func(cluster.TopicPartition)
 	nextSub int
 	log     []request.Request
-	changes due.Board
+	changes due.ChangeFeed
 }
 
 var (
@@ -51,7 +51,7 @@ func NewCatalog() *Catalog {
 
 // Due returns a queue as broker/replicas does, for the replicas of this catalog.
 func (c *Catalog) Due() *due.Queue {
-	q := c.changes.Queue()
+	q := c.changes.NewQueue()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for tp := range c.epochs {
@@ -227,7 +227,7 @@ func (c *Catalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (cata
 	list := slices.DeleteFunc(t.All(), func(s catalog.Segment) bool { return s.Base < from })
 	if topic, deleted := c.deleted[tp.Topic]; deleted {
 		for i, s := range list {
-			list[i] = topic.Effective(s)
+			list[i] = topic.EffectiveSegment(s)
 		}
 	}
 	return t.Summary, list, nil

@@ -136,43 +136,43 @@ func (r *Replica) endLocked() cluster.Offset {
 }
 
 // SetClock sets the timestamp that the next batches are near to.
-func (r *Replica) SetClock(ms int64) { r.set(func() { r.clock = ms }) }
+func (r *Replica) SetClock(ms int64) { r.update(func() { r.clock = ms }) }
 
 // SetLeader makes the replica the leader under an epoch, or not.
 func (r *Replica) SetLeader(e cluster.LeaderEpoch, leading bool) {
-	r.set(func() { r.epoch, r.leading = e, leading })
+	r.update(func() { r.epoch, r.leading = e, leading })
 	if leading {
 		r.Catalog.SetEpoch(r.TP, e)
 	}
 }
 
 // SetStable sets the offset below which segments may be uploaded.
-func (r *Replica) SetStable(o cluster.Offset) { r.set(func() { r.stable = o }) }
+func (r *Replica) SetStable(o cluster.Offset) { r.update(func() { r.stable = o }) }
 
 // SetStart moves the log start offset, without telling the catalog.
-func (r *Replica) SetStart(o cluster.Offset) { r.set(func() { r.start = o }) }
+func (r *Replica) SetStart(o cluster.Offset) { r.update(func() { r.start = o }) }
 
-func (r *Replica) Change(f func(*config.Topic)) { r.set(func() { f(&r.settings) }) }
+func (r *Replica) ChangeSettings(f func(*config.Topic)) { r.update(func() { f(&r.settings) }) }
 
 // SetCompacted says how far local compaction has changed the log and removed tombstones.
 func (r *Replica) SetCompacted(below, tombstonesBelow cluster.Offset) {
-	r.set(func() { r.compacted, r.purged = below, tombstonesBelow })
+	r.update(func() { r.compacted, r.purged = below, tombstonesBelow })
 }
 
 // KeepBatches removes all but the first batches of a segment, as compaction may.
 func (r *Replica) KeepBatches(s *Segment, count int) {
-	r.set(func() { s.Bytes, s.Batches = s.Batches[count].Position, s.Batches[:count] })
+	r.update(func() { s.Bytes, s.Batches = s.Batches[count].Position, s.Batches[:count] })
 }
 
 // DropLocal removes the segments that end at or below an offset from the local
 // log.
 func (r *Replica) DropLocal(below cluster.Offset) {
-	r.set(func() {
+	r.update(func() {
 		r.segments = slices.DeleteFunc(slices.Clone(r.segments), func(s *Segment) bool { return s.Next <= below })
 	})
 }
 
-func (r *Replica) set(f func()) {
+func (r *Replica) update(f func()) {
 	r.mu.Lock()
 	f()
 	r.mu.Unlock()
@@ -240,7 +240,7 @@ func (r *Replica) Withhold(why error) {
 	r.withheld = why
 }
 
-func (r *Replica) Withheld() error {
+func (r *Replica) CheckWritable() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.withheld

@@ -74,15 +74,15 @@ func Open(ctx context.Context, cfg Config) (objstore.Store, error) {
 	}
 	switch cfg.Driver {
 	case "", "aws":
-		return opened(s3.Open(ctx, bucket))
+		return asStore(s3.Open(ctx, bucket))
 	case "minio":
-		return opened(minio.Open(ctx, bucket))
+		return asStore(minio.Open(ctx, bucket))
 	}
 	return nil, &objstore.Error{Bucket: loc.Bucket, Class: objstore.ErrInvalid, Cause: fmt.Errorf("remote.store.driver=%q: want aws or minio", cfg.Driver)}
 }
 
 // asStore converts a driver to a Store. After an error it returns a nil interface, not a typed nil.
-func opened[S objstore.Store](s S, err error) (objstore.Store, error) {
+func asStore[S objstore.Store](s S, err error) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ func (s *Store) Clear() {
 }
 
 // SetOutage makes every call fail until it is called with false.
-func (s *Store) Outage(on bool) {
+func (s *Store) SetOutage(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down = nil
@@ -115,7 +115,7 @@ func (s *Store) AllCalls() int {
 }
 
 // matchRule counts a call and returns the first rule that applies.
-func (s *Store) decide(verb objstore.Verb, keys ...string) *Rule {
+func (s *Store) matchRule(verb objstore.Verb, keys ...string) *Rule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls[verb]++
@@ -156,13 +156,13 @@ func matches(pattern string, keys []string) bool {
 	return false
 }
 
-func (s *Store) fail(op objstore.Verb, key string, class error, cause error) error {
+func (s *Store) injectedError(op objstore.Verb, key string, class error, cause error) error {
 	loc := s.inner.Location()
 	return &objstore.Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
 // injectBefore applies a rule before the call; an error replaces the call.
-func (s *Store) before(ctx context.Context, r *Rule, op objstore.Verb, key string) error {
+func (s *Store) injectBefore(ctx context.Context, r *Rule, op objstore.Verb, key string) error {
 	if r == nil {
 		return nil
 	}
@@ -172,39 +172,39 @@ func (s *Store) before(ctx context.Context, r *Rule, op objstore.Verb, key strin
 		select {
 		case <-t.C:
 		case <-ctx.Done():
-			return s.fail(op, key, objstore.ErrUnavailable, context.Cause(ctx))
+			return s.injectedError(op, key, objstore.ErrUnavailable, context.Cause(ctx))
 		}
 	}
 	if r.Hang {
 		<-ctx.Done()
-		return s.fail(op, key, objstore.ErrUnavailable, context.Cause(ctx))
+		return s.injectedError(op, key, objstore.ErrUnavailable, context.Cause(ctx))
 	}
 	if r.Class != nil && !r.AfterEffect {
-		return s.fail(op, key, r.Class, ErrInjected)
+		return s.injectedError(op, key, r.Class, ErrInjected)
 	}
 	return nil
 }
 
 // injectAfter replaces the answer of a call that took effect.
-func (s *Store) after(r *Rule, op objstore.Verb, key string, err error) error {
+func (s *Store) injectAfter(r *Rule, op objstore.Verb, key string, err error) error {
 	if r != nil && r.Class != nil && r.AfterEffect && err == nil {
-		return s.fail(op, key, r.Class, ErrInjected)
+		return s.injectedError(op, key, r.Class, ErrInjected)
 	}
 	return err
 }
 
 // callWithFaults runs fn as the rules say.
-func (s *Store) call(ctx context.Context, op objstore.Verb, key string, fn func() error, keys ...string) error {
-	r := s.decide(op, append(keys, key)...)
-	if err := s.before(ctx, r, op, key); err != nil {
+func (s *Store) callWithFaults(ctx context.Context, op objstore.Verb, key string, fn func() error, keys ...string) error {
+	r := s.matchRule(op, append(keys, key)...)
+	if err := s.injectBefore(ctx, r, op, key); err != nil {
 		return err
 	}
-	return s.after(r, op, key, fn())
+	return s.injectAfter(r, op, key, fn())
 }
 
 // Put implements objstore.Store.
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (info objstore.Info, err error) {
-	err = s.call(ctx, objstore.VerbPut, key, func() error {
+	err = s.callWithFaults(ctx, objstore.VerbPut, key, func() error {
 		info, err = s.inner.Put(ctx, key, body, o)
 		return err
 	})
@@ -213,12 +213,12 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 
 // Get implements objstore.Store.
 func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
-	r := s.decide(objstore.VerbGet, key)
-	if err := s.before(ctx, r, objstore.VerbGet, key); err != nil {
+	r := s.matchRule(objstore.VerbGet, key)
+	if err := s.injectBefore(ctx, r, objstore.VerbGet, key); err != nil {
 		return nil, err
 	}
 	body, err := s.inner.Get(ctx, key, off, n)
-	if err := s.after(r, objstore.VerbGet, key, err); err != nil {
+	if err := s.injectAfter(r, objstore.VerbGet, key, err); err != nil {
 		if body != nil {
 			_ = body.Close()
 		}
@@ -227,7 +227,7 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	switch {
 	case r == nil:
 	case r.CutBody > 0:
-		return &cutBody{ReadCloser: body, s: s, key: key, left: r.CutBody}, nil
+		return &truncatedBody{ReadCloser: body, s: s, key: key, left: r.CutBody}, nil
 	case r.Flip:
 		return &flippedBody{ReadCloser: body}, nil
 	}
@@ -250,16 +250,16 @@ func (f *flippedBody) Read(p []byte) (int, error) {
 }
 
 // truncatedBody is a response body that fails after a set number of bytes.
-type cutBody struct {
+type truncatedBody struct {
 	io.ReadCloser
 	s    *Store
 	key  string
 	left int64
 }
 
-func (c *cutBody) Read(p []byte) (int, error) {
+func (c *truncatedBody) Read(p []byte) (int, error) {
 	if c.left == 0 {
-		return 0, c.s.fail(objstore.VerbGet, c.key, objstore.ErrUnavailable, errors.Join(ErrInjected, io.ErrUnexpectedEOF))
+		return 0, c.s.injectedError(objstore.VerbGet, c.key, objstore.ErrUnavailable, errors.Join(ErrInjected, io.ErrUnexpectedEOF))
 	}
 	if int64(len(p)) > c.left {
 		p = p[:c.left]
@@ -271,7 +271,7 @@ func (c *cutBody) Read(p []byte) (int, error) {
 
 // Head implements objstore.Store.
 func (s *Store) Head(ctx context.Context, key string) (info objstore.Info, err error) {
-	err = s.call(ctx, objstore.VerbHead, key, func() error {
+	err = s.callWithFaults(ctx, objstore.VerbHead, key, func() error {
 		info, err = s.inner.Head(ctx, key)
 		return err
 	})
@@ -280,14 +280,14 @@ func (s *Store) Head(ctx context.Context, key string) (info objstore.Info, err e
 
 // Delete implements objstore.Store.
 func (s *Store) Delete(ctx context.Context, keys ...string) error {
-	return s.call(ctx, objstore.VerbDelete, "", func() error { return s.inner.Delete(ctx, keys...) }, keys...)
+	return s.callWithFaults(ctx, objstore.VerbDelete, "", func() error { return s.inner.Delete(ctx, keys...) }, keys...)
 }
 
 // List implements objstore.Store. AfterEffect fails at the end of the listing.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		r := s.decide(objstore.VerbList, prefix)
-		if err := s.before(ctx, r, objstore.VerbList, prefix); err != nil {
+		r := s.matchRule(objstore.VerbList, prefix)
+		if err := s.injectBefore(ctx, r, objstore.VerbList, prefix); err != nil {
 			yield(objstore.Info{}, err)
 			return
 		}
@@ -296,7 +296,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 				return
 			}
 		}
-		if err := s.after(r, objstore.VerbList, prefix, nil); err != nil {
+		if err := s.injectAfter(r, objstore.VerbList, prefix, nil); err != nil {
 			yield(objstore.Info{}, err)
 		}
 	}

@@ -78,11 +78,11 @@ func TestAfterEffectAndOutage(t *testing.T) {
 	require.ErrorIs(t, put(s, "k"), objstore.ErrUnavailable)
 	_, err := s.Head(t.Context(), "k")
 	require.NoError(t, err, "it took effect")
-	s.Outage(true)
+	s.SetOutage(true)
 	require.ErrorIs(t, put(s, "k"), objstore.ErrUnavailable)
 	_, err = s.Get(t.Context(), "k", 0, -1)
 	require.ErrorIs(t, err, objstore.ErrUnavailable)
-	s.Outage(false)
+	s.SetOutage(false)
 	require.NoError(t, put(s, "k"))
 }
 

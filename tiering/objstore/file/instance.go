@@ -21,16 +21,16 @@ const (
 )
 
 // tempDir is the temporary folder of one open store.
-type instance struct {
+type tempDir struct {
 	fs   disk.FS
 	dir  string
 	lock io.Closer
 }
 
 // newTempDir makes a temporary folder under an unused name.
-func newInstance(fs disk.FS, root string) (i *instance, err error) {
+func newTempDir(fs disk.FS, root string) (i *tempDir, err error) {
 	for range 3 {
-		i, err = tryInstance(fs, root)
+		i, err = tryTempDir(fs, root)
 		if !errors.Is(err, disk.ErrLocked) {
 			break
 		}
@@ -39,10 +39,10 @@ func newInstance(fs disk.FS, root string) (i *instance, err error) {
 	return i, err
 }
 
-func tryInstance(fs disk.FS, root string) (*instance, error) {
+func tryTempDir(fs disk.FS, root string) (*tempDir, error) {
 	var id [8]byte
 	_, _ = rand.Read(id[:])
-	i := &instance{fs: fs, dir: path.Join(root, tmpFolder, hex.EncodeToString(id[:]))}
+	i := &tempDir{fs: fs, dir: path.Join(root, tmpFolder, hex.EncodeToString(id[:]))}
 	if err := fs.MkdirAll(path.Dir(i.dir)); err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func tryInstance(fs disk.FS, root string) (*instance, error) {
 	return i, nil
 }
 
-func (i *instance) close() error {
+func (i *tempDir) close() error {
 	err := i.fs.RemoveAll(i.dir)
 	return errors.Join(err, ignoreMissing(i.fs.Remove(i.dir+lockSuffix)), i.lock.Close())
 }
@@ -77,7 +77,7 @@ func ignoreMissing(err error) error {
 
 // removeStaleTempDirs removes the temporary folders that are not locked, and reports
 // whether there were any.
-func removeDeadInstances(fs disk.FS, root string) (bool, error) {
+func removeStaleTempDirs(fs disk.FS, root string) (bool, error) {
 	tmp := path.Join(root, tmpFolder)
 	names, err := fs.List(tmp)
 	if err != nil {

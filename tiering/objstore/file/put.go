@@ -14,16 +14,16 @@ import (
 )
 
 // copyBufferBytes is the unit in which a body is read and written.
-const copyBytes = 1 << 20
+const copyBufferBytes = 1 << 20
 
 // Put implements objstore.Store.
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
-	if err := s.check(ctx, objstore.VerbPut, key); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbPut, key); err != nil {
 		return objstore.Info{}, err
 	}
 	if o.IfAbsent {
 		if _, err := s.stat(key); err == nil {
-			return objstore.Info{}, s.exists(key)
+			return objstore.Info{}, s.durableExistsError(key)
 		}
 	}
 	tmp := path.Join(s.tmp.Load().dir, strconv.FormatInt(s.names.Add(1), 10))
@@ -54,26 +54,26 @@ func (s *Store) write(ctx context.Context, tmp, key string, body objstore.Body, 
 		}
 	}
 	if err != nil {
-		return 0, s.fail(objstore.VerbPut, key, notExists(err))
+		return 0, s.wrapError(objstore.VerbPut, key, maskExistenceError(err))
 	}
 	crc, err := s.copy(ctx, f, key, body)
 	if err == nil && o.HasCRC && crc != o.CRC32C {
-		err = s.classed(objstore.VerbPut, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C))
+		err = s.newError(objstore.VerbPut, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C))
 	}
 	if err == nil {
 		if serr := f.SyncData(); serr != nil {
-			err = s.fail(objstore.VerbPut, key, serr)
+			err = s.wrapError(objstore.VerbPut, key, serr)
 		}
 	}
 	if cerr := f.Close(); err == nil && cerr != nil {
-		err = s.fail(objstore.VerbPut, key, cerr)
+		err = s.wrapError(objstore.VerbPut, key, cerr)
 	}
 	return crc, err
 }
 
 // maskExistenceError keeps an "exists" or "does not exist" error about a temporary
 // file from being taken for an error about the object's key.
-func notExists(err error) error {
+func maskExistenceError(err error) error {
 	if errors.Is(err, os.ErrExist) || errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("temporary file: %v", err)
 	}
@@ -83,20 +83,20 @@ func notExists(err error) error {
 func (s *Store) copy(ctx context.Context, f disk.File, key string, body objstore.Body) (uint32, error) {
 	var crc uint32
 	size := body.Size()
-	buf := make([]byte, min(size, copyBytes))
+	buf := make([]byte, min(size, copyBufferBytes))
 	for pos := int64(0); pos < size; {
 		if ctx.Err() != nil {
-			return 0, s.classed(objstore.VerbPut, key, objstore.ErrUnavailable, context.Cause(ctx))
+			return 0, s.newError(objstore.VerbPut, key, objstore.ErrUnavailable, context.Cause(ctx))
 		}
 		b := buf[:min(int64(len(buf)), size-pos)]
 		if n, err := body.ReadAt(b, pos); n < len(b) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			return 0, s.classed(objstore.VerbPut, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", err))
+			return 0, s.newError(objstore.VerbPut, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", err))
 		}
 		if _, err := f.WriteAt(b, pos); err != nil {
-			return 0, s.fail(objstore.VerbPut, key, err)
+			return 0, s.wrapError(objstore.VerbPut, key, err)
 		}
 		crc = objstore.UpdateCRC32C(crc, b)
 		pos += int64(len(b))
@@ -106,15 +106,15 @@ func (s *Store) copy(ctx context.Context, f disk.File, key string, body objstore
 
 // folderRaceRetries bounds how often a concurrent Delete may remove a folder between
 // our making and using it.
-const folderRaces = 100
+const folderRaceRetries = 100
 
 // publish gives the temporary file its name, durably.
 func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	name := s.path(key)
 	var err error
-	for range folderRaces {
+	for range folderRaceRetries {
 		if _, err = s.fs.Stat(s.root); err != nil {
-			return s.fail(objstore.VerbPut, key, err)
+			return s.wrapError(objstore.VerbPut, key, err)
 		}
 		if err = s.fs.MkdirAll(path.Dir(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			break
@@ -130,12 +130,12 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	}
 	switch {
 	case errors.Is(err, os.ErrExist):
-		return s.exists(key)
+		return s.durableExistsError(key)
 	case err != nil:
-		return s.fail(objstore.VerbPut, key, err)
+		return s.wrapError(objstore.VerbPut, key, err)
 	}
-	if err := s.syncUp(path.Dir(name)); err != nil {
-		return s.fail(objstore.VerbPut, key, err)
+	if err := s.syncToRoot(path.Dir(name)); err != nil {
+		return s.wrapError(objstore.VerbPut, key, err)
 	}
 	if ifAbsent {
 		// The object is safe; the next Open removes any leftover file.
@@ -146,19 +146,19 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 
 // durableExistsError answers that the key is taken, once that is durable (F2): the
 // caller may be retrying a Put of its own whose sync failed.
-func (s *Store) exists(key string) error {
+func (s *Store) durableExistsError(key string) error {
 	if info, err := s.fs.Stat(s.path(key)); err == nil && info.Dir {
-		return s.classed(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))
+		return s.newError(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))
 	}
-	if err := s.syncUp(path.Dir(s.path(key))); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return s.fail(objstore.VerbPut, key, err)
+	if err := s.syncToRoot(path.Dir(s.path(key))); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return s.wrapError(objstore.VerbPut, key, err)
 	}
-	return s.classed(objstore.VerbPut, key, objstore.ErrExists, nil)
+	return s.newError(objstore.VerbPut, key, objstore.ErrExists, nil)
 }
 
 // syncToRoot syncs a folder and all above it up to the root. Which of them are new is
 // not tracked: another Put may have made one and not synced it yet.
-func (s *Store) syncUp(dir string) error {
+func (s *Store) syncToRoot(dir string) error {
 	for {
 		if err := s.fs.SyncDir(dir); err != nil {
 			return err
@@ -172,13 +172,13 @@ func (s *Store) syncUp(dir string) error {
 
 // Delete implements objstore.Store.
 func (s *Store) Delete(ctx context.Context, keys ...string) error {
-	if err := s.check(ctx, objstore.VerbDelete, keys...); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbDelete, keys...); err != nil {
 		return err
 	}
 	var folders []string
 	seen := map[string]bool{}
 	for _, key := range keys {
-		if err := s.check(ctx, objstore.VerbDelete); err != nil {
+		if err := s.checkCall(ctx, objstore.VerbDelete); err != nil {
 			return err
 		}
 		_, err := s.stat(key)
@@ -186,7 +186,7 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 			err = s.fs.Remove(s.path(key))
 		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return s.fail(objstore.VerbDelete, key, err)
+			return s.wrapError(objstore.VerbDelete, key, err)
 		}
 		if dir := path.Dir(s.path(key)); !seen[dir] {
 			seen[dir] = true
@@ -194,8 +194,8 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 		}
 	}
 	for _, dir := range folders {
-		if err := s.prune(dir); err != nil {
-			return s.fail(objstore.VerbDelete, "", err)
+		if err := s.pruneEmptyParents(dir); err != nil {
+			return s.wrapError(objstore.VerbDelete, "", err)
 		}
 	}
 	return nil
@@ -203,7 +203,7 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 
 // pruneEmptyParents removes a folder and those above it while they are empty, and
 // syncs the first one that stays.
-func (s *Store) prune(dir string) error {
+func (s *Store) pruneEmptyParents(dir string) error {
 	for ; dir != s.root; dir = path.Dir(dir) {
 		if info, err := s.fs.Stat(dir); err == nil && info.Dir {
 			if s.fs.Remove(dir) != nil {

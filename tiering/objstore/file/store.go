@@ -34,7 +34,7 @@ type Store struct {
 	readOnly bool
 
 	starting sync.Mutex
-	tmp      atomic.Pointer[instance] // nil until the folder could be used; set under starting
+	tmp      atomic.Pointer[tempDir] // nil until the folder could be used; set under starting
 
 	names  atomic.Int64
 	closed atomic.Bool
@@ -47,14 +47,14 @@ type Store struct {
 // call until it can.
 func Open(cfg Config) *Store {
 	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly}
-	_ = s.start(objstore.VerbList)
+	_ = s.ensureReady(objstore.VerbList)
 	return s
 }
 
 // ensureReady makes the folder ready once; it is cheap from then on.
-func (s *Store) start(op objstore.Verb) error {
+func (s *Store) ensureReady(op objstore.Verb) error {
 	if s.readOnly && (op == objstore.VerbPut || op == objstore.VerbDelete) {
-		return s.classed(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
+		return s.newError(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
 	}
 	if s.readOnly || s.tmp.Load() != nil {
 		return nil
@@ -65,29 +65,29 @@ func (s *Store) start(op objstore.Verb) error {
 		return nil
 	}
 	if s.closed.Load() {
-		return s.classed(op, "", objstore.ErrClosed, nil)
+		return s.newError(op, "", objstore.ErrClosed, nil)
 	}
 	if err := disk.EnsureDir(s.fs, s.root); err != nil {
-		return s.unusable(op, err)
+		return s.rootError(op, err)
 	}
-	crashed, err := removeDeadInstances(s.fs, s.root)
+	crashed, err := removeStaleTempDirs(s.fs, s.root)
 	if err == nil && crashed {
 		err = s.pruneTree()
 	}
 	if err != nil {
-		return s.unusable(op, err)
+		return s.rootError(op, err)
 	}
-	tmp, err := newInstance(s.fs, s.root)
+	tmp, err := newTempDir(s.fs, s.root)
 	if err != nil {
-		return s.unusable(op, err)
+		return s.rootError(op, err)
 	}
 	s.tmp.Store(tmp)
 	return nil
 }
 
 // rootError wraps an error that makes the store's root folder unusable.
-func (s *Store) unusable(op objstore.Verb, cause error) error {
-	err := s.fail(op, "", cause)
+func (s *Store) rootError(op objstore.Verb, cause error) error {
+	err := s.wrapError(op, "", cause)
 	var e *objstore.Error
 	if errors.As(err, &e) && (e.Class == objstore.ErrInvalidKey || e.Class == objstore.ErrNotFound) {
 		e.Class = objstore.ErrNoBucket
@@ -97,7 +97,7 @@ func (s *Store) unusable(op objstore.Verb, cause error) error {
 }
 
 // wrapError wraps an error of the file system.
-func (s *Store) fail(op objstore.Verb, key string, cause error) error {
+func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 	e := &objstore.Error{Op: op, Key: key, Bucket: s.root, Cause: cause, Class: objstore.ErrUnavailable}
 	switch {
 	case errors.Is(cause, objstore.ErrInvalidKey):
@@ -126,24 +126,24 @@ func (s *Store) fail(op objstore.Verb, key string, cause error) error {
 	return e
 }
 
-func (s *Store) classed(op objstore.Verb, key string, class, cause error) error {
+func (s *Store) newError(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Bucket: s.root, Class: class, Cause: cause}
 }
 
 // checkCall runs the checks common to all calls.
-func (s *Store) check(ctx context.Context, op objstore.Verb, keys ...string) error {
+func (s *Store) checkCall(ctx context.Context, op objstore.Verb, keys ...string) error {
 	if s.closed.Load() {
-		return s.classed(op, "", objstore.ErrClosed, nil)
+		return s.newError(op, "", objstore.ErrClosed, nil)
 	}
 	if err := ctx.Err(); err != nil {
-		return s.classed(op, "", objstore.ErrUnavailable, context.Cause(ctx))
+		return s.newError(op, "", objstore.ErrUnavailable, context.Cause(ctx))
 	}
-	if err := s.start(op); err != nil {
+	if err := s.ensureReady(op); err != nil {
 		return err
 	}
 	for _, key := range keys {
 		if err := objstore.ValidateKey(key); err != nil {
-			return s.fail(op, key, err)
+			return s.wrapError(op, key, err)
 		}
 	}
 	return nil
@@ -165,36 +165,36 @@ func (s *Store) stat(key string) (objstore.Info, error) {
 
 // Head implements objstore.Store.
 func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
-	if err := s.check(ctx, objstore.VerbHead, key); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbHead, key); err != nil {
 		return objstore.Info{}, err
 	}
 	info, err := s.stat(key)
 	if err != nil {
-		return objstore.Info{}, s.fail(objstore.VerbHead, key, err)
+		return objstore.Info{}, s.wrapError(objstore.VerbHead, key, err)
 	}
 	return info, nil
 }
 
 // Get implements objstore.Store.
 func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
-	if err := s.check(ctx, objstore.VerbGet, key); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbGet, key); err != nil {
 		return nil, err
 	}
 	if _, err := s.stat(key); err != nil {
-		return nil, s.fail(objstore.VerbGet, key, err)
+		return nil, s.wrapError(objstore.VerbGet, key, err)
 	}
 	f, err := s.fs.OpenReadOnly(s.path(key))
 	if err != nil {
-		return nil, s.fail(objstore.VerbGet, key, err)
+		return nil, s.wrapError(objstore.VerbGet, key, err)
 	}
 	size, err := f.Size()
 	if err != nil {
 		_ = f.Close()
-		return nil, s.fail(objstore.VerbGet, key, err)
+		return nil, s.wrapError(objstore.VerbGet, key, err)
 	}
 	if n, err = objstore.ClampRange(off, n, size); err != nil {
 		_ = f.Close()
-		return nil, s.classed(objstore.VerbGet, key, objstore.ErrRange, err)
+		return nil, s.newError(objstore.VerbGet, key, objstore.ErrRange, err)
 	}
 	return &reader{s: s, ctx: ctx, key: key, f: f, off: off, n: n}, nil
 }
@@ -213,7 +213,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if r.ctx.Err() != nil {
-		return 0, r.s.classed(objstore.VerbGet, r.key, objstore.ErrUnavailable, context.Cause(r.ctx))
+		return 0, r.s.newError(objstore.VerbGet, r.key, objstore.ErrUnavailable, context.Cause(r.ctx))
 	}
 	if int64(len(p)) > r.n {
 		p = p[:r.n]
@@ -225,7 +225,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return n, r.s.classed(objstore.VerbGet, r.key, objstore.ErrUnavailable, err)
+		return n, r.s.newError(objstore.VerbGet, r.key, objstore.ErrUnavailable, err)
 	}
 	return n, nil
 }
@@ -235,12 +235,12 @@ func (r *reader) Close() error { return r.f.Close() }
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		if err := s.check(ctx, objstore.VerbList); err != nil {
+		if err := s.checkCall(ctx, objstore.VerbList); err != nil {
 			yield(objstore.Info{}, err)
 			return
 		}
 		if _, err := s.fs.List(s.root); err != nil {
-			yield(objstore.Info{}, s.fail(objstore.VerbList, prefix, err))
+			yield(objstore.Info{}, s.wrapError(objstore.VerbList, prefix, err))
 			return
 		}
 		s.walk(ctx, "", prefix, after, yield)
@@ -256,13 +256,13 @@ type entry struct {
 // walk yields the objects in a folder, given with its slash, in the order of
 // their keys, and returns false when it is to end.
 func (s *Store) walk(ctx context.Context, folder, prefix, after string, yield func(objstore.Info, error) bool) bool {
-	if err := s.check(ctx, objstore.VerbList); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbList); err != nil {
 		yield(objstore.Info{}, err)
 		return false
 	}
 	entries, err := s.entries(folder, prefix, after)
 	if err != nil {
-		yield(objstore.Info{}, s.fail(objstore.VerbList, folder, err))
+		yield(objstore.Info{}, s.wrapError(objstore.VerbList, folder, err))
 		return false
 	}
 	for _, e := range entries {

@@ -33,29 +33,29 @@ type object struct {
 // New returns an empty store.
 func New() *Store { return &Store{now: time.Now, objects: map[string]object{}} }
 
-func fail(op objstore.Verb, key string, class, cause error) error {
+func newError(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Class: class, Cause: cause}
 }
 
 // checkCall runs the checks common to all calls with a key.
-func (s *Store) check(ctx context.Context, op objstore.Verb, key string) error {
+func (s *Store) checkCall(ctx context.Context, op objstore.Verb, key string) error {
 	if err := ctx.Err(); err != nil {
-		return fail(op, key, objstore.ErrUnavailable, err)
+		return newError(op, key, objstore.ErrUnavailable, err)
 	}
 	if err := objstore.ValidateKey(key); err != nil {
-		return fail(op, key, objstore.ErrInvalidKey, err)
+		return newError(op, key, objstore.ErrInvalidKey, err)
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.closed {
-		return fail(op, key, objstore.ErrClosed, nil)
+		return newError(op, key, objstore.ErrClosed, nil)
 	}
 	return nil
 }
 
 // Put implements objstore.Store.
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
-	if err := s.check(ctx, objstore.VerbPut, key); err != nil {
+	if err := s.checkCall(ctx, objstore.VerbPut, key); err != nil {
 		return objstore.Info{}, err
 	}
 	data := make([]byte, body.Size())
@@ -63,18 +63,18 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return objstore.Info{}, fail(objstore.VerbPut, key, objstore.ErrInvalid, err)
+		return objstore.Info{}, newError(objstore.VerbPut, key, objstore.ErrInvalid, err)
 	}
 	crc := objstore.CRC32C(data)
 	if o.HasCRC && o.CRC32C != crc {
-		return objstore.Info{}, fail(objstore.VerbPut, key, objstore.ErrChecksum, nil)
+		return objstore.Info{}, newError(objstore.VerbPut, key, objstore.ErrChecksum, nil)
 	}
 	info := objstore.Info{Key: key, Bytes: int64(len(data)), CRC32C: crc, HasCRC: true, Modified: s.now()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i, found := slices.BinarySearch(s.keys, key)
 	if found && o.IfAbsent {
-		return objstore.Info{}, fail(objstore.VerbPut, key, objstore.ErrExists, nil)
+		return objstore.Info{}, newError(objstore.VerbPut, key, objstore.ErrExists, nil)
 	}
 	if !found {
 		s.keys = slices.Insert(s.keys, i, key)
@@ -84,14 +84,14 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 }
 
 func (s *Store) lookup(ctx context.Context, op objstore.Verb, key string) (object, error) {
-	if err := s.check(ctx, op, key); err != nil {
+	if err := s.checkCall(ctx, op, key); err != nil {
 		return object{}, err
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	obj, ok := s.objects[key]
 	if !ok {
-		return object{}, fail(op, key, objstore.ErrNotFound, nil)
+		return object{}, newError(op, key, objstore.ErrNotFound, nil)
 	}
 	return obj, nil
 }
@@ -104,7 +104,7 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	}
 	n, err = objstore.ClampRange(off, n, obj.info.Bytes)
 	if err != nil {
-		return nil, fail(objstore.VerbGet, key, objstore.ErrRange, err)
+		return nil, newError(objstore.VerbGet, key, objstore.ErrRange, err)
 	}
 	return io.NopCloser(bytes.NewReader(obj.data[off : off+n])), nil
 }
@@ -118,7 +118,7 @@ func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
 // Delete implements objstore.Store.
 func (s *Store) Delete(ctx context.Context, keys ...string) error {
 	for _, key := range keys {
-		if err := s.check(ctx, objstore.VerbDelete, key); err != nil {
+		if err := s.checkCall(ctx, objstore.VerbDelete, key); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
 		if err := ctx.Err(); err != nil {
-			yield(objstore.Info{}, fail(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
+			yield(objstore.Info{}, newError(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
 			return
 		}
 		for {
@@ -159,7 +159,7 @@ func (s *Store) next(prefix, after string) (objstore.Info, bool, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.closed {
-		return objstore.Info{}, false, fail(objstore.VerbList, prefix, objstore.ErrClosed, nil)
+		return objstore.Info{}, false, newError(objstore.VerbList, prefix, objstore.ErrClosed, nil)
 	}
 	i, found := slices.BinarySearch(s.keys, max(prefix, after))
 	if found && s.keys[i] == after {

@@ -34,7 +34,7 @@ func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 	transport := c.Transport
 	if transport == nil {
 		t := http.DefaultTransport.(*http.Transport).Clone()
-		s3proto.Tune(t)
+		s3proto.ConfigureTransport(t)
 		if t.TLSClientConfig.RootCAs, err = caBundle(); err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 		lookup = miniogo.BucketLookupPath
 	}
 	client, err := miniogo.NewCore(u.Host, &miniogo.Options{
-		Creds: identity(c), Secure: u.Scheme == "https", Transport: session.Observe(transport),
+		Creds: credentialsOf(c), Secure: u.Scheme == "https", Transport: session.WrapTransport(transport),
 		Region: c.Region, BucketLookup: lookup, MaxRetries: 1,
 	})
 	return client, err
@@ -71,7 +71,7 @@ func caBundle() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-func identity(c s3proto.Config) *credentials.Credentials {
+func credentialsOf(c s3proto.Config) *credentials.Credentials {
 	if c.AccessKeyID != "" {
 		return credentials.NewStaticV4(c.AccessKeyID, c.SecretAccessKey, c.SessionToken)
 	}
@@ -81,26 +81,26 @@ func identity(c s3proto.Config) *credentials.Credentials {
 }
 
 // errorResponseOf extracts the store's response from a minio-go error.
-func answer(err error) s3proto.Answer {
+func errorResponseOf(err error) s3proto.ErrorResponse {
 	var e miniogo.ErrorResponse
 	if !errors.As(err, &e) {
-		return s3proto.Answer{}
+		return s3proto.ErrorResponse{}
 	}
-	return s3proto.Answer{Status: e.StatusCode, Code: e.Code, Message: e.Message, Region: e.Region}
+	return s3proto.ErrorResponse{Status: e.StatusCode, Code: e.Code, Message: e.Message, Region: e.Region}
 }
 
 // withErrorCode gives an error of minio-go the code that its text leaves out.
-func described(err error) error {
-	if a := answer(err); a.Code != "" {
+func withErrorCode(err error) error {
+	if a := errorResponseOf(err); a.Code != "" {
 		return fmt.Errorf("%d %s: %w", a.Status, a.Code, err)
 	}
 	return err
 }
 
 // wrapError turns an error of minio-go into an *objstore.Error; nil stays nil.
-func (s *Store) fail(ctx context.Context, op objstore.Verb, key string, err error) error {
+func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return s.Fail(ctx, op, key, described(err), answer(err))
+	return s.WrapError(ctx, op, key, withErrorCode(err), errorResponseOf(err))
 }

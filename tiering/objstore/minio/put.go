@@ -23,7 +23,7 @@ const (
 )
 
 // putOptions returns the options common to all uploads.
-func options(contentType, class string, metadata map[string]string) miniogo.PutObjectOptions {
+func putOptions(contentType, class string, metadata map[string]string) miniogo.PutObjectOptions {
 	out := miniogo.PutObjectOptions{
 		ContentType: contentType, StorageClass: class,
 		UserMetadata: map[string]string{}, DisableContentSha256: true,
@@ -33,7 +33,7 @@ func options(contentType, class string, metadata map[string]string) miniogo.PutO
 }
 
 // checksumHeaders are the checksum headers of a body; the MD5 has an option of its own.
-func sumHeaders(sums s3proto.Sums) map[string]string {
+func checksumHeaders(sums s3proto.ChecksumHeaders) map[string]string {
 	h := map[string]string{}
 	if sums.CRC32C != "" {
 		h[headerCRC32C] = sums.CRC32C
@@ -55,18 +55,18 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	return s.PutWhole(ctx, key, body, o)
 }
 
-func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
+func (s *Store) put(ctx context.Context, w s3proto.PutRequest) (string, error) {
 	r := s3proto.NewReader(w.Body)
-	opts := options(w.ContentType, w.Class, w.Metadata)
-	maps.Copy(opts.UserMetadata, sumHeaders(w.Sums))
+	opts := putOptions(w.ContentType, w.Class, w.Metadata)
+	maps.Copy(opts.UserMetadata, checksumHeaders(w.Sums))
 	if w.IfNoneMatch {
 		opts.SetMatchETagExcept("*")
 	}
 	out, err := s.client.PutObject(ctx, s.Config.Bucket, w.Key, r, w.Body.Size(), w.Sums.MD5, "", opts)
 	if err != nil {
-		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, described(err), answer(err))
+		return "", s.WrapPutError(ctx, objstore.VerbPut, w.Key, r, withErrorCode(err), errorResponseOf(err))
 	}
-	return out.ChecksumCRC32C, s.Confirm(objstore.VerbPut, w.Key, out.ETag)
+	return out.ChecksumCRC32C, s.CheckWriteResponse(objstore.VerbPut, w.Key, out.ETag)
 }
 
 // BeginUpload implements objstore.PartUploader.
@@ -78,7 +78,7 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 		return objstore.Upload{}, err
 	}
 	sum := s.PartsChecksum()
-	opts := options(s3proto.ContentType(o), s.Class(o), sum.Metadata(o))
+	opts := putOptions(s3proto.ContentType(o), s.StorageClass(o), sum.Metadata(o))
 	if name := sum.Algorithm(); name != "" {
 		opts.UserMetadata[headerAlgorithm] = name
 	}
@@ -87,9 +87,9 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	}
 	id, err := s.client.NewMultipartUpload(ctx, s.Config.Bucket, key, opts)
 	if err != nil {
-		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
+		return objstore.Upload{}, s.HandleMultipartError(sum, s.wrapError(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.Confirm(objstore.VerbBegin, key, id)
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin, key, id)
 }
 
 // PutPart implements objstore.PartUploader.
@@ -98,24 +98,24 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 		return objstore.Part{}, err
 	}
 	sum := s3proto.Checksum(u.Checksum)
-	sums, err := s.Sums(objstore.VerbPart, u.Key, sum, body, crc)
+	sums, err := s.ChecksumHeaders(objstore.VerbPart, u.Key, sum, body, crc)
 	if err != nil {
 		return objstore.Part{}, err
 	}
 	header := http.Header{}
-	for name, value := range sumHeaders(sums) {
+	for name, value := range checksumHeaders(sums) {
 		header.Set(name, value)
 	}
 	r := s3proto.NewReader(body)
 	out, err := s.client.PutObjectPart(ctx, s.Config.Bucket, u.Key, u.ID, number, r, body.Size(),
 		miniogo.PutObjectPartOptions{Md5Base64: sums.MD5, CustomHeader: header, DisableContentSha256: true})
 	if err != nil {
-		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, described(err), answer(err)))
+		return objstore.Part{}, s.HandleMultipartError(sum, s.WrapPutError(ctx, objstore.VerbPart, u.Key, r, withErrorCode(err), errorResponseOf(err)))
 	}
-	if err := s.Confirm(objstore.VerbPart, u.Key, out.ETag); err != nil {
+	if err := s.CheckWriteResponse(objstore.VerbPart, u.Key, out.ETag); err != nil {
 		return objstore.Part{}, err
 	}
-	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, out.ChecksumCRC32C, crc); err != nil {
+	if err := s.CompareChecksum(objstore.VerbPart, u.Key, sum, out.ChecksumCRC32C, crc); err != nil {
 		return objstore.Part{}, err
 	}
 	return objstore.Part{Number: number, Tag: out.ETag, Bytes: body.Size(), CRC32C: crc, Sum: sums.SHA256}, nil
@@ -145,16 +145,16 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 			sent.SetMatchETagExcept("*")
 		}
 		out, err = s.client.CompleteMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID, done, sent)
-		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
+		return s.wrapError(ctx, objstore.VerbComplete, u.Key, err)
 	})
 	if err != nil {
 		return objstore.Info{}, err
 	}
-	if err := s.Confirm(objstore.VerbComplete, u.Key, out.ETag); err != nil {
+	if err := s.CheckWriteResponse(objstore.VerbComplete, u.Key, out.ETag); err != nil {
 		return objstore.Info{}, err
 	}
 	if out.ChecksumMode == fullObject {
-		if err := s.CompareSum(objstore.VerbComplete, u.Key, sum, out.ChecksumCRC32C, o.CRC32C); err != nil {
+		if err := s.CompareChecksum(objstore.VerbComplete, u.Key, sum, out.ChecksumCRC32C, o.CRC32C); err != nil {
 			return objstore.Info{}, err
 		}
 	}
@@ -166,13 +166,13 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 	if err := s.Check(ctx, objstore.VerbAbort, u.Key); err != nil {
 		return err
 	}
-	return s3proto.Gone(s.fail(ctx, objstore.VerbAbort, u.Key, s.client.AbortMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID)))
+	return s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbAbort, u.Key, s.client.AbortMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID)))
 }
 
 // ListUploads implements objstore.PartUploader.
 func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objstore.Upload, error] {
 	return func(yield func(objstore.Upload, error) bool) {
-		ctx := s3proto.Listing(ctx)
+		ctx := s3proto.WithListingCheck(ctx)
 		var keyMarker, idMarker string
 		for {
 			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
@@ -181,7 +181,7 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 			}
 			out, err := s.client.ListMultipartUploads(ctx, s.Config.Bucket, prefix, keyMarker, idMarker, "", 0)
 			if err != nil {
-				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbListUploads, prefix, err))
+				yield(objstore.Upload{}, s.wrapError(ctx, objstore.VerbListUploads, prefix, err))
 				return
 			}
 			for _, u := range out.Uploads {

@@ -28,7 +28,7 @@ func Open(_ context.Context, cfg s3proto.Config) (*Store, error) {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
 	s := &Store{Session: session, client: client}
-	session.Bind(s3proto.Requests{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioned})
+	session.Bind(s3proto.DriverCalls{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioningStatus})
 	return s, nil
 }
 
@@ -37,7 +37,7 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	if err := s.Check(ctx, objstore.VerbGet, key); err != nil {
 		return nil, err
 	}
-	span, err := s.Range(key, off, n)
+	span, err := s.RangeHeader(key, off, n)
 	if err != nil {
 		return nil, err
 	}
@@ -47,33 +47,33 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	}
 	body, info, header, err := s.client.GetObject(ctx, s.Config.Bucket, key, o)
 	if err != nil {
-		return nil, s.fail(ctx, objstore.VerbGet, key, err)
+		return nil, s.wrapError(ctx, objstore.VerbGet, key, err)
 	}
 	if err := s.CheckRange(key, span, off, header.Get("Content-Range")); err != nil {
 		_ = body.Close()
 		return nil, err
 	}
-	return &s3proto.Response{Body: body, Left: info.Size, Fail: func(err error) error { return s.fail(ctx, objstore.VerbGet, key, err) }}, nil
+	return &s3proto.ResponseBody{Body: body, Left: info.Size, Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) }}, nil
 }
 
 func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
 	out, err := s.client.StatObject(ctx, s.Config.Bucket, key, miniogo.StatObjectOptions{Checksum: withChecksum})
 	if err != nil {
-		return objstore.Info{}, s.fail(ctx, objstore.VerbHead, key, err)
+		return objstore.Info{}, s.wrapError(ctx, objstore.VerbHead, key, err)
 	}
 	info := objstore.Info{Key: key, Bytes: out.Size, Modified: out.LastModified}
 	info.CRC32C, info.HasCRC = s3proto.KnownCRC(out.ChecksumCRC32C, out.ChecksumMode == composite, out.Headers.Get("x-amz-meta-"+s3proto.CRCMetadata))
 	return info, nil
 }
 
-func (s *Store) versioned(ctx context.Context) (string, error) {
+func (s *Store) versioningStatus(ctx context.Context) (string, error) {
 	out, err := s.client.GetBucketVersioning(ctx, s.Config.Bucket)
-	return out.Status, s.fail(ctx, objstore.VerbGet, "", err)
+	return out.Status, s.wrapError(ctx, objstore.VerbGet, "", err)
 }
 
 func (s *Store) deleteOne(ctx context.Context, key string) error {
 	err := s.client.RemoveObject(ctx, s.Config.Bucket, key, miniogo.RemoveObjectOptions{})
-	return s3proto.Gone(s.fail(ctx, objstore.VerbDelete, key, err))
+	return s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, key, err))
 }
 
 // deleteMany is one request, with a Content-MD5 always. minio-go keeps silent
@@ -88,10 +88,10 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksu
 	}
 	results, err := s.client.RemoveObjectsWithIter(ctx, s.Config.Bucket, objects, miniogo.RemoveObjectsOptions{})
 	if err != nil {
-		return s.fail(ctx, objstore.VerbDelete, "", err)
+		return s.wrapError(ctx, objstore.VerbDelete, "", err)
 	}
 	for r := range results {
-		if err := s3proto.Gone(s.fail(ctx, objstore.VerbDelete, r.ObjectName, r.Err)); err != nil {
+		if err := s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, r.ObjectName, r.Err)); err != nil {
 			return err
 		}
 	}
@@ -106,12 +106,12 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 			yield(objstore.Info{}, err)
 			return
 		}
-		for out := range s.client.ListObjectsIter(s3proto.Listing(ctx), s.Config.Bucket, o) {
-			if err := s.fail(ctx, objstore.VerbList, prefix, out.Err); err != nil {
+		for out := range s.client.ListObjectsIter(s3proto.WithListingCheck(ctx), s.Config.Bucket, o) {
+			if err := s.wrapError(ctx, objstore.VerbList, prefix, out.Err); err != nil {
 				yield(objstore.Info{}, err)
 				return
 			}
-			if !s3proto.Listed(out.Key, prefix, after) {
+			if !s3proto.BelongsToListing(out.Key, prefix, after) {
 				continue
 			}
 			if !yield(objstore.Info{Key: out.Key, Bytes: out.Size, Modified: out.LastModified}, nil) {

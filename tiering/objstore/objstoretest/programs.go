@@ -11,27 +11,29 @@ import (
 
 // StartMinIO starts a MinIO on a free loopback port, waits until it stores objects,
 // and stops it when the test ends. A missing binary skips the test (see Tool).
-func StartMinIO(t testing.TB) *Server { return start(t, program{name: "minio", command: minioCommand}) }
+func StartMinIO(t testing.TB) *Server {
+	return start(t, serverProgram{name: "minio", command: minioCommand})
+}
 
 // StartVersity is like StartMinIO, for a versitygw over its posix backend.
 func StartVersity(t testing.TB) *Server {
-	return start(t, program{name: "versitygw", command: versityCommand})
+	return start(t, serverProgram{name: "versitygw", command: versityCommand})
 }
 
 // StartSeaweedFS is like StartMinIO, for all parts of SeaweedFS in one process. Its
 // master holds further writes back for the first 15 seconds. A test that calls
 // t.Parallel after the start lets other tests use that time.
 func StartSeaweedFS(t testing.TB) *Server {
-	return start(t, program{name: "weed", morePorts: len(seaweedPorts), command: seaweedCommand, cleanUp: removeSeaweedSockets})
+	return start(t, serverProgram{name: "weed", morePorts: len(seaweedPorts), command: seaweedCommand, cleanUp: removeSeaweedSockets})
 }
 
 // StartGarage is like StartMinIO, for a Garage cluster of one node.
 func StartGarage(t testing.TB) *Server {
-	return start(t, program{name: "garage", morePorts: 1, command: garageCommand, setUp: garageSetUp})
+	return start(t, serverProgram{name: "garage", morePorts: 1, command: garageCommand, setUp: garageSetUp})
 }
 
 // serverProgram describes how a server is started.
-type program struct {
+type serverProgram struct {
 	name string
 	// morePorts is the number of ports that the server needs besides the S3 port.
 	morePorts int

@@ -109,7 +109,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		hangUp(w)
 	case f.CutBody > 0:
-		p.proxy.ServeHTTP(&cutWriter{ResponseWriter: w, left: f.CutBody}, r)
+		p.proxy.ServeHTTP(&truncatingWriter{ResponseWriter: w, left: f.CutBody}, r)
 		hangUp(w)
 	default:
 		p.proxy.ServeHTTP(w, r)
@@ -129,12 +129,12 @@ func hangUp(w http.ResponseWriter) {
 }
 
 // truncatingWriter passes so many bytes of a body and aborts the connection at the next.
-type cutWriter struct {
+type truncatingWriter struct {
 	http.ResponseWriter
 	left int64
 }
 
-func (c *cutWriter) Write(p []byte) (int, error) {
+func (c *truncatingWriter) Write(p []byte) (int, error) {
 	if int64(len(p)) <= c.left {
 		c.left -= int64(len(p))
 		return c.ResponseWriter.Write(p)

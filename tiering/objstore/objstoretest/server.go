@@ -53,7 +53,7 @@ func (b *lockedBuffer) String() string {
 // startTimeout is generous, because test machines may be busy.
 const startTimeout = 60 * time.Second
 
-func start(t testing.TB, p program) *Server {
+func start(t testing.TB, p serverProgram) *Server {
 	t.Helper()
 	binary := Tool(t, p.name)
 	var err error
@@ -78,7 +78,7 @@ func freePorts(t testing.TB, n int) (ports []int) {
 	return ports
 }
 
-func startOnce(t testing.TB, p program, binary string) (*Server, error) {
+func startOnce(t testing.TB, p serverProgram, binary string) (*Server, error) {
 	ports := freePorts(t, 1+p.morePorts)
 	m := &Server{
 		Endpoint:  fmt.Sprint("http://127.0.0.1:", ports[0]),
@@ -117,10 +117,10 @@ const SharedBucket = "shared"
 
 // waitReady returns once the server has stored an object. Health checks pass
 // earlier than that.
-func (m *Server) waitReady(p program, exited chan error) error {
+func (m *Server) waitReady(p serverProgram, exited chan error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	err := until(ctx, exited, func() error {
+	err := retryUntilSuccess(ctx, exited, func() error {
 		c, err := net.Dial("tcp", m.Host())
 		if err != nil {
 			return err
@@ -133,7 +133,7 @@ func (m *Server) waitReady(p program, exited chan error) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, exited, func() error {
+	return retryUntilSuccess(ctx, exited, func() error {
 		_ = m.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // an earlier attempt may have created the bucket
 		_, err := m.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
 		return err
@@ -141,7 +141,7 @@ func (m *Server) waitReady(p program, exited chan error) error {
 }
 
 // retryUntilSuccess repeats try until it succeeds, the server exits or ctx ends.
-func until(ctx context.Context, exited chan error, try func() error) error {
+func retryUntilSuccess(ctx context.Context, exited chan error, try func() error) error {
 	for {
 		err := try()
 		if err == nil {

@@ -78,7 +78,7 @@ func Run(t *testing.T, o Options, open func(t *testing.T) objstore.Store) {
 		"ClosedTwice":                testClose,
 		"ReadRangeAndReadAllHelpers": testReadHelpers,
 	} {
-		wanted := (!o.Brief || slices.Contains(brief, name)) && !slices.Contains(o.Except, name)
+		wanted := (!o.Brief || slices.Contains(briefTests, name)) && !slices.Contains(o.Except, name)
 		if wanted && !(name == "ChecksumIsVerified" && o.SkipChecksums) {
 			t.Run(name, func(t *testing.T) { test(t, o, open(t)) })
 		}
@@ -86,14 +86,14 @@ func Run(t *testing.T, o Options, open func(t *testing.T) objstore.Store) {
 }
 
 // briefTests are the tests that Options.Brief keeps.
-var brief = []string{
+var briefTests = []string{
 	"PutThenGetAndHead", "EmptyObject", "LargeObject", "PutIfAbsent", "PutIfAbsentLarge", "ChecksumIsVerified",
 	"ShortBody", "DeleteIsIdempotent", "SameObject",
 }
 
 func key(s objstore.Store, parts ...string) string { return s.Location().Key(parts...) }
 
-func pattern(n int64, seed uint64) []byte {
+func seededBytes(n int64, seed uint64) []byte {
 	// A key stream is made in assembly, which the race detector does not slow down.
 	block, _ := aes.NewCipher(binary.BigEndian.AppendUint64(make([]byte, 8), seed)) // the key's size is valid
 	b := make([]byte, n)
@@ -129,7 +129,7 @@ func list(t *testing.T, s objstore.Store, prefix, after string) []string {
 }
 
 func testRoundTrip(t *testing.T, _ Options, s objstore.Store) {
-	k, data := key(s, "a", "b", "object.bin"), pattern(10_000, 1)
+	k, data := key(s, "a", "b", "object.bin"), seededBytes(10_000, 1)
 	info := put(t, s, k, data)
 	require.Equal(t, k, info.Key)
 	require.EqualValues(t, len(data), info.Bytes)
@@ -145,7 +145,7 @@ func testRoundTrip(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testRanges(t *testing.T, _ Options, s objstore.Store) {
-	k, data := key(s, "ranged"), pattern(1000, 2)
+	k, data := key(s, "ranged"), seededBytes(1000, 2)
 	put(t, s, k, data)
 	for _, r := range []struct{ off, n, want int64 }{
 		{0, 1, 1}, {0, 1000, 1000}, {0, 5000, 1000}, {999, 1, 1}, {999, 100, 1}, {500, -1, 500}, {1, 998, 998}, {123, 77, 77},
@@ -173,7 +173,7 @@ func testEmpty(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testLarge(t *testing.T, o Options, s objstore.Store) {
-	k, data := key(s, "large"), pattern(o.Large+12_345, 3)
+	k, data := key(s, "large"), seededBytes(o.Large+12_345, 3)
 	info, err := s.Put(t.Context(), k, objstore.NewBytesBody(data),
 		objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true, ContentType: "application/octet-stream"})
 	require.NoError(t, err)
@@ -224,7 +224,7 @@ func testIfAbsent(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testIfAbsentLarge(t *testing.T, o Options, s objstore.Store) {
-	k, data := key(s, "claims", "large"), pattern(o.Large+1, 4)
+	k, data := key(s, "claims", "large"), seededBytes(o.Large+1, 4)
 	put(t, s, k, []byte("small and first"))
 	_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true})
 	require.ErrorIs(t, err, objstore.ErrExists)
@@ -239,7 +239,7 @@ func testConcurrentIfAbsent(t *testing.T, o Options, s objstore.Store) {
 		winner := int64(-1)
 		for i := range int64(6) {
 			wg.Go(func() {
-				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(pattern(size, uint64(i))), objstore.PutOptions{IfAbsent: true})
+				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(seededBytes(size, uint64(i))), objstore.PutOptions{IfAbsent: true})
 				switch {
 				case err == nil:
 					won.Add(1)
@@ -254,20 +254,20 @@ func testConcurrentIfAbsent(t *testing.T, o Options, s objstore.Store) {
 		}
 		wg.Wait()
 		require.EqualValues(t, 1, won.Load(), "of size %d", size)
-		require.True(t, bytes.Equal(pattern(size, uint64(winner)), get(t, s, k, 0, -1)))
+		require.True(t, bytes.Equal(seededBytes(size, uint64(winner)), get(t, s, k, 0, -1)))
 	}
 }
 
 func testReplace(t *testing.T, _ Options, s objstore.Store) {
 	k := key(s, "replaced")
-	put(t, s, k, pattern(5000, 5))
+	put(t, s, k, seededBytes(5000, 5))
 	put(t, s, k, []byte("short"))
 	require.Equal(t, "short", string(get(t, s, k, 0, -1)))
 	require.Equal(t, []string{k}, list(t, s, key(s, "replaced"), ""))
 }
 
 func testReaderOfReplaced(t *testing.T, _ Options, s objstore.Store) {
-	k, data := key(s, "read-while-deleted"), pattern(3000, 6)
+	k, data := key(s, "read-while-deleted"), seededBytes(3000, 6)
 	put(t, s, k, data)
 	r, err := s.Get(t.Context(), k, 0, -1)
 	require.NoError(t, err)
@@ -280,7 +280,7 @@ func testReaderOfReplaced(t *testing.T, _ Options, s objstore.Store) {
 
 func testChecksum(t *testing.T, o Options, s objstore.Store) {
 	for _, size := range []int64{1000, o.Large + 1000} {
-		k, data := key(s, "checked", fmt.Sprint(size)), pattern(size, 7)
+		k, data := key(s, "checked", fmt.Sprint(size)), seededBytes(size, 7)
 		_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data) ^ 1, HasCRC: true})
 		require.ErrorIs(t, err, objstore.ErrChecksum)
 		_, err = s.Head(t.Context(), k)
@@ -302,7 +302,7 @@ func testShortBody(t *testing.T, _ Options, s objstore.Store) {
 	k := key(s, "short-body")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	_, err := s.Put(ctx, k, shortBody{objstore.NewBytesBody(pattern(1000, 8)), 2000}, objstore.PutOptions{})
+	_, err := s.Put(ctx, k, shortBody{objstore.NewBytesBody(seededBytes(1000, 8)), 2000}, objstore.PutOptions{})
 	require.Error(t, err)
 	_, err = s.Head(t.Context(), k)
 	require.ErrorIs(t, err, objstore.ErrNotFound)
@@ -344,7 +344,7 @@ func testConcurrentUse(t *testing.T, o Options, s objstore.Store) {
 		wg.Go(func() {
 			for j := range 5 {
 				k := key(s, "shared", fmt.Sprint(i%2), fmt.Sprintf("%d-%d", i, j))
-				data := pattern(2000, uint64(i*100+j))
+				data := seededBytes(2000, uint64(i*100+j))
 				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true})
 				for range 10 { // retry, as objstore.Guard does
 					if !errors.Is(err, objstore.ErrConflict) && !(o.DeniesRaces && errors.Is(err, objstore.ErrAccess)) {
@@ -371,7 +371,7 @@ func testConcurrentUse(t *testing.T, o Options, s objstore.Store) {
 }
 
 func testSameObject(t *testing.T, _ Options, s objstore.Store) {
-	k, data := key(s, "same"), pattern(4000, 9)
+	k, data := key(s, "same"), seededBytes(4000, 9)
 	crc := objstore.CRC32C(data)
 	_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{CRC32C: crc, HasCRC: true})
 	require.NoError(t, err)
@@ -395,7 +395,7 @@ func testStale(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testReadHelpers(t *testing.T, _ Options, s objstore.Store) {
-	k, data := key(s, "helped"), pattern(1000, 10)
+	k, data := key(s, "helped"), seededBytes(1000, 10)
 	put(t, s, k, data)
 	b, err := objstore.ReadRange(t.Context(), s, k, 990, 10)
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ import (
 func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error) {
 	c := session.Config
 	// The SDK adds the CA bundle of its configuration only to a BuildableClient.
-	buildable := awshttp.NewBuildableClient().WithTransportOptions(s3proto.Tune)
+	buildable := awshttp.NewBuildableClient().WithTransportOptions(s3proto.ConfigureTransport)
 	opts := []func(*awsconfig.LoadOptions) error{
 		awsconfig.WithHTTPClient(buildable),
 		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
@@ -58,7 +58,7 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 		transport = buildable.GetTransport()
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
-		o.HTTPClient = &http.Client{Transport: session.Observe(transport), CheckRedirect: noRedirect}
+		o.HTTPClient = &http.Client{Transport: session.WrapTransport(transport), CheckRedirect: noRedirect}
 		o.UsePathStyle = c.PathStyle
 		o.DisableS3ExpressSessionAuth = aws.Bool(true)
 		if c.Endpoint != "" {
@@ -81,7 +81,7 @@ func noAcceptEncoding(stack *middleware.Stack) error {
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // errorResponseOf extracts the store's response from an SDK error.
-func answer(err error) (a s3proto.Answer) {
+func errorResponseOf(err error) (a s3proto.ErrorResponse) {
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) {
 		a.Status = response.HTTPStatusCode()
@@ -97,11 +97,11 @@ func answer(err error) (a s3proto.Answer) {
 }
 
 // wrapError turns an error of the SDK into an *objstore.Error; nil stays nil.
-func (s *Store) fail(ctx context.Context, op objstore.Verb, key string, err error) error {
-	return s.Fail(ctx, op, key, err, answer(err))
+func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err error) error {
+	return s.WrapError(ctx, op, key, err, errorResponseOf(err))
 }
 
-func maybe(s string) *string {
+func nilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 
 func (s *Store) deleteOne(ctx context.Context, key string) error {
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.Config.Bucket, Key: &key})
-	return s3proto.Gone(s.fail(ctx, objstore.VerbDelete, key, err))
+	return s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, key, err))
 }
 
 func (s *Store) deleteMany(ctx context.Context, keys []string, sum s3proto.Checksum) error {
@@ -35,11 +35,11 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, sum s3proto.Check
 		}
 	})
 	if err != nil {
-		return s.fail(ctx, objstore.VerbDelete, "", err)
+		return s.wrapError(ctx, objstore.VerbDelete, "", err)
 	}
 	for _, e := range out.Errors {
 		if code := aws.ToString(e.Code); code != "NoSuchKey" {
-			failed := s.fail(ctx, objstore.VerbDelete, aws.ToString(e.Key),
+			failed := s.wrapError(ctx, objstore.VerbDelete, aws.ToString(e.Key),
 				&smithy.GenericAPIError{Code: code, Message: aws.ToString(e.Message)})
 			return fmt.Errorf("%d of %d objects not deleted, the first: %w", len(out.Errors), len(keys), failed)
 		}

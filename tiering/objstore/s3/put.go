@@ -15,7 +15,7 @@ import (
 
 // unsignedPayload leaves the payload out of the signature: the checksum header, which
 // is signed, covers it, and hashing it would read it once more.
-func unsigned(o *s3.Options) {
+func unsignedPayload(o *s3.Options) {
 	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
 }
 
@@ -30,20 +30,20 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	return s.PutWhole(ctx, key, body, o)
 }
 
-func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
+func (s *Store) put(ctx context.Context, w s3proto.PutRequest) (string, error) {
 	r := s3proto.NewReader(w.Body)
 	out, err := s.client.PutObject(ctx, &s3.PutObjectInput{
 		Bucket: &s.Config.Bucket, Key: &w.Key, Body: r, ContentLength: aws.Int64(w.Body.Size()), ContentType: &w.ContentType,
-		ChecksumCRC32C: maybe(w.Sums.CRC32C), ChecksumSHA256: maybe(w.Sums.SHA256), ContentMD5: maybe(w.Sums.MD5),
-		StorageClass: types.StorageClass(w.Class), Metadata: w.Metadata, IfNoneMatch: condition(w.IfNoneMatch),
-	}, unsigned)
+		ChecksumCRC32C: nilIfEmpty(w.Sums.CRC32C), ChecksumSHA256: nilIfEmpty(w.Sums.SHA256), ContentMD5: nilIfEmpty(w.Sums.MD5),
+		StorageClass: types.StorageClass(w.Class), Metadata: w.Metadata, IfNoneMatch: ifNoneMatchHeader(w.IfNoneMatch),
+	}, unsignedPayload)
 	if err != nil {
-		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, err, answer(err))
+		return "", s.WrapPutError(ctx, objstore.VerbPut, w.Key, r, err, errorResponseOf(err))
 	}
-	return aws.ToString(out.ChecksumCRC32C), s.Confirm(objstore.VerbPut, w.Key, aws.ToString(out.ETag))
+	return aws.ToString(out.ChecksumCRC32C), s.CheckWriteResponse(objstore.VerbPut, w.Key, aws.ToString(out.ETag))
 }
 
-func condition(ifNoneMatch bool) *string {
+func ifNoneMatchHeader(ifNoneMatch bool) *string {
 	if ifNoneMatch {
 		return aws.String("*")
 	}
@@ -61,7 +61,7 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	sum := s.PartsChecksum()
 	in := &s3.CreateMultipartUploadInput{
 		Bucket: &s.Config.Bucket, Key: &key, ContentType: aws.String(s3proto.ContentType(o)),
-		StorageClass: types.StorageClass(s.Class(o)), Metadata: sum.Metadata(o),
+		StorageClass: types.StorageClass(s.StorageClass(o)), Metadata: sum.Metadata(o),
 		ChecksumAlgorithm: types.ChecksumAlgorithm(sum.Algorithm()),
 	}
 	if sum == s3proto.ChecksumCRC32C {
@@ -69,10 +69,10 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	}
 	out, err := s.client.CreateMultipartUpload(ctx, in)
 	if err != nil {
-		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
+		return objstore.Upload{}, s.HandleMultipartError(sum, s.wrapError(ctx, objstore.VerbBegin, key, err))
 	}
 	id := aws.ToString(out.UploadId)
-	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.Confirm(objstore.VerbBegin, key, id)
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin, key, id)
 }
 
 // PutPart implements objstore.PartUploader.
@@ -81,7 +81,7 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 		return objstore.Part{}, err
 	}
 	sum := s3proto.Checksum(u.Checksum)
-	sums, err := s.Sums(objstore.VerbPart, u.Key, sum, body, crc)
+	sums, err := s.ChecksumHeaders(objstore.VerbPart, u.Key, sum, body, crc)
 	if err != nil {
 		return objstore.Part{}, err
 	}
@@ -89,15 +89,15 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
 		Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID, PartNumber: aws.Int32(int32(number)),
 		Body: r, ContentLength: aws.Int64(body.Size()),
-		ChecksumCRC32C: maybe(sums.CRC32C), ChecksumSHA256: maybe(sums.SHA256), ContentMD5: maybe(sums.MD5),
-	}, unsigned)
+		ChecksumCRC32C: nilIfEmpty(sums.CRC32C), ChecksumSHA256: nilIfEmpty(sums.SHA256), ContentMD5: nilIfEmpty(sums.MD5),
+	}, unsignedPayload)
 	if err != nil {
-		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, err, answer(err)))
+		return objstore.Part{}, s.HandleMultipartError(sum, s.WrapPutError(ctx, objstore.VerbPart, u.Key, r, err, errorResponseOf(err)))
 	}
-	if err := s.Confirm(objstore.VerbPart, u.Key, aws.ToString(out.ETag)); err != nil {
+	if err := s.CheckWriteResponse(objstore.VerbPart, u.Key, aws.ToString(out.ETag)); err != nil {
 		return objstore.Part{}, err
 	}
-	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
+	if err := s.CompareChecksum(objstore.VerbPart, u.Key, sum, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
 		return objstore.Part{}, err
 	}
 	return objstore.Part{Number: number, Tag: aws.ToString(out.ETag), Bytes: body.Size(), CRC32C: crc, Sum: sums.SHA256}, nil
@@ -111,7 +111,7 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	sum := s3proto.Checksum(u.Checksum)
 	done := make([]types.CompletedPart, len(parts))
 	for i, p := range parts {
-		done[i] = types.CompletedPart{PartNumber: aws.Int32(int32(p.Number)), ETag: aws.String(p.Tag), ChecksumSHA256: maybe(p.Sum)}
+		done[i] = types.CompletedPart{PartNumber: aws.Int32(int32(p.Number)), ETag: aws.String(p.Tag), ChecksumSHA256: nilIfEmpty(p.Sum)}
 		if sum.IsCRC() {
 			done[i].ChecksumCRC32C = aws.String(s3proto.EncodeCRC(p.CRC32C))
 		}
@@ -125,18 +125,18 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	}
 	var out *s3.CompleteMultipartUploadOutput
 	err := s.Complete(ctx, u, o, func(ifNoneMatch bool) (err error) {
-		in.IfNoneMatch = condition(ifNoneMatch)
+		in.IfNoneMatch = ifNoneMatchHeader(ifNoneMatch)
 		out, err = s.client.CompleteMultipartUpload(ctx, in)
-		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
+		return s.wrapError(ctx, objstore.VerbComplete, u.Key, err)
 	})
 	if err != nil {
 		return objstore.Info{}, err
 	}
-	if err := s.Confirm(objstore.VerbComplete, u.Key, aws.ToString(out.ETag)); err != nil {
+	if err := s.CheckWriteResponse(objstore.VerbComplete, u.Key, aws.ToString(out.ETag)); err != nil {
 		return objstore.Info{}, err
 	}
 	if out.ChecksumType == types.ChecksumTypeFullObject {
-		if err := s.CompareSum(objstore.VerbComplete, u.Key, sum, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
+		if err := s.CompareChecksum(objstore.VerbComplete, u.Key, sum, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
 			return objstore.Info{}, err
 		}
 	}
@@ -149,13 +149,13 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 		return err
 	}
 	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID})
-	return s3proto.Gone(s.fail(ctx, objstore.VerbAbort, u.Key, err))
+	return s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbAbort, u.Key, err))
 }
 
 // ListUploads implements objstore.PartUploader.
 func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objstore.Upload, error] {
 	return func(yield func(objstore.Upload, error) bool) {
-		ctx := s3proto.Listing(ctx)
+		ctx := s3proto.WithListingCheck(ctx)
 		in := &s3.ListMultipartUploadsInput{Bucket: &s.Config.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
 		for {
 			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
@@ -164,13 +164,13 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 			}
 			out, err := s.client.ListMultipartUploads(ctx, in)
 			if err != nil {
-				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbListUploads, prefix, err))
+				yield(objstore.Upload{}, s.wrapError(ctx, objstore.VerbListUploads, prefix, err))
 				return
 			}
 			for _, u := range out.Uploads {
 				key, err := s3proto.DecodeKey(aws.ToString(u.Key), out.EncodingType == types.EncodingTypeUrl)
 				if err != nil {
-					yield(objstore.Upload{}, s.Classed(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
+					yield(objstore.Upload{}, s.NewError(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
 					return
 				}
 				if !yield(objstore.Upload{Key: key, ID: aws.ToString(u.UploadId), Begun: aws.ToTime(u.Initiated)}, nil) {
@@ -182,7 +182,7 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 			}
 			next, err := s3proto.DecodeKey(aws.ToString(out.NextKeyMarker), out.EncodingType == types.EncodingTypeUrl)
 			if err != nil {
-				yield(objstore.Upload{}, s.Classed(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
+				yield(objstore.Upload{}, s.NewError(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
 				return
 			}
 			in.KeyMarker, in.UploadIdMarker = &next, out.NextUploadIdMarker

@@ -31,7 +31,7 @@ func Open(ctx context.Context, cfg s3proto.Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Session: session, client: client}
-	session.Bind(s3proto.Requests{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioned})
+	session.Bind(s3proto.DriverCalls{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioningStatus})
 	return s, nil
 }
 
@@ -40,13 +40,13 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	if err := s.Check(ctx, objstore.VerbGet, key); err != nil {
 		return nil, err
 	}
-	span, err := s.Range(key, off, n)
+	span, err := s.RangeHeader(key, off, n)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.Config.Bucket, Key: &key, Range: maybe(span)})
+	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.Config.Bucket, Key: &key, Range: nilIfEmpty(span)})
 	if err != nil {
-		return nil, s.fail(ctx, objstore.VerbGet, key, err)
+		return nil, s.wrapError(ctx, objstore.VerbGet, key, err)
 	}
 	if err := s.CheckRange(key, span, off, aws.ToString(out.ContentRange)); err != nil {
 		_ = out.Body.Close()
@@ -56,7 +56,7 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	if out.ContentLength != nil {
 		left = *out.ContentLength
 	}
-	return &s3proto.Response{Body: out.Body, Left: left, Fail: func(err error) error { return s.fail(ctx, objstore.VerbGet, key, err) }}, nil
+	return &s3proto.ResponseBody{Body: out.Body, Left: left, Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) }}, nil
 }
 
 func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
@@ -66,17 +66,17 @@ func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objsto
 	}
 	out, err := s.client.HeadObject(ctx, in)
 	if err != nil {
-		return objstore.Info{}, s.fail(ctx, objstore.VerbHead, key, err)
+		return objstore.Info{}, s.wrapError(ctx, objstore.VerbHead, key, err)
 	}
 	info := objstore.Info{Key: key, Bytes: aws.ToInt64(out.ContentLength), Modified: aws.ToTime(out.LastModified)}
 	info.CRC32C, info.HasCRC = s3proto.KnownCRC(aws.ToString(out.ChecksumCRC32C), out.ChecksumType == types.ChecksumTypeComposite, out.Metadata[s3proto.CRCMetadata])
 	return info, nil
 }
 
-func (s *Store) versioned(ctx context.Context) (string, error) {
+func (s *Store) versioningStatus(ctx context.Context) (string, error) {
 	out, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.Config.Bucket})
 	if err != nil {
-		return "", s.fail(ctx, objstore.VerbGet, "", err)
+		return "", s.wrapError(ctx, objstore.VerbGet, "", err)
 	}
 	return string(out.Status), nil
 }
@@ -84,9 +84,9 @@ func (s *Store) versioned(ctx context.Context) (string, error) {
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		ctx := s3proto.Listing(ctx)
+		ctx := s3proto.WithListingCheck(ctx)
 		in := &s3.ListObjectsV2Input{Bucket: &s.Config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(int32(s.Config.PageKeys)), EncodingType: types.EncodingTypeUrl}
-		in.StartAfter = maybe(s3proto.StartAfter(prefix, after))
+		in.StartAfter = nilIfEmpty(s3proto.StartAfter(prefix, after))
 		for {
 			if err := s.Check(ctx, objstore.VerbList); err != nil {
 				yield(objstore.Info{}, err)
@@ -94,16 +94,16 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 			}
 			out, err := s.client.ListObjectsV2(ctx, in)
 			if err != nil {
-				yield(objstore.Info{}, s.fail(ctx, objstore.VerbList, prefix, err))
+				yield(objstore.Info{}, s.wrapError(ctx, objstore.VerbList, prefix, err))
 				return
 			}
 			for _, o := range out.Contents {
 				key, err := s3proto.DecodeKey(aws.ToString(o.Key), out.EncodingType == types.EncodingTypeUrl)
 				if err != nil {
-					yield(objstore.Info{}, s.Classed(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
+					yield(objstore.Info{}, s.NewError(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
 					return
 				}
-				if !s3proto.Listed(key, prefix, after) {
+				if !s3proto.BelongsToListing(key, prefix, after) {
 					continue
 				}
 				if !yield(objstore.Info{Key: key, Bytes: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {

@@ -25,7 +25,7 @@ var Actions = []Action{
 }
 
 // policyRemedy is the remedy for a denied request.
-var checkPolicy = func() string {
+var policyRemedy = func() string {
 	names := map[bool][]string{}
 	for _, a := range Actions {
 		names[a.Optional] = append(names[a.Optional], a.Name)

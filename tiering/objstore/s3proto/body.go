@@ -34,7 +34,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 }
 
 // ResponseBody is the body of a Get: it turns a truncated body into an error.
-type Response struct {
+type ResponseBody struct {
 	Body io.ReadCloser
 	// Left is the number of bytes still expected, or -1 if the length is unknown.
 	Left int64
@@ -42,7 +42,7 @@ type Response struct {
 	Fail func(error) error
 }
 
-func (b *Response) Read(p []byte) (int, error) {
+func (b *ResponseBody) Read(p []byte) (int, error) {
 	n, err := b.Body.Read(p)
 	if b.Left >= 0 {
 		b.Left -= int64(n)
@@ -57,4 +57,4 @@ func (b *Response) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (b *Response) Close() error { return b.Body.Close() }
+func (b *ResponseBody) Close() error { return b.Body.Close() }

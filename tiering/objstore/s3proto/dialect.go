@@ -18,7 +18,7 @@ type dialect struct {
 	partsForm, deleteForm int
 	// plainHead: the store refuses a HEAD that asks for the checksum.
 	plainHead  bool
-	conditions conditions
+	conditions conditionalWriteSupport
 	versioning versioning
 	// versionIDs: the answer to an upload named a version. Garage does that
 	// without keeping any, so it counts only while versioning is unreadable.
@@ -26,12 +26,12 @@ type dialect struct {
 }
 
 // conditionalWriteSupport says what a store does with If-None-Match, as the verb for a warning.
-type conditions string
+type conditionalWriteSupport string
 
 const (
-	conditionsWork    conditions = ""
-	conditionsIgnored conditions = "ignores"
-	conditionsRefused conditions = "refuses"
+	conditionsWork    conditionalWriteSupport = ""
+	conditionsIgnored conditionalWriteSupport = "ignores"
+	conditionsRefused conditionalWriteSupport = "refuses"
 )
 
 type versioning int8

@@ -14,40 +14,40 @@ import (
 )
 
 // errorDiagnosis is the class and the remedy of an error.
-type verdict struct {
+type errorDiagnosis struct {
 	class  error
 	remedy string
 }
 
 const (
-	checkKeys   = "check remote.store.access.key.id and remote.store.secret.access.key"
-	checkBucket = "create the bucket or correct remote.store.url"
-	checkRegion = "set remote.store.region to the region of the bucket"
-	checkSum    = "if the store does not know this checksum, set remote.store.checksum to auto, or to md5, sha256 or none"
-	checkClass  = "restore the object and copy it to a storage class with immediate reads; keep lifecycle rules and remote.store.storage.class from archiving this prefix"
+	credentialsRemedy  = "check remote.store.access.key.id and remote.store.secret.access.key"
+	bucketRemedy       = "create the bucket or correct remote.store.url"
+	regionRemedy       = "set remote.store.region to the region of the bucket"
+	checksumRemedy     = "if the store does not know this checksum, set remote.store.checksum to auto, or to md5, sha256 or none"
+	storageClassRemedy = "restore the object and copy it to a storage class with immediate reads; keep lifecycle rules and remote.store.storage.class from archiving this prefix"
 )
 
 // diagnosisByCode maps the error codes of S3, MinIO and others to a class and a remedy.
-var byCode = map[string]verdict{
+var diagnosisByCode = map[string]errorDiagnosis{
 	"NoSuchKey":                          {objstore.ErrNotFound, ""},
 	"NotFound":                           {objstore.ErrNotFound, ""},
 	"NoSuchUpload":                       {objstore.ErrNotFound, ""},
 	"InvalidPart":                        {objstore.ErrNotFound, ""}, // versitygw's code for an upload that no longer exists
-	"NoSuchBucket":                       {objstore.ErrNoBucket, checkBucket},
-	"InvalidBucketName":                  {objstore.ErrNoBucket, checkBucket},
+	"NoSuchBucket":                       {objstore.ErrNoBucket, bucketRemedy},
+	"InvalidBucketName":                  {objstore.ErrNoBucket, bucketRemedy},
 	"PreconditionFailed":                 {objstore.ErrExists, ""},
 	"ConditionalRequestConflict":         {objstore.ErrConflict, ""},
 	"OperationAborted":                   {objstore.ErrConflict, ""},
 	"InvalidRange":                       {objstore.ErrRange, ""},
-	"AccessDenied":                       {objstore.ErrAccess, checkPolicy},
-	"AllAccessDisabled":                  {objstore.ErrAccess, checkPolicy},
-	"InvalidObjectState":                 {objstore.ErrArchived, checkClass},
-	"ObjectNotInActiveTierError":         {objstore.ErrArchived, checkClass},
+	"AccessDenied":                       {objstore.ErrAccess, policyRemedy},
+	"AllAccessDisabled":                  {objstore.ErrAccess, policyRemedy},
+	"InvalidObjectState":                 {objstore.ErrArchived, storageClassRemedy},
+	"ObjectNotInActiveTierError":         {objstore.ErrArchived, storageClassRemedy},
 	"AccountProblem":                     {objstore.ErrAccess, "the account of the bucket has a problem at its provider"},
-	"InvalidAccessKeyId":                 {objstore.ErrAccess, checkKeys},
-	"XAdminUserNotFound":                 {objstore.ErrAccess, checkKeys}, // versitygw, with a 404
-	"SignatureDoesNotMatch":              {objstore.ErrAccess, checkKeys + " (the secret is wrong)"},
-	"InvalidToken":                       {objstore.ErrAccess, checkKeys},
+	"InvalidAccessKeyId":                 {objstore.ErrAccess, credentialsRemedy},
+	"XAdminUserNotFound":                 {objstore.ErrAccess, credentialsRemedy}, // versitygw, with a 404
+	"SignatureDoesNotMatch":              {objstore.ErrAccess, credentialsRemedy + " (the secret is wrong)"},
+	"InvalidToken":                       {objstore.ErrAccess, credentialsRemedy},
 	"ExpiredToken":                       {objstore.ErrAccess, "the session credentials have expired"},
 	"RequestTimeTooSkewed":               {objstore.ErrAccess, "set the clock of this machine: it differs from the store's by more than 15 minutes"},
 	"SlowDown":                           {objstore.ErrThrottled, ""},
@@ -70,66 +70,66 @@ var byCode = map[string]verdict{
 	"BadDigest":                          {objstore.ErrChecksum, ""},
 	"XAmzContentChecksumMismatch":        {objstore.ErrChecksum, ""},
 	"XAmzContentSHA256Mismatch":          {objstore.ErrChecksum, ""},
-	"InvalidDigest":                      {objstore.ErrInvalid, checkSum},
-	"NotImplemented":                     {objstore.ErrInvalid, checkSum},
+	"InvalidDigest":                      {objstore.ErrInvalid, checksumRemedy},
+	"NotImplemented":                     {objstore.ErrInvalid, checksumRemedy},
 	"InvalidStorageClass":                {objstore.ErrInvalid, "correct remote.store.storage.class"},
 	"EntityTooLarge":                     {objstore.ErrInvalid, "lower remote.store.part.size.bytes"},
 	"EntityTooSmall":                     {objstore.ErrInvalid, "raise remote.store.part.size.bytes"},
 	"KeyTooLongError":                    {objstore.ErrInvalidKey, "shorten the prefix in remote.store.url"},
-	"PermanentRedirect":                  {objstore.ErrInvalid, checkRegion},
-	"TemporaryRedirect":                  {objstore.ErrInvalid, checkRegion},
-	"AuthorizationHeaderMalformed":       {objstore.ErrInvalid, checkRegion},
-	"IllegalLocationConstraintException": {objstore.ErrInvalid, checkRegion},
+	"PermanentRedirect":                  {objstore.ErrInvalid, regionRemedy},
+	"TemporaryRedirect":                  {objstore.ErrInvalid, regionRemedy},
+	"AuthorizationHeaderMalformed":       {objstore.ErrInvalid, regionRemedy},
+	"IllegalLocationConstraintException": {objstore.ErrInvalid, regionRemedy},
 }
 
 // diagnoseStatus classifies a response without a known error code by its HTTP status.
 // A response to HEAD has no body, and so no code.
-func byStatus(status int) (verdict, bool) {
+func diagnoseStatus(status int) (errorDiagnosis, bool) {
 	switch {
 	case status == http.StatusNotFound:
-		return verdict{objstore.ErrNotFound, ""}, true
+		return errorDiagnosis{objstore.ErrNotFound, ""}, true
 	case status == http.StatusPreconditionFailed:
-		return verdict{objstore.ErrExists, ""}, true
+		return errorDiagnosis{objstore.ErrExists, ""}, true
 	case status == http.StatusConflict:
-		return verdict{objstore.ErrConflict, ""}, true
+		return errorDiagnosis{objstore.ErrConflict, ""}, true
 	case status == http.StatusRequestedRangeNotSatisfiable:
-		return verdict{objstore.ErrRange, ""}, true
+		return errorDiagnosis{objstore.ErrRange, ""}, true
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return verdict{objstore.ErrAccess, checkKeys + "; " + checkPolicy}, true
+		return errorDiagnosis{objstore.ErrAccess, credentialsRemedy + "; " + policyRemedy}, true
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
-		return verdict{objstore.ErrThrottled, ""}, true
+		return errorDiagnosis{objstore.ErrThrottled, ""}, true
 	case status == http.StatusInsufficientStorage:
-		return verdict{objstore.ErrFull, "free space in the store"}, true
+		return errorDiagnosis{objstore.ErrFull, "free space in the store"}, true
 	case status == http.StatusNotImplemented:
-		return verdict{objstore.ErrInvalid, checkSum}, true
+		return errorDiagnosis{objstore.ErrInvalid, checksumRemedy}, true
 	case status == http.StatusRequestTimeout, status >= 500:
-		return verdict{objstore.ErrUnavailable, ""}, true
+		return errorDiagnosis{objstore.ErrUnavailable, ""}, true
 	case status == http.StatusMovedPermanently, status == http.StatusTemporaryRedirect:
-		return verdict{objstore.ErrInvalid, checkRegion}, true
+		return errorDiagnosis{objstore.ErrInvalid, regionRemedy}, true
 	case status >= 400:
-		return verdict{objstore.ErrInvalid, ""}, true
+		return errorDiagnosis{objstore.ErrInvalid, ""}, true
 	}
-	return verdict{}, false
+	return errorDiagnosis{}, false
 }
 
 // ErrorResponse holds the error fields of a store's response. It is zero if none
 // arrived.
-type Answer struct {
+type ErrorResponse struct {
 	Status        int
 	Code, Message string
 	// Region is the bucket's region, if the response names it.
 	Region string
 }
 
-func (a Answer) judge() (verdict, bool) {
-	v, ok := byCode[a.Code]
-	if !ok && a.Status == http.StatusBadRequest && a.namesChecksum() {
-		v, ok = verdict{objstore.ErrInvalid, checkSum}, true
+func (a ErrorResponse) diagnose() (errorDiagnosis, bool) {
+	v, ok := diagnosisByCode[a.Code]
+	if !ok && a.Status == http.StatusBadRequest && a.mentionsChecksum() {
+		v, ok = errorDiagnosis{objstore.ErrInvalid, checksumRemedy}, true
 	}
 	if !ok {
-		v, ok = byStatus(a.Status)
+		v, ok = diagnoseStatus(a.Status)
 	}
-	if v.remedy == checkRegion && a.Region != "" {
+	if v.remedy == regionRemedy && a.Region != "" {
 		v.remedy = "set remote.store.region=" + a.Region
 	}
 	return v, ok
@@ -137,40 +137,40 @@ func (a Answer) judge() (verdict, bool) {
 
 // IgnoreNotFound is err, unless it only says that there is nothing to delete: S3 does
 // not say so, but others do.
-func Gone(err error) error {
+func IgnoreNotFound(err error) error {
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil
 	}
 	return err
 }
 
-func (a Answer) namesChecksum() bool {
+func (a ErrorResponse) mentionsChecksum() bool {
 	text := strings.ToLower(a.Code + " " + a.Message)
 	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
 }
 
 // rejectsHeaders reports whether the same request may pass with other headers. Stores
 // word that in many ways, so every refusal counts that names no other cause.
-func (a Answer) refusesForm() bool {
-	v, _ := a.judge()
+func (a ErrorResponse) rejectsHeaders() bool {
+	v, _ := a.diagnose()
 	if errors.Is(v.class, objstore.ErrAccess) {
 		// A gateway that drops a header it does not know breaks the signature.
-		return a.Code == "SignatureDoesNotMatch" || a.namesChecksum()
+		return a.Code == "SignatureDoesNotMatch" || a.mentionsChecksum()
 	}
-	return errors.Is(v.class, objstore.ErrInvalid) && (v.remedy == "" || v.remedy == checkSum)
+	return errors.Is(v.class, objstore.ErrInvalid) && (v.remedy == "" || v.remedy == checksumRemedy)
 }
 
 // headersRejectedError marks the error of an answer for which rejectsHeaders holds.
-type refusalError struct{ error }
+type headersRejectedError struct{ error }
 
-func (r refusalError) Unwrap() error { return r.error }
+func (r headersRejectedError) Unwrap() error { return r.error }
 
-func refused(err error) bool { return errors.As(err, new(refusalError)) }
+func headersRejected(err error) bool { return errors.As(err, new(headersRejectedError)) }
 
 // diagnoseTransportError classifies errors without a response. mayBeTLS says that the
 // endpoint is http:// and has never answered. Two cases go by the error's text: net/http has
 // no type for a malformed response, nor the AWS SDK for missing credentials.
-func judgeTransport(where string, err error, mayBeTLS bool) verdict {
+func diagnoseTransportError(where string, err error, mayBeTLS bool) errorDiagnosis {
 	if where == "" {
 		where = "AWS"
 	}
@@ -184,26 +184,26 @@ func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 		send      *url.Error
 	)
 	switch {
-	case errors.As(err, new(foreignError)):
-		return verdict{objstore.ErrUnavailable, checkGateway}
+	case errors.As(err, new(nonS3ResponseError)):
+		return errorDiagnosis{objstore.ErrUnavailable, gatewayRemedy}
 	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)):
-		return verdict{objstore.ErrAccess, "the certificate of " + where + " is not trusted here; install its CA on this machine, or name the CA's PEM file in AWS_CA_BUNDLE or SSL_CERT_FILE"}
+		return errorDiagnosis{objstore.ErrAccess, "the certificate of " + where + " is not trusted here; install its CA on this machine, or name the CA's PEM file in AWS_CA_BUNDLE or SSL_CERT_FILE"}
 	case errors.As(err, &hostname):
-		return verdict{objstore.ErrAccess, "the certificate is not for " + hostname.Host + "; use one of its names in remote.store.endpoint, and set remote.store.path.style=true if it covers no bucket host names"}
+		return errorDiagnosis{objstore.ErrAccess, "the certificate is not for " + hostname.Host + "; use one of its names in remote.store.endpoint, and set remote.store.path.style=true if it covers no bucket host names"}
 	case errors.As(err, &invalid):
-		return verdict{objstore.ErrAccess, "the certificate of " + where + " has expired or is not valid; renew it, and check the clock of this machine"}
+		return errorDiagnosis{objstore.ErrAccess, "the certificate of " + where + " has expired or is not valid; renew it, and check the clock of this machine"}
 	case errors.Is(err, errWantsTLS), strings.Contains(err.Error(), `malformed HTTP response "\x15\x03`): // a TLS alert
-		return verdict{objstore.ErrInvalid, "the store at " + where + " expects TLS; write https:// in remote.store.endpoint"}
+		return errorDiagnosis{objstore.ErrInvalid, "the store at " + where + " expects TLS; write https:// in remote.store.endpoint"}
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
-		return verdict{objstore.ErrInvalid, "the store at " + where + " does not speak TLS; write http:// in remote.store.endpoint"}
+		return errorDiagnosis{objstore.ErrInvalid, "the store at " + where + " does not speak TLS; write http:// in remote.store.endpoint"}
 	case strings.Contains(err.Error(), "get identity") || strings.Contains(err.Error(), "failed to refresh cached credentials"):
-		return verdict{objstore.ErrAccess, "no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment"}
+		return errorDiagnosis{objstore.ErrAccess, "no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment"}
 	case errors.As(err, &dns):
-		return verdict{objstore.ErrUnavailable, "the name " + dns.Name + " does not resolve; check remote.store.endpoint, and remote.store.path.style=true for stores without bucket host names"}
+		return errorDiagnosis{objstore.ErrUnavailable, "the name " + dns.Name + " does not resolve; check remote.store.endpoint, and remote.store.path.style=true for stores without bucket host names"}
 	case mayBeTLS && (!errors.As(err, &op) || op.Op != "dial"):
-		return verdict{objstore.ErrUnavailable, "the store at " + where + " closed the connection without an answer; if that port speaks TLS, write https:// in remote.store.endpoint"}
+		return errorDiagnosis{objstore.ErrUnavailable, "the store at " + where + " closed the connection without an answer; if that port speaks TLS, write https:// in remote.store.endpoint"}
 	case errors.As(err, &op), errors.As(err, &send), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return verdict{objstore.ErrUnavailable, "is the store at " + where + " running and reachable? the address is remote.store.endpoint"}
+		return errorDiagnosis{objstore.ErrUnavailable, "is the store at " + where + " running and reachable? the address is remote.store.endpoint"}
 	}
-	return verdict{objstore.ErrUnavailable, ""}
+	return errorDiagnosis{objstore.ErrUnavailable, ""}
 }

@@ -10,35 +10,35 @@ import (
 	"strandline/tiering/objstore"
 )
 
-const checkGateway = "check remote.store.endpoint, and any proxy or gateway in front of the store"
+const gatewayRemedy = "check remote.store.endpoint, and any proxy or gateway in front of the store"
 
 // nonS3ResponseError is an answer that cannot be the store's result, such as a
 // gateway's maintenance page. The outcome of the request is unknown.
-type foreignError struct {
+type nonS3ResponseError struct {
 	status int
 	what   string
 }
 
-func (e foreignError) Error() string {
+func (e nonS3ResponseError) Error() string {
 	return fmt.Sprintf("the answer has status %d, but is no result of S3: %s", e.status, e.what)
 }
 
 // CheckWriteResponse fails where the answer to a write lacks its proof: the ETag, or
 // the id of a new upload. S3 sends status 200 before it completes an upload, and the
 // client libraries take a body that ends early as success.
-func (s *Session) Confirm(op objstore.Verb, key, proof string) error {
+func (s *Session) CheckWriteResponse(op objstore.Verb, key, proof string) error {
 	if proof != "" {
 		return nil
 	}
 	return &objstore.Error{
 		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
-		Class: objstore.ErrUnavailable, Cause: foreignError{http.StatusOK, "it does not confirm the write"}, Remedy: checkGateway,
+		Class: objstore.ErrUnavailable, Cause: nonS3ResponseError{http.StatusOK, "it does not confirm the write"}, Remedy: gatewayRemedy,
 	}
 }
 
 // checkS3Response returns a nonS3ResponseError for a response that the client libraries
 // would read as a success, an empty listing or a missing object. The body stays readable.
-func foreign(r *http.Request, resp *http.Response) error {
+func checkS3Response(r *http.Request, resp *http.Response) error {
 	query, success := r.URL.Query(), resp.StatusCode/100 == 2
 	listing, reads := query.Has("list-type"), r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
@@ -50,7 +50,7 @@ func foreign(r *http.Request, resp *http.Response) error {
 		return nil
 	case success && reads && !listing: // no object of the tier is HTML
 		if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-			return foreignError{resp.StatusCode, "an HTML page"}
+			return nonS3ResponseError{resp.StatusCode, "an HTML page"}
 		}
 		return nil
 	case !success && resp.StatusCode != http.StatusNotFound:
@@ -61,7 +61,7 @@ func foreign(r *http.Request, resp *http.Response) error {
 	if len(head) == 0 && (!success || !listing) || root != "" && root != "html" && (!success || root != "error") {
 		return nil
 	}
-	return foreignError{resp.StatusCode, fmt.Sprintf("%.80q", head)}
+	return nonS3ResponseError{resp.StatusCode, fmt.Sprintf("%.80q", head)}
 }
 
 var xmlStart = regexp.MustCompile(`^\x{FEFF}?\s*(?:<\?xml[^>]*>\s*)?<(\w+)`)

@@ -17,34 +17,34 @@ type listingKey struct{}
 
 // listingChecker checks the pages of one listing of objects or uploads. The client libraries take
 // some pages that are cut short for the last one, and follow a token that repeats for ever.
-type listing struct {
+type listingChecker struct {
 	// followed holds the tokens and markers of the pages so far, and ends holds their last entries.
-	followed, ends map[position]bool
+	followed, ends map[listPosition]bool
 }
 
 // listPosition is a place in a listing. Only uploads have an UploadId.
-type position struct{ Key, UploadId string }
+type listPosition struct{ Key, UploadId string }
 
 // WithListingCheck returns a context for the sequential requests of one listing. Under it, a
 // request fails if its page is incomplete, or is not the last and makes no progress.
-func Listing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, listingKey{}, &listing{followed: map[position]bool{}, ends: map[position]bool{}})
+func WithListingCheck(ctx context.Context) context.Context {
+	return context.WithValue(ctx, listingKey{}, &listingChecker{followed: map[listPosition]bool{}, ends: map[listPosition]bool{}})
 }
 
 // listPage has the fields of ListObjectsV2 and ListMultipartUploads that tell whether a listing is whole.
-type page struct {
+type listPage struct {
 	XMLName                           xml.Name
 	IsTruncated                       *bool
 	KeyCount                          int
 	NextContinuationToken             string
 	NextKeyMarker, NextUploadIdMarker string
-	Contents, Upload                  []position
+	Contents, Upload                  []listPosition
 	CommonPrefixes                    []struct{ Prefix string }
 }
 
 // checkListing returns a nonS3ResponseError for a page of a listing that may hide entries. The body stays readable.
 func checkListing(r *http.Request, resp *http.Response) error {
-	l, _ := r.Context().Value(listingKey{}).(*listing)
+	l, _ := r.Context().Value(listingKey{}).(*listingChecker)
 	query := r.URL.Query()
 	if l == nil || resp.StatusCode/100 != 2 || !query.Has("list-type") && !query.Has("uploads") {
 		return nil
@@ -55,21 +55,21 @@ func checkListing(r *http.Request, resp *http.Response) error {
 	}
 	_ = resp.Body.Close()
 	resp.Body = io.NopCloser(bytes.NewReader(body))
-	var p page
+	var p listPage
 	if err := xml.Unmarshal(body, &p); err != nil || !strings.HasPrefix(p.XMLName.Local, "List") {
-		return foreignError{resp.StatusCode, fmt.Sprintf("it is no whole listing: %.80q", bytes.TrimSpace(body))}
+		return nonS3ResponseError{resp.StatusCode, fmt.Sprintf("it is no whole listing: %.80q", bytes.TrimSpace(body))}
 	}
-	if fault := l.take(&p, query.Has("uploads")); fault != "" {
-		return foreignError{resp.StatusCode, "the listing " + fault}
+	if fault := l.checkPage(&p, query.Has("uploads")); fault != "" {
+		return nonS3ResponseError{resp.StatusCode, "the listing " + fault}
 	}
 	return nil
 }
 
 // checkPage records a page of a listing, and returns what is wrong with it, or "".
-func (l *listing) take(p *page, ofUploads bool) string {
-	next, entries := position{Key: p.NextContinuationToken}, p.Contents
+func (l *listingChecker) checkPage(p *listPage, ofUploads bool) string {
+	next, entries := listPosition{Key: p.NextContinuationToken}, p.Contents
 	if ofUploads {
-		next, entries = position{p.NextKeyMarker, p.NextUploadIdMarker}, p.Upload
+		next, entries = listPosition{p.NextKeyMarker, p.NextUploadIdMarker}, p.Upload
 	}
 	for _, folder := range p.CommonPrefixes {
 		if folder.Prefix != "" { // no request has a delimiter

@@ -16,9 +16,9 @@ import (
 // DriverCalls are the driver's calls whose form differs between stores. Each sends one
 // request and returns an error made by Session.WrapError. The session chooses the
 // form, and tries another after a refusal.
-type Requests struct {
+type DriverCalls struct {
 	// Put returns the CRC32C header of the answer.
-	Put       func(ctx context.Context, w Write) (crc string, err error)
+	Put       func(ctx context.Context, w PutRequest) (crc string, err error)
 	Head      func(ctx context.Context, key string, withChecksum bool) (objstore.Info, error)
 	DeleteOne func(ctx context.Context, key string) error
 	// DeleteMany sends sum with the list of keys, if its library can.
@@ -26,10 +26,10 @@ type Requests struct {
 	Versioned  func(ctx context.Context) (status string, err error)
 }
 
-type Write struct {
+type PutRequest struct {
 	Key         string
 	Body        objstore.Body
-	Sums        Sums
+	Sums        ChecksumHeaders
 	ContentType string
 	Metadata    map[string]string
 	IfNoneMatch bool
@@ -37,7 +37,7 @@ type Write struct {
 }
 
 // StorageClass returns the storage class of an upload, "" for the bucket's.
-func (s *Session) Class(o objstore.PutOptions) string {
+func (s *Session) StorageClass(o objstore.PutOptions) string {
 	if o.DefaultClass {
 		return ""
 	}
@@ -45,15 +45,15 @@ func (s *Session) Class(o objstore.PutOptions) string {
 }
 
 // Bind gives the session its driver. Open calls it once.
-func (s *Session) Bind(r Requests) { s.send = r }
+func (s *Session) Bind(r DriverCalls) { s.send = r }
 
-func (s *Session) known() dialect {
+func (s *Session) currentDialect() dialect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.dialect
 }
 
-func (s *Session) learn(change func(*dialect)) {
+func (s *Session) updateDialect(change func(*dialect)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.dialect)
@@ -65,18 +65,18 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 	if err != nil {
 		return objstore.Info{}, err
 	}
-	known := s.known()
+	known := s.currentDialect()
 	var first error
 	for _, form := range known.putForms(s.Config.Checksum, o.IfAbsent) {
 		if o.IfAbsent && (!form.conditional || known.conditions == conditionsIgnored) {
-			if err := s.absent(ctx, key); err != nil {
+			if err := s.checkAbsent(ctx, key); err != nil {
 				return objstore.Info{}, err
 			}
 		}
 		switch err := s.put(ctx, key, body, o, form, first != nil); {
 		case err == nil:
 			return objstore.Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
-		case !refused(err):
+		case !headersRejected(err):
 			return objstore.Info{}, err
 		default:
 			first = cmp.Or(first, err)
@@ -87,71 +87,71 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 
 // put sends one PUT. If its headers succeed after others were refused, later PUTs use them too.
 func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putForm, afterRefusal bool) error {
-	sums, err := s.Sums(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
+	sums, err := s.ChecksumHeaders(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
 	if err != nil {
 		return err
 	}
-	crc, err := s.send.Put(ctx, Write{
+	crc, err := s.send.Put(ctx, PutRequest{
 		Key: key, Body: body, Sums: sums, ContentType: ContentType(o), Metadata: form.checksum.Metadata(o), IfNoneMatch: form.conditional,
-		Class: s.Class(o),
+		Class: s.StorageClass(o),
 	})
 	if err != nil {
 		return err
 	}
 	if afterRefusal {
-		s.learn(func(d *dialect) {
+		s.updateDialect(func(d *dialect) {
 			d.checksum = form.checksum
 			if o.IfAbsent && !form.conditional {
 				d.conditions = conditionsRefused
 			}
 		})
 	}
-	return s.CompareSum(objstore.VerbPut, key, form.checksum, crc, o.CRC32C)
+	return s.CompareChecksum(objstore.VerbPut, key, form.checksum, crc, o.CRC32C)
 }
 
 // checkAbsent stands in for If-None-Match. It protects an object that is there
 // already, but does not decide a race.
-func (s *Session) absent(ctx context.Context, key string) error {
+func (s *Session) checkAbsent(ctx context.Context, key string) error {
 	if _, err := s.Head(ctx, key); err != nil {
-		return Gone(err)
+		return IgnoreNotFound(err)
 	}
-	return s.Classed(objstore.VerbPut, key, objstore.ErrExists, nil)
+	return s.NewError(objstore.VerbPut, key, objstore.ErrExists, nil)
 }
 
 // PartsChecksum is the checksum for an upload in parts that begins now.
 func (s *Session) PartsChecksum() Checksum {
-	d := s.known()
+	d := s.currentDialect()
 	forms := d.partsForms(s.Config.Checksum)
 	return forms[d.partsForm%len(forms)]
 }
 
 // HandleMultipartError handles a failed request of a multipart upload. If the store refused
 // the headers, it selects the next checksum and returns objstore.ErrRestartUpload.
-func (s *Session) StepFailed(used Checksum, err error) error {
-	if !refused(err) {
+func (s *Session) HandleMultipartError(used Checksum, err error) error {
+	if !headersRejected(err) {
 		return err
 	}
-	s.learn(func(d *dialect) { d.partsForm = slices.Index(d.partsForms(s.Config.Checksum), used) + 1 })
+	s.updateDialect(func(d *dialect) { d.partsForm = slices.Index(d.partsForms(s.Config.Checksum), used) + 1 })
 	if s.PartsChecksum() == used {
 		return err
 	}
-	return fmt.Errorf("%w: %w", objstore.ErrBeginAgain, err)
+	return fmt.Errorf("%w: %w", objstore.ErrRestartUpload, err)
 }
 
 // Complete runs a driver's CompleteMultipartUpload. Some stores take a condition
 // on a PUT and refuse it here.
 func (s *Session) Complete(ctx context.Context, u objstore.Upload, o objstore.PutOptions, send func(ifNoneMatch bool) error) error {
-	if o.IfAbsent && s.known().conditions == conditionsWork {
-		if err := send(true); !refused(err) {
+	if o.IfAbsent && s.currentDialect().conditions == conditionsWork {
+		if err := send(true); !headersRejected(err) {
 			return err
 		}
 	}
 	if o.IfAbsent {
-		if err := s.absent(ctx, u.Key); err != nil {
+		if err := s.checkAbsent(ctx, u.Key); err != nil {
 			return err
 		}
 	}
-	return s.StepFailed(Checksum(u.Checksum), send(false))
+	return s.HandleMultipartError(Checksum(u.Checksum), send(false))
 }
 
 // Head implements objstore.Store.
@@ -159,13 +159,13 @@ func (s *Session) Head(ctx context.Context, key string) (objstore.Info, error) {
 	if err := s.Check(ctx, objstore.VerbHead, key); err != nil {
 		return objstore.Info{}, err
 	}
-	known := s.known()
+	known := s.currentDialect()
 	withChecksum := known.checksum == ChecksumCRC32C && !known.plainHead
 	info, err := s.send.Head(ctx, key, withChecksum)
 	// Reading the checksum of a KMS-encrypted object needs extra permissions.
-	if withChecksum && (refused(err) || errors.Is(err, objstore.ErrAccess)) {
-		if info, err = s.send.Head(ctx, key, false); Gone(err) == nil {
-			s.learn(func(d *dialect) { d.plainHead = true })
+	if withChecksum && (headersRejected(err) || errors.Is(err, objstore.ErrAccess)) {
+		if info, err = s.send.Head(ctx, key, false); IgnoreNotFound(err) == nil {
+			s.updateDialect(func(d *dialect) { d.plainHead = true })
 		}
 	}
 	return info, err
@@ -189,25 +189,25 @@ func (s *Session) Delete(ctx context.Context, keys ...string) error {
 
 // deleteBatch tries each form of DeleteObjects, and last a DELETE for each key.
 func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
-	forms, i := deleteForms(s.Config.Checksum), s.known().deleteForm
+	forms, i := deleteForms(s.Config.Checksum), s.currentDialect().deleteForm
 	for ; i < len(forms); i++ {
-		if err = s.send.DeleteMany(ctx, keys, forms[i]); !refused(err) {
+		if err = s.send.DeleteMany(ctx, keys, forms[i]); !headersRejected(err) {
 			break
 		}
 	}
-	if i == len(forms) || noRoute(err) {
+	if i == len(forms) || lacksDeleteObjects(err) {
 		err = s.deleteEach(ctx, keys)
 	}
 	if err == nil {
-		s.learn(func(d *dialect) { d.deleteForm = i })
+		s.updateDialect(func(d *dialect) { d.deleteForm = i })
 	}
 	return err
 }
 
 // lacksDeleteObjects reports a 404 for DeleteObjects. A gateway may lack that call,
 // and the client libraries read its answer in different ways.
-func noRoute(err error) bool {
-	var page foreignError
+func lacksDeleteObjects(err error) bool {
+	var page nonS3ResponseError
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrNoBucket) ||
 		errors.As(err, &page) && page.status == http.StatusNotFound
 }
@@ -235,12 +235,12 @@ func (s *Session) Inspect(ctx context.Context, key string, content []byte, conte
 
 // inspectConditions sends a conditional PUT that has to fail.
 func (s *Session) inspectConditions(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
-	for i, form := range s.known().putForms(s.Config.Checksum, true) {
+	for i, form := range s.currentDialect().putForms(s.Config.Checksum, true) {
 		err = s.put(ctx, key, body, o, form, i > 0)
 		if err == nil && form.conditional {
-			s.learn(func(d *dialect) { d.conditions = conditionsIgnored })
+			s.updateDialect(func(d *dialect) { d.conditions = conditionsIgnored })
 		}
-		if !refused(err) {
+		if !headersRejected(err) {
 			break
 		}
 	}
@@ -255,16 +255,16 @@ func (s *Session) inspectVersioning(ctx context.Context) error {
 	case objstore.IsRetriable(err):
 		return err
 	case err != nil:
-		s.learn(func(d *dialect) { d.versioning = cmp.Or(d.versioning, versioningUnreadable) })
+		s.updateDialect(func(d *dialect) { d.versioning = cmp.Or(d.versioning, versioningUnreadable) })
 	case status == "Suspended":
-		s.learn(func(d *dialect) { d.versioning = versioningSuspended })
+		s.updateDialect(func(d *dialect) { d.versioning = versioningSuspended })
 	case status == "Enabled":
-		s.learn(func(d *dialect) { d.versioning = versioningOn })
+		s.updateDialect(func(d *dialect) { d.versioning = versioningOn })
 	}
 	return nil
 }
 
 // Traits implements objstore.Inspector.
-func (s *Session) Traits() objstore.Traits { return s.known().traits(s.Config) }
+func (s *Session) Traits() objstore.Traits { return s.currentDialect().traits(s.Config) }
 
 var _ objstore.Inspector = (*Session)(nil)

@@ -19,7 +19,7 @@ type Session struct {
 	// idle ends idle connections; nil: there is nothing to end.
 	idle   func()
 	closed atomic.Bool
-	send   Requests
+	send   DriverCalls
 	// answered: the endpoint has sent an HTTP response, so its scheme is right.
 	answered atomic.Bool
 
@@ -47,26 +47,26 @@ func NewSession(cfg Config) (*Session, error) {
 // Check runs the checks common to all calls.
 func (s *Session) Check(ctx context.Context, op objstore.Verb, keys ...string) error {
 	if s.closed.Load() {
-		return s.Classed(op, "", objstore.ErrClosed, nil)
+		return s.NewError(op, "", objstore.ErrClosed, nil)
 	}
 	if ctx.Err() != nil {
-		return s.Classed(op, "", objstore.ErrUnavailable, context.Cause(ctx))
+		return s.NewError(op, "", objstore.ErrUnavailable, context.Cause(ctx))
 	}
 	for _, key := range keys {
 		if err := objstore.ValidateKey(key); err != nil {
-			return s.Classed(op, key, objstore.ErrInvalidKey, err)
+			return s.NewError(op, key, objstore.ErrInvalidKey, err)
 		}
 	}
 	return nil
 }
 
 // NewError returns an *objstore.Error of the given class.
-func (s *Session) Classed(op objstore.Verb, key string, class, cause error) error {
+func (s *Session) NewError(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Class: class, Cause: cause}
 }
 
 // invalidRequestError returns an ErrInvalid error with a remedy.
-func (s *Session) refuse(op objstore.Verb, key, remedy string, cause error) error {
+func (s *Session) invalidRequestError(op objstore.Verb, key, remedy string, cause error) error {
 	return &objstore.Error{
 		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
 		Class: objstore.ErrInvalid, Cause: cause, Remedy: remedy,
@@ -74,7 +74,7 @@ func (s *Session) refuse(op objstore.Verb, key, remedy string, cause error) erro
 }
 
 // WrapError turns an error of the client library into an *objstore.Error; nil stays nil.
-func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err error, a Answer) error {
+func (s *Session) WrapError(ctx context.Context, op objstore.Verb, key string, err error, a ErrorResponse) error {
 	if err == nil {
 		return nil
 	}
@@ -84,14 +84,14 @@ func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err er
 		e.Class, e.Cause = objstore.ErrUnavailable, context.Cause(ctx)
 		return e
 	}
-	v, ok := a.judge()
+	v, ok := a.diagnose()
 	if !ok {
-		v = judgeTransport(s.location.Endpoint, err, strings.HasPrefix(s.Config.Endpoint, "http://") && !s.answered.Load())
+		v = diagnoseTransportError(s.location.Endpoint, err, strings.HasPrefix(s.Config.Endpoint, "http://") && !s.answered.Load())
 	}
-	if a.refusesForm() {
-		e.Cause = refusalError{err}
+	if a.rejectsHeaders() {
+		e.Cause = headersRejectedError{err}
 	}
-	if op == objstore.VerbListUploads && v.remedy == checkSum {
+	if op == objstore.VerbListUploads && v.remedy == checksumRemedy {
 		v.remedy = "" // the store does not implement this call, so the checksum is not at fault
 	}
 	e.Class, e.Remedy = v.class, v.remedy
@@ -100,11 +100,11 @@ func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err er
 
 // WrapPutError is WrapError for an upload. It distinguishes a body that could not be
 // read from a failure of the store.
-func (s *Session) FailPut(ctx context.Context, op objstore.Verb, key string, body *Reader, err error, a Answer) error {
+func (s *Session) WrapPutError(ctx context.Context, op objstore.Verb, key string, body *Reader, err error, a ErrorResponse) error {
 	if err != nil && body.err != nil && ctx.Err() == nil {
-		return s.Classed(op, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", body.err))
+		return s.NewError(op, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", body.err))
 	}
-	return s.Fail(ctx, op, key, err, a)
+	return s.WrapError(ctx, op, key, err, a)
 }
 
 // CheckParts refuses an upload of more parts than S3 takes.
@@ -112,15 +112,15 @@ func (s *Session) CheckParts(key string, size int64) error {
 	if size <= s.Config.PartBytes*maxParts {
 		return nil
 	}
-	return s.refuse(objstore.VerbBegin, key, "raise remote.store.part.size.bytes",
+	return s.invalidRequestError(objstore.VerbBegin, key, "raise remote.store.part.size.bytes",
 		fmt.Errorf("%d bytes in parts of %d are over %d parts", size, s.Config.PartBytes, maxParts))
 }
 
 // RangeHeader is the header for n bytes from off; "" for all of an object.
-func (s *Session) Range(key string, off, n int64) (string, error) {
+func (s *Session) RangeHeader(key string, off, n int64) (string, error) {
 	switch {
 	case off < 0 || n == 0:
-		return "", s.Classed(objstore.VerbGet, key, objstore.ErrRange, fmt.Errorf("%d bytes at %d", n, off))
+		return "", s.NewError(objstore.VerbGet, key, objstore.ErrRange, fmt.Errorf("%d bytes at %d", n, off))
 	case n > 0:
 		return fmt.Sprintf("bytes=%d-%d", off, off+n-1), nil
 	case off > 0:
@@ -135,7 +135,7 @@ func (s *Session) CheckRange(key, asked string, off int64, got string) error {
 	if asked == "" || strings.HasPrefix(got, fmt.Sprintf("bytes %d-", off)) {
 		return nil
 	}
-	return s.Classed(objstore.VerbGet, key, objstore.ErrUnavailable, fmt.Errorf("asked for range %q, the answer has %q", asked, got))
+	return s.NewError(objstore.VerbGet, key, objstore.ErrUnavailable, fmt.Errorf("asked for range %q, the answer has %q", asked, got))
 }
 
 // Location implements objstore.Store.
@@ -172,6 +172,6 @@ func StartAfter(prefix, after string) string {
 // BelongsToListing reports whether a key in a store's answer belongs to the listing.
 // Some stores ignore start-after, SeaweedFS can stray from the prefix, and a key that
 // ends in a slash is a folder.
-func Listed(key, prefix, after string) bool {
+func BelongsToListing(key, prefix, after string) bool {
 	return key > after && strings.HasPrefix(key, prefix) && !strings.HasSuffix(key, "/")
 }

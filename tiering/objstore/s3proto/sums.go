@@ -33,7 +33,7 @@ func DecodeCRC(s string) (uint32, bool) {
 
 // ChecksumHeaders are the values, in base64, of the headers that make the store verify
 // a body; at most one is set.
-type Sums struct{ CRC32C, SHA256, MD5 string }
+type ChecksumHeaders struct{ CRC32C, SHA256, MD5 string }
 
 // IsCRC reports whether each body carries its CRC32C.
 func (c Checksum) IsCRC() bool { return c == ChecksumCRC32C || c == checksumPartCRC32C }
@@ -51,27 +51,27 @@ func (c Checksum) Algorithm() string {
 
 // ChecksumHeaders computes the header for a body whose CRC32C is known. Only sha256
 // and md5 read the body.
-func (s *Session) Sums(op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32) (c Sums, err error) {
+func (s *Session) ChecksumHeaders(op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32) (c ChecksumHeaders, err error) {
 	switch {
 	case sum.IsCRC():
 		c.CRC32C = EncodeCRC(crc)
 	case sum == ChecksumSHA256:
-		c.SHA256, err = s.sumBody(op, key, body, crc, sha256.New())
+		c.SHA256, err = s.hashBody(op, key, body, crc, sha256.New())
 	case sum == ChecksumMD5:
-		c.MD5, err = s.sumBody(op, key, body, crc, md5.New())
+		c.MD5, err = s.hashBody(op, key, body, crc, md5.New())
 	}
 	return c, err
 }
 
 // hashBody hashes a body. It checks the CRC32C in the same pass, because the store
 // will not.
-func (s *Session) sumBody(op objstore.Verb, key string, body objstore.Body, want uint32, h hash.Hash) (string, error) {
+func (s *Session) hashBody(op objstore.Verb, key string, body objstore.Body, want uint32, h hash.Hash) (string, error) {
 	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	if _, err := io.Copy(io.MultiWriter(h, crc), NewReader(body)); err != nil {
-		return "", s.Classed(op, key, objstore.ErrInvalid, err)
+		return "", s.NewError(op, key, objstore.ErrInvalid, err)
 	}
 	if crc.Sum32() != want {
-		return "", s.Classed(op, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc.Sum32(), want))
+		return "", s.NewError(op, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc.Sum32(), want))
 	}
 	return base64.StdEncoding.EncodeToString(h.Sum(nil)), nil
 }
@@ -84,7 +84,7 @@ func (s *Session) withCRC(key string, body objstore.Body, o objstore.PutOptions)
 	}
 	crc, err := objstore.RangeCRC32C(body, 0, body.Size())
 	if err != nil {
-		return o, s.Classed(objstore.VerbPut, key, objstore.ErrInvalid, err)
+		return o, s.NewError(objstore.VerbPut, key, objstore.ErrInvalid, err)
 	}
 	o.CRC32C, o.HasCRC = crc, true
 	return o, nil
@@ -93,12 +93,12 @@ func (s *Session) withCRC(key string, body objstore.Body, o objstore.PutOptions)
 // CompareChecksum checks what the store says it has computed; got is "" where it says
 // nothing. Such a store has verified nothing: auto changes to MD5, and crc32c gets a
 // warning.
-func (s *Session) CompareSum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
+func (s *Session) CompareChecksum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
 	switch {
 	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // the checksum of each part was already compared
 		return nil
 	case got == "":
-		s.learn(func(d *dialect) {
+		s.updateDialect(func(d *dialect) {
 			if s.Config.Checksum == ChecksumAuto && !d.crcIgnored {
 				d.checksum = ChecksumMD5
 			}
@@ -107,7 +107,7 @@ func (s *Session) CompareSum(op objstore.Verb, key string, sent Checksum, got st
 		return nil
 	}
 	if crc, ok := DecodeCRC(got); ok && crc != want {
-		return s.Classed(op, key, objstore.ErrChecksum, fmt.Errorf("sent CRC32C %08x, the store has %08x", want, crc))
+		return s.NewError(op, key, objstore.ErrChecksum, fmt.Errorf("sent CRC32C %08x, the store has %08x", want, crc))
 	}
 	return nil
 }

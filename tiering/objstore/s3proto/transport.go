@@ -14,7 +14,7 @@ import (
 
 // ConfigureTransport sets the transport up. It sets no deadline beyond connecting,
 // because the guard's watchdog ends requests that make no progress.
-func Tune(t *http.Transport) {
+func ConfigureTransport(t *http.Transport) {
 	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext
 	t.TLSHandshakeTimeout = 10 * time.Second
 	t.ExpectContinueTimeout = time.Second
@@ -38,21 +38,21 @@ func Tune(t *http.Transport) {
 
 // WrapTransport wraps the driver's transport, so that the session sees the parts of an
 // answer that client libraries drop. Close ends the transport's idle connections.
-func (s *Session) Observe(transport http.RoundTripper) http.RoundTripper {
+func (s *Session) WrapTransport(transport http.RoundTripper) http.RoundTripper {
 	if t, ok := transport.(interface{ CloseIdleConnections() }); ok {
 		s.idle = t.CloseIdleConnections
 	}
-	return observer{s, transport}
+	return observingTransport{s, transport}
 }
 
-type observer struct {
+type observingTransport struct {
 	session *Session
 	next    http.RoundTripper
 }
 
 var errWantsTLS = errors.New("the endpoint takes no plain HTTP")
 
-func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (o observingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := o.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if answered := o.session.Config.Answered; answered != nil {
 		answered(r, resp)
 	}
-	if err = foreign(r, resp); err == nil {
+	if err = checkS3Response(r, resp); err == nil {
 		err = checkListing(r, resp)
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if id := resp.Header.Get("X-Amz-Version-Id"); id != "" && id != "null" {
-		o.session.learn(func(d *dialect) {
+		o.session.updateDialect(func(d *dialect) {
 			d.versionIDs = d.versionIDs || r.Method == http.MethodPut
 			if r.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true" {
 				d.versioning = versioningOn
@@ -85,7 +85,7 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // tlsRequiredPattern matches what Go, nginx, Apache httpd and Tomcat answer to plain
 // HTTP on a TLS port.
-var plainToTLS = regexp.MustCompile(`(?i)to (an )?HTTPS (server|port)|SSL-enabled server|requires TLS`)
+var tlsRequiredPattern = regexp.MustCompile(`(?i)to (an )?HTTPS (server|port)|SSL-enabled server|requires TLS`)
 
 // wantsTLS reports whether the answer to a plain request asks for HTTPS. The body
 // stays readable.
@@ -93,7 +93,7 @@ func wantsTLS(resp *http.Response) bool {
 	if resp.StatusCode/100 == 3 {
 		return strings.HasPrefix(resp.Header.Get("Location"), "https://")
 	}
-	return resp.StatusCode == http.StatusBadRequest && plainToTLS.Match(peek(resp))
+	return resp.StatusCode == http.StatusBadRequest && tlsRequiredPattern.Match(peek(resp))
 }
 
 // peek returns the start of a body and leaves the body readable.

@@ -31,8 +31,8 @@ func (s *Store) Readable() bool { return !s.Unreadable.Load() }
 func (s *Store) Prefetch(bundle.Span) { s.Prefetches.Add(1) }
 
 // Put implements bundle.Store. Each reader's span is the whole bundle.
-func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.Written, error) {
-	w := &bundle.Written{ID: bundle.ID{Number: uint64(s.Puts.Add(1))}, Spans: map[cluster.BrokerID]bundle.Span{}}
+func (s *Store) Put(ctx context.Context, parts []bundle.Part) (*bundle.StoredBundle, error) {
+	w := &bundle.StoredBundle{ID: bundle.ID{Number: uint64(s.Puts.Add(1))}, Spans: map[cluster.BrokerID]bundle.Span{}}
 	if s.OnPut != nil {
 		if err := s.OnPut(ctx); err != nil {
 			return nil, err

@@ -50,7 +50,7 @@ func batchesOf(answer *kmsg.FetchResponseTopicPartition) (batches []batch, err e
 }
 
 // scanResponse scans one partition's fetched batches, as far as the page needs them.
-func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchResponseTopicPartition) {
+func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *kmsg.FetchResponseTopicPartition) {
 	batches, err := batchesOf(answer)
 	if r.Err = cmp.Or(kerr.ErrorForCode(answer.ErrorCode), err); r.Err != nil {
 		if errors.Is(r.Err, kerr.OffsetOutOfRange) && answer.LogStartOffset > r.Start { // retention has overtaken the scan
@@ -60,13 +60,13 @@ func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchRespons
 		return
 	}
 	s.bytes += int64(len(answer.RecordBatches))
-	r.bytes = min(2*r.bytes, partBytesMax)
+	r.bytes = min(2*r.bytes, partitionBytesMax)
 	if len(batches) == 0 {
 		return
 	}
 	offset := s.fetchOffset(r)
 	if s.Backward {
-		if !r.aim(batches, len(answer.RecordBatches)) {
+		if !r.adjustWindow(batches, len(answer.RecordBatches)) {
 			return
 		}
 		slices.Reverse(batches)
@@ -75,11 +75,11 @@ func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchRespons
 		if s.Backward && b.first >= r.at {
 			continue
 		}
-		if !s.needs(r) || ctx.Err() != nil {
+		if !s.needsFetch(r) || ctx.Err() != nil {
 			return
 		}
 		if !b.hidden {
-			s.takeBatch(r, b)
+			s.scanBatch(r, b)
 		}
 		if s.moved = true; r.dropped {
 			return
@@ -99,10 +99,10 @@ func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchRespons
 	}
 }
 
-// aim chooses the next window of a backward scan, and reports whether the batches reach
+// adjustWindow chooses the next window of a backward scan, and reports whether the batches reach
 // r.at. Kafka only reads forwards, so batches that end earlier are of no use yet. The
 // window then shrinks, and a window of one offset always reaches.
-func (r *reader) aim(batches []batch, bytes int) bool {
+func (r *partitionReader) adjustWindow(batches []batch, bytes int) bool {
 	first, next := batches[0].first, batches[len(batches)-1].next
 	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
 	switch {
@@ -118,7 +118,7 @@ func (r *reader) aim(batches []batch, bytes int) bool {
 }
 
 // scanBatch offers the matching records of a batch to the page.
-func (s *scanner) takeBatch(r *reader, b batch) {
+func (s *scanner) scanBatch(r *partitionReader, b batch) {
 	first, next := max(b.first, r.at), min(b.next, r.End)
 	if s.Backward {
 		first, next = max(b.first, r.Start), min(b.next, r.at)
@@ -126,38 +126,38 @@ func (s *scanner) takeBatch(r *reader, b batch) {
 	if first >= next {
 		return
 	}
-	matches, err := s.matches(b, first, next)
+	matches, err := s.matchingRecords(b, first, next)
 	if errors.Is(err, recordbatch.ErrTooLarge) {
 		err = errTooLarge
 	}
 	if err != nil {
-		if s.admits(r, b.MaxTimestamp(), first, next-1) {
+		if s.admitRecord(r, b.MaxTimestamp(), first, next-1) {
 			s.add(r, Record{Offset: first, Last: next - 1, Timestamp: b.MaxTimestamp(), Err: err})
 		}
 		return
 	}
 	for _, v := range matches {
-		if !s.admits(r, v.Timestamp, int64(v.Offset), int64(v.Offset)) {
+		if !s.admitRecord(r, v.Timestamp, int64(v.Offset), int64(v.Offset)) {
 			return
 		}
-		record := s.Keep.copyOf(v)
+		record := s.Keep.copyRecord(v)
 		record.Codec, record.Transactional = b.Compression(), b.IsTransactional()
 		s.add(r, record)
 	}
-	r.rank = max(r.rank, s.signed(b.MaxTimestamp()))
+	r.rank = max(r.rank, s.inScanOrder(b.MaxTimestamp()))
 }
 
-// admits ranks the next record of r, and drops it unless the page has room.
-func (s *scanner) admits(r *reader, timestamp, first, last int64) bool {
-	if r.rank = max(r.rank, s.signed(timestamp)); !s.hasRoom(r) {
-		s.drop(r, first, last)
+// admitRecord ranks the next record of r, and drops it unless the page has room.
+func (s *scanner) admitRecord(r *partitionReader, timestamp, first, last int64) bool {
+	if r.rank = max(r.rank, s.inScanOrder(timestamp)); !s.hasRoom(r) {
+		s.stopBefore(r, first, last)
 	}
 	return !r.dropped
 }
 
-// matches returns the matching records in a range of a batch, in the direction of the
+// matchingRecords returns the matching records in a range of a batch, in the direction of the
 // scan. It leaves some out only if it returns more than a page holds.
-func (s *scanner) matches(b batch, first, next int64) (views []recordbatch.View, err error) {
+func (s *scanner) matchingRecords(b batch, first, next int64) (views []recordbatch.RecordView, err error) {
 	if err := b.Verify(); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 type Cursor []int64
 
 // unknownOffset is the cursor entry of a partition whose lookup by timestamp failed.
-const unknown = -1
+const unknownOffset = -1
 
 func (c Cursor) at(i int) int64 {
 	if i < len(c) {
@@ -42,7 +42,7 @@ func ParseCursor(text string) (c Cursor, err error) {
 	}
 	for offset := int64(0); len(b) > 0; {
 		difference, n := binary.Varint(b)
-		if offset += difference; n <= 0 || offset < unknown {
+		if offset += difference; n <= 0 || offset < unknownOffset {
 			return nil, errCursor
 		}
 		c, b = append(c, offset), b[n:]

@@ -32,17 +32,17 @@ func ParseCondition(text string) (Condition, error) {
 	return c, nil
 }
 
-// Holds reports whether a document has the field with a fitting value. Any element of an
+// Matches reports whether a document has the field with a fitting value. Any element of an
 // array may supply it. Bytes that are not JSON have no fields.
-func (c Condition) Holds(document []byte) bool {
+func (c Condition) Matches(document []byte) bool {
 	document = bytes.TrimPrefix(document, []byte("\ufeff"))
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
 	var root any
-	return decoder.Decode(&root) == nil && c.holdsAt(root, c.Path)
+	return decoder.Decode(&root) == nil && c.matchesAt(root, c.Path)
 }
 
-func (c Condition) holdsAt(node any, path string) bool {
+func (c Condition) matchesAt(node any, path string) bool {
 	if path == "" && c.Operator == "" {
 		return node != nil
 	}
@@ -50,22 +50,22 @@ func (c Condition) holdsAt(node any, path string) bool {
 	switch node := node.(type) {
 	case []any:
 		if index >= 0 {
-			return index < len(node) && c.holdsAt(node[index], afterIndex)
+			return index < len(node) && c.matchesAt(node[index], afterIndex)
 		}
-		return slices.ContainsFunc(node, func(element any) bool { return c.holdsAt(element, path) })
+		return slices.ContainsFunc(node, func(element any) bool { return c.matchesAt(element, path) })
 	case map[string]any:
 		if index >= 0 { // the errors of produce write a map's numeric key as an index
 			member, ok := node[strconv.Itoa(index)]
-			return ok && c.holdsAt(member, afterIndex)
+			return ok && c.matchesAt(member, afterIndex)
 		}
 		for name, member := range node { // a name may hold dots itself
-			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.' || rest[0] == '[') && c.holdsAt(member, strings.TrimPrefix(rest, ".")) {
+			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.' || rest[0] == '[') && c.matchesAt(member, strings.TrimPrefix(rest, ".")) {
 				return true
 			}
 		}
 		return path == "" && c.Operator == "!="
 	}
-	return path == "" && c.fits(node)
+	return path == "" && c.matchesValue(node)
 }
 
 // CutIndex removes an index such as [0] from the start of a path. It returns -1 if there is none.
@@ -79,11 +79,11 @@ func CutIndex(path string) (index int, rest string) {
 }
 
 // Numeric reports whether the operand is a number.
-func (c Condition) Numeric() bool { return !c.Quoted && numberOf(c.Operand) != nil }
+func (c Condition) Numeric() bool { return !c.Quoted && parseNumber(c.Operand) != nil }
 
-// fits compares a string, a number, a boolean or null. A string of digits is ordered as a
+// matchesValue compares a string, a number, a boolean or null. A string of digits is ordered as a
 // number, because Protobuf's JSON quotes 64-bit integers.
-func (c Condition) fits(value any) bool {
+func (c Condition) matchesValue(value any) bool {
 	text, isString := value.(string)
 	if !isString {
 		literal, _ := json.Marshal(value) // cannot fail: value was just decoded from JSON
@@ -92,8 +92,8 @@ func (c Condition) fits(value any) bool {
 	order, alike := strings.Compare(text, c.Operand), isString || !c.Quoted
 	ordered := isString
 	if equality := c.Operator == "=" || c.Operator == "!="; !c.Quoted && !(isString && equality) {
-		if operand := numberOf(c.Operand); operand != nil {
-			n := numberOf(text)
+		if operand := parseNumber(c.Operand); operand != nil {
+			n := parseNumber(text)
 			if ordered = n != nil; ordered {
 				order = n.Cmp(operand)
 			}
@@ -113,7 +113,7 @@ func (c Condition) fits(value any) bool {
 var numberSyntax = regexp.MustCompile(`^-?\d{1,100}(\.\d{1,100})?([eE][-+]?\d{1,3})?$`)
 
 // parseNumber returns the exact value of a number of a bounded size, or nil.
-func numberOf(text string) *big.Rat {
+func parseNumber(text string) *big.Rat {
 	if !numberSyntax.MatchString(text) {
 		return nil
 	}

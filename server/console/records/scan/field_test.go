@@ -24,8 +24,8 @@ func TestConditions(t *testing.T) {
 		for _, text := range conditions {
 			c, err := ParseCondition(text)
 			require.NoError(t, err, text)
-			require.Equal(t, want, c.Holds([]byte(document)), text)
-			require.False(t, c.Holds([]byte("id=1, not JSON")), text)
+			require.Equal(t, want, c.Matches([]byte(document)), text)
+			require.False(t, c.Matches([]byte("id=1, not JSON")), text)
 		}
 	}
 	for _, text := range []string{"", " ", "=1", "a!1"} {

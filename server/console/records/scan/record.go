@@ -29,7 +29,7 @@ type Decoder func([]byte) *Decoded
 
 func (f Field) Cut() bool { return len(f.Bytes) < f.Size }
 
-func fieldOf(b []byte, bytesMax int) Field {
+func truncatedField(b []byte, bytesMax int) Field {
 	return Field{Bytes: bytes.Clone(b[:min(len(b), bytesMax)]), Size: len(b)}
 }
 
@@ -50,24 +50,24 @@ type Record struct {
 	Last int64
 }
 
-// Keep says how much of each record a page holds.
-type Keep struct {
+// RecordLimits says how much of each record a page holds.
+type RecordLimits struct {
 	Bytes   int // limit for the key, for the value, and for all headers together
 	Headers int
 	Decode  Decoder // optional
 }
 
-func (k Keep) keyOrValue(b []byte) Field {
-	f := fieldOf(b, k.Bytes)
+func (k RecordLimits) keyOrValue(b []byte) Field {
+	f := truncatedField(b, k.Bytes)
 	if k.Decode != nil {
 		if f.Decoded = k.Decode(b); f.Decoded != nil {
-			f.Decoded.JSON = fieldOf(f.Decoded.JSON.Bytes, k.Bytes)
+			f.Decoded.JSON = truncatedField(f.Decoded.JSON.Bytes, k.Bytes)
 		}
 	}
 	return f
 }
 
-func (k Keep) copyOf(v recordbatch.View) Record {
+func (k RecordLimits) copyRecord(v recordbatch.RecordView) Record {
 	r := Record{
 		Offset: int64(v.Offset), Last: int64(v.Offset), Timestamp: v.Timestamp,
 		Key: k.keyOrValue(v.Key), Value: k.keyOrValue(v.Value), HeaderCount: v.HeaderCount,
@@ -77,8 +77,8 @@ func (k Keep) copyOf(v recordbatch.View) Record {
 		if len(r.Headers) == k.Headers || room == 0 {
 			break
 		}
-		h := Header{Name: fieldOf(name, room)}
-		h.Value = fieldOf(value, room-len(h.Name.Bytes))
+		h := Header{Name: truncatedField(name, room)}
+		h.Value = truncatedField(value, room-len(h.Name.Bytes))
 		room -= len(h.Name.Bytes) + len(h.Value.Bytes)
 		r.Headers = append(r.Headers, h)
 	}
@@ -86,7 +86,7 @@ func (k Keep) copyOf(v recordbatch.View) Record {
 }
 
 // Filter reports whether a record belongs in the result. It sees the record untruncated.
-type Filter func(recordbatch.View) bool
+type Filter func(recordbatch.RecordView) bool
 
 // Search returns the filter for a text in a place: "key", "value", "header", "exact" for
 // the whole key, or "" for anywhere. NAME=TEXT also finds the text in the value of the header
@@ -104,9 +104,9 @@ func Search(place, text string, decode Decoder) (Filter, error) {
 		return d != nil && d.Err == nil && fits(d.JSON.Bytes)
 	}
 	contains := func(b []byte) bool { return bytes.Contains(b, needle) }
-	key := func(v recordbatch.View) bool { return either(v.Key, contains) }
-	value := func(v recordbatch.View) bool { return either(v.Value, contains) }
-	header := func(v recordbatch.View) bool {
+	key := func(v recordbatch.RecordView) bool { return either(v.Key, contains) }
+	value := func(v recordbatch.RecordView) bool { return either(v.Value, contains) }
+	header := func(v recordbatch.RecordView) bool {
 		for name, value := range v.Headers() {
 			if contains(name) || contains(value) || paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue) {
 				return true
@@ -117,7 +117,7 @@ func Search(place, text string, decode Decoder) (Filter, error) {
 	condition, invalid := ParseCondition(text)
 	switch place {
 	case "":
-		return func(v recordbatch.View) bool { return header(v) || key(v) || value(v) }, nil
+		return func(v recordbatch.RecordView) bool { return header(v) || key(v) || value(v) }, nil
 	case "key":
 		return key, nil
 	case "value":
@@ -125,17 +125,17 @@ func Search(place, text string, decode Decoder) (Filter, error) {
 	case "header":
 		return header, nil
 	case "exact":
-		return func(v recordbatch.View) bool { return isKey(v.Key, text, decode) }, nil
+		return func(v recordbatch.RecordView) bool { return keyEquals(v.Key, text, decode) }, nil
 	case "field":
-		return func(v recordbatch.View) bool { return either(v.Value, condition.Holds) }, invalid
+		return func(v recordbatch.RecordView) bool { return either(v.Value, condition.Matches) }, invalid
 	case "keyfield":
-		return func(v recordbatch.View) bool { return either(v.Key, condition.Holds) }, invalid
+		return func(v recordbatch.RecordView) bool { return either(v.Key, condition.Matches) }, invalid
 	}
 	return nil, fmt.Errorf("in %s: want key, exact, value, header, field or keyfield", place)
 }
 
 // keyEquals reports whether key is text. A key that decodes to a string matches without its quotes.
-func isKey(key []byte, text string, decode Decoder) bool {
+func keyEquals(key []byte, text string, decode Decoder) bool {
 	if string(key) == text {
 		return true
 	}

@@ -20,11 +20,11 @@ const (
 	BatchBytesMax = 32 << 20
 	// A Fetch asks for this much in all, and for this much of one partition. A broker
 	// exceeds both to send one whole batch.
-	fetchBytesMax, partBytesMax = 4 << 20, 1 << 20
+	fetchBytesMax, partitionBytesMax = 4 << 20, 1 << 20
 )
 
 // fetchSlots is a semaphore that bounds the responses and decompressed batches held by all scans.
-var turns = make(chan struct{}, 8)
+var fetchSlots = make(chan struct{}, 8)
 
 // Query says which page of records a scan reads.
 type Query struct {
@@ -34,7 +34,7 @@ type Query struct {
 	Ceiling  int64  // exclusive upper bound of the offsets read; 0: none
 	Filter   Filter // nil: every record
 	Count    int    // records in a page, at least 1
-	Keep     Keep
+	Keep     RecordLimits
 
 	// A scan that has made progress ends after Bytes, or after Time unless that is 0.
 	// Bytes count as they are fetched or as they decompress, whichever is more.
@@ -42,12 +42,12 @@ type Query struct {
 	Time  time.Duration
 }
 
-// Ending says why a scan has ended.
-type Ending int
+// StopReason says why a scan has ended.
+type StopReason int
 
 const (
-	AtEnd Ending = iota // the scan reached the end of every readable partition
-	Full
+	AtEnd StopReason = iota // the scan reached the end of every readable partition
+	PageFull
 	OutOfBytes
 	OutOfTime
 )
@@ -56,15 +56,15 @@ const (
 type Page struct {
 	Records  []Record // in the direction of the scan
 	From, To Cursor
-	Ending   Ending
+	Ending   StopReason
 	Bytes    int64
 	// These count the offsets before From, between the cursors, and after To.
 	Behind, Passed, Ahead int64
 	Failed                []Log // partitions that were not read as far as needed
 }
 
-// reader is the state of one partition in a scan.
-type reader struct {
+// partitionReader is the state of one partition in a scan.
+type partitionReader struct {
 	Log
 	from, at int64
 	// rank is a lower bound of the sort keys of this partition's unread records. It never decreases.
@@ -77,18 +77,18 @@ type reader struct {
 }
 
 // rankedRecord is a record with the key by which the page is sorted.
-type ranked struct {
+type rankedRecord struct {
 	Record
 	rank   int64
-	reader *reader
+	reader *partitionReader
 }
 
 // scanner collects the records of the lowest ranks. A rank is a timestamp, negated in a
 // backward scan, and raised where that would change the order within a partition.
 type scanner struct {
 	Query
-	readers []*reader
-	found   []ranked // sorted; at most Count
+	readers []*partitionReader
+	found   []rankedRecord // sorted; at most Count
 	decoder *recordbatch.Decoder
 	began   time.Time
 	bytes   int64
@@ -102,9 +102,9 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 		s.Count++ // an extra record shows whether another page follows, or only gaps and markers
 	}
 	for i, log := range t.Logs {
-		r := &reader{Log: log, from: q.From.at(i), rank: math.MinInt64, window: int64(s.Count)}
-		r.bytes = int32(min(max(fetchBytesMax/len(t.Logs), 4<<10), partBytesMax/4))
-		if r.from == unknown && r.Err == nil {
+		r := &partitionReader{Log: log, from: q.From.at(i), rank: math.MinInt64, window: int64(s.Count)}
+		r.bytes = int32(min(max(fetchBytesMax/len(t.Logs), 4<<10), partitionBytesMax/4))
+		if r.from == unknownOffset && r.Err == nil {
 			r.Err = errors.New("the leader did not answer when the time was looked up; start from the time again")
 		}
 		if r.Err == nil {
@@ -115,36 +115,36 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 		r.at = r.from
 		s.readers = append(s.readers, r)
 	}
-	for leader := int32(-1); !s.spent() && ctx.Err() == nil; {
+	for leader := int32(-1); !s.budgetSpent() && ctx.Err() == nil; {
 		readers := s.nextReaders(leader)
 		if len(readers) == 0 {
 			break
 		}
 		leader = readers[0].Leader
 		select {
-		case turns <- struct{}{}:
+		case fetchSlots <- struct{}{}:
 			s.read(ctx, t, readers)
-			<-turns
+			<-fetchSlots
 		case <-ctx.Done():
 		}
 	}
 	return s.page(q.Count), ctx.Err()
 }
 
-func (s *scanner) spent() bool {
+func (s *scanner) budgetSpent() bool {
 	return s.moved && (s.bytes >= s.Bytes || s.Time > 0 && time.Since(s.began) >= s.Time)
 }
 
 // offsetsLeft counts the offsets that r has yet to scan.
-func (s *scanner) ahead(r *reader) int64 {
+func (s *scanner) offsetsLeft(r *partitionReader) int64 {
 	if s.Backward {
 		return r.at - r.Start
 	}
 	return r.End - r.at
 }
 
-// signed makes a timestamp or a partition's number sort in the direction of the scan.
-func (s *scanner) signed(n int64) int64 {
+// inScanOrder makes a timestamp or a partition's number sort in the direction of the scan.
+func (s *scanner) inScanOrder(n int64) int64 {
 	if s.Backward {
 		return -n
 	}
@@ -152,21 +152,23 @@ func (s *scanner) signed(n int64) int64 {
 }
 
 // precedes reports whether the next record of r may come before one that was found.
-func (s *scanner) precedes(r *reader, other *ranked) bool {
-	return r.rank < other.rank || r.rank == other.rank && s.signed(int64(r.Partition-other.Partition)) < 0
+func (s *scanner) precedes(r *partitionReader, other *rankedRecord) bool {
+	return r.rank < other.rank || r.rank == other.rank && s.inScanOrder(int64(r.Partition-other.Partition)) < 0
 }
 
-func (s *scanner) hasRoom(r *reader) bool {
+func (s *scanner) hasRoom(r *partitionReader) bool {
 	return !r.dropped && (len(s.found) < s.Count || s.precedes(r, &s.found[len(s.found)-1]))
 }
 
-func (s *scanner) needs(r *reader) bool { return r.Err == nil && s.ahead(r) > 0 && s.hasRoom(r) }
+func (s *scanner) needsFetch(r *partitionReader) bool {
+	return r.Err == nil && s.offsetsLeft(r) > 0 && s.hasRoom(r)
+}
 
 // nextReaders chooses the partitions of a Fetch. Leaders take turns, and the partitions
 // that are furthest behind go first.
-func (s *scanner) nextReaders(previousLeader int32) []*reader {
-	readers := slices.DeleteFunc(slices.Clone(s.readers), func(r *reader) bool { return !s.needs(r) })
-	slices.SortStableFunc(readers, func(a, b *reader) int {
+func (s *scanner) nextReaders(previousLeader int32) []*partitionReader {
+	readers := slices.DeleteFunc(slices.Clone(s.readers), func(r *partitionReader) bool { return !s.needsFetch(r) })
+	slices.SortStableFunc(readers, func(a, b *partitionReader) int {
 		return cmp.Or(cmp.Compare(uint32(a.Leader-previousLeader-1), uint32(b.Leader-previousLeader-1)), cmp.Compare(a.rank, b.rank))
 	})
 	room := min(fetchBytesMax, s.Bytes-s.bytes)
@@ -179,18 +181,18 @@ func (s *scanner) nextReaders(previousLeader int32) []*reader {
 }
 
 // read sends one Fetch and takes its records.
-func (s *scanner) read(ctx context.Context, t *Topic, readers []*reader) {
-	parts, asked := make([]consume.Part, len(readers)), map[int32]*reader{}
+func (s *scanner) read(ctx context.Context, t *Topic, readers []*partitionReader) {
+	parts, asked := make([]consume.FetchPartition, len(readers)), map[int32]*partitionReader{}
 	for i, r := range readers {
-		parts[i], asked[r.Partition] = consume.Part{Partition: r.Partition, Offset: s.fetchOffset(r), BytesMax: r.bytes}, r
+		parts[i], asked[r.Partition] = consume.FetchPartition{Partition: r.Partition, Offset: s.fetchOffset(r), BytesMax: r.bytes}, r
 	}
-	fetching, cancel := context.WithTimeout(ctx, storeMax)
+	fetching, cancel := context.WithTimeout(ctx, remoteReadTimeout)
 	defer cancel()
 	answers, err := t.fetch(fetching, parts)
 	if err != nil {
 		for _, r := range s.readers {
-			if r.Leader == readers[0].Leader && s.needs(r) {
-				r.Err = ofLeader(err)
+			if r.Leader == readers[0].Leader && s.needsFetch(r) {
+				r.Err = normalizeLeaderError(err)
 			}
 		}
 		return
@@ -200,7 +202,7 @@ func (s *scanner) read(ctx context.Context, t *Topic, readers []*reader) {
 	before := s.bytes
 	for i := range answers {
 		if r := asked[answers[i].Partition]; r != nil && (!s.moved || s.bytes < s.Bytes) {
-			s.take(ctx, r, &answers[i])
+			s.scanResponse(ctx, r, &answers[i])
 		}
 	}
 	for _, r := range readers {
@@ -209,13 +211,13 @@ func (s *scanner) read(ctx context.Context, t *Topic, readers []*reader) {
 			r.waiting = time.Time{}
 		case r.waiting.IsZero():
 			r.waiting = time.Now()
-		case time.Since(r.waiting) > storeMax && r.Err == nil:
-			r.Err = client.KafkaErrorf(kerr.RequestTimedOut, "no records came within %s; try again, or see `strandline tier status`", storeMax)
+		case time.Since(r.waiting) > remoteReadTimeout && r.Err == nil:
+			r.Err = client.KafkaErrorf(kerr.RequestTimedOut, "no records came within %s; try again, or see `strandline tier status`", remoteReadTimeout)
 		}
 	}
 }
 
-func (s *scanner) fetchOffset(r *reader) int64 {
+func (s *scanner) fetchOffset(r *partitionReader) int64 {
 	if s.Backward {
 		return max(r.Start, r.at-r.window)
 	}
@@ -223,13 +225,13 @@ func (s *scanner) fetchOffset(r *reader) int64 {
 }
 
 // add puts the next record of r into the page. The caller has checked that it has room.
-func (s *scanner) add(r *reader, record Record) {
+func (s *scanner) add(r *partitionReader, record Record) {
 	record.Partition = r.Partition
 	i := len(s.found)
 	for i > 0 && s.precedes(r, &s.found[i-1]) {
 		i--
 	}
-	s.found = slices.Insert(s.found, i, ranked{record, r.rank, r})
+	s.found = slices.Insert(s.found, i, rankedRecord{record, r.rank, r})
 	s.trim(s.Count)
 }
 
@@ -237,13 +239,13 @@ func (s *scanner) add(r *reader, record Record) {
 func (s *scanner) trim(count int) {
 	for len(s.found) > count {
 		last := s.found[len(s.found)-1]
-		s.drop(last.reader, last.Offset, last.Last)
+		s.stopBefore(last.reader, last.Offset, last.Last)
 		s.found = s.found[:len(s.found)-1]
 	}
 }
 
 // stopBefore ends r's part of this page before the offsets first to last.
-func (s *scanner) drop(r *reader, first, last int64) {
+func (s *scanner) stopBefore(r *partitionReader, first, last int64) {
 	if r.dropped, r.at = true, first; s.Backward {
 		r.at = last + 1
 	}
@@ -251,7 +253,7 @@ func (s *scanner) drop(r *reader, first, last int64) {
 
 func (s *scanner) page(count int) Page {
 	p := Page{Bytes: s.bytes}
-	unfinished := slices.ContainsFunc(s.readers, s.needs)
+	unfinished := slices.ContainsFunc(s.readers, s.needsFetch)
 	s.trim(count)
 	for _, f := range s.found {
 		p.Records = append(p.Records, f.Record)
@@ -262,15 +264,15 @@ func (s *scanner) page(count int) Page {
 			p.Failed = append(p.Failed, r.Log)
 			continue
 		}
-		passed := s.signed(r.at - r.from)
-		p.Passed, p.Ahead, p.Behind = p.Passed+passed, p.Ahead+s.ahead(r), p.Behind+r.End-r.Start-passed-s.ahead(r)
+		passed := s.inScanOrder(r.at - r.from)
+		p.Passed, p.Ahead, p.Behind = p.Passed+passed, p.Ahead+s.offsetsLeft(r), p.Behind+r.End-r.Start-passed-s.offsetsLeft(r)
 	}
 	switch {
 	case p.Ahead == 0:
 	case unfinished && s.bytes >= s.Bytes:
 		p.Ending = OutOfBytes
 	case len(p.Records) == count:
-		p.Ending = Full
+		p.Ending = PageFull
 	default:
 		p.Ending = OutOfTime
 	}

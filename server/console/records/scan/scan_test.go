@@ -34,7 +34,7 @@ func topicOf(logs ...fakeLog) *Topic {
 	for i, log := range logs {
 		t.Logs = append(t.Logs, Log{Partition: int32(i), Leader: int32(i % 2), End: int64(log.batches[len(log.batches)-1].NextOffset())})
 	}
-	t.fetch = func(_ context.Context, parts []consume.Part) (answers []kmsg.FetchResponseTopicPartition, _ error) {
+	t.fetch = func(_ context.Context, parts []consume.FetchPartition) (answers []kmsg.FetchResponseTopicPartition, _ error) {
 		first := true
 		for _, part := range parts {
 			answer := kmsg.FetchResponseTopicPartition{Partition: part.Partition}
@@ -179,7 +179,7 @@ func TestDecompressionIsBoundedAndCounted(t *testing.T) {
 	for offset := range int64(10) {
 		log.batches = append(log.batches, batchOf(recordbatch.Zstd, 2+offset, make([]byte, 1<<20)))
 	}
-	p, _ := topicOf(log).Scan(t.Context(), Query{Count: 50, Bytes: BatchBytesMax + 3<<20, Keep: Keep{Bytes: 8}})
+	p, _ := topicOf(log).Scan(t.Context(), Query{Count: 50, Bytes: BatchBytesMax + 3<<20, Keep: RecordLimits{Bytes: 8}})
 	require.Equal(t, OutOfBytes, p.Ending)
 	require.Equal(t, Cursor{5}, p.To)
 	require.Equal(t, Record{Last: 1, Err: errTooLarge}, p.Records[0])
@@ -194,7 +194,7 @@ func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
 		}
 		topic, fetches := topicOf(log), 0
 		fetch := topic.fetch
-		topic.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+		topic.fetch = func(ctx context.Context, parts []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
 			fetches++
 			time.Sleep(400 * time.Millisecond)
 			return fetch(ctx, parts)
@@ -218,7 +218,7 @@ func TestFailedPartitionKeepsItsPlace(t *testing.T) {
 		log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.None, 0, nil, nil)}}
 		topic := topicOf(log, log)
 		fetch := topic.fetch
-		topic.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+		topic.fetch = func(ctx context.Context, parts []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
 			if parts[0].Partition == 0 { // its store hangs
 				time.Sleep(500 * time.Millisecond)
 				return []kmsg.FetchResponseTopicPartition{{}}, nil
@@ -244,7 +244,7 @@ func TestSearchAndKeep(t *testing.T) {
 		p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
 		require.Equal(t, want, len(p.Records) == 1, query)
 	}
-	p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: Keep{Bytes: 10, Headers: 5}})
+	p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: RecordLimits{Bytes: 10, Headers: 5}})
 	require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // remoteReadTimeout is how long a leader may take for a request that can need the object store.
-const storeMax = 10 * time.Second
+const remoteReadTimeout = 10 * time.Second
 
 // Log is the readable range of a partition. End is exclusive.
 type Log struct {
@@ -33,7 +33,7 @@ type Topic struct {
 	Logs       []Log
 	Partitions int // partition count of the whole topic
 
-	fetch  func(context.Context, []consume.Part) ([]kmsg.FetchResponseTopicPartition, error)
+	fetch  func(context.Context, []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error)
 	lookUp func(ctx context.Context, millis int64) (kadm.ListedOffsets, error)
 	name   string
 }
@@ -48,15 +48,15 @@ func Open(ctx context.Context, conn *client.Connection, name string, partition i
 	if err != nil {
 		return nil, err
 	}
-	detail, err := client.OneTopic(topics, name)
+	detail, err := client.TopicByName(topics, name)
 	if err != nil {
 		return nil, err
 	}
 	if int(partition) >= len(detail.Partitions) {
-		return nil, client.UnknownPartition(name, partition, len(detail.Partitions))
+		return nil, client.UnknownPartitionError(name, partition, len(detail.Partitions))
 	}
 	t := &Topic{ID: hex.EncodeToString(detail.ID[:]), Partitions: len(detail.Partitions), name: name}
-	t.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
+	t.fetch = func(ctx context.Context, parts []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
 		return consume.Fetch(ctx, conn, detail, isolation, parts)
 	}
 	t.lookUp = func(ctx context.Context, millis int64) (kadm.ListedOffsets, error) {
@@ -74,28 +74,28 @@ func Open(ctx context.Context, conn *client.Connection, name string, partition i
 	listing.Wait()
 	for _, p := range detail.Partitions.Sorted() {
 		if partition < 0 || p.Partition == partition {
-			start, noStart := t.listed(starts, startErr, p.Partition)
-			end, noEnd := t.listed(ends, endErr, p.Partition)
+			start, noStart := t.listedOffset(starts, startErr, p.Partition)
+			end, noEnd := t.listedOffset(ends, endErr, p.Partition)
 			t.Logs = append(t.Logs, Log{p.Partition, p.Leader, min(start, end), end, cmp.Or(noStart, noEnd)})
 		}
 	}
 	return t, nil
 }
 
-// listed returns a partition's offset in an answer that may lack some leaders.
-func (t *Topic) listed(offsets kadm.ListedOffsets, err error, partition int32) (int64, error) {
+// listedOffset returns a partition's offset in an answer that may lack some leaders.
+func (t *Topic) listedOffset(offsets kadm.ListedOffsets, err error, partition int32) (int64, error) {
 	if l, ok := offsets.Lookup(t.name, partition); ok {
-		return l.Offset, ofLeader(l.Err)
+		return l.Offset, normalizeLeaderError(l.Err)
 	}
-	return 0, ofLeader(cmp.Or(client.OfOneBroker(err), client.ErrNoAnswer))
+	return 0, normalizeLeaderError(cmp.Or(client.FirstBrokerError(err), client.ErrNoAnswer))
 }
 
-var errSilent = client.KafkaErrorf(kerr.BrokerNotAvailable, "no leader answers; try again, or see `strandline cluster status`")
+var errNoLeaderAnswers = client.KafkaErrorf(kerr.BrokerNotAvailable, "no leader answers; try again, or see `strandline cluster status`")
 
 // normalizeLeaderError maps all errors that mean an absent leader to errNoLeaderAnswers.
-func ofLeader(err error) error {
+func normalizeLeaderError(err error) error {
 	if err != nil && (client.ConnectionLost(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.LeaderNotAvailable)) {
-		return errSilent
+		return errNoLeaderAnswers
 	}
 	return err
 }
@@ -107,7 +107,7 @@ func (t *Topic) Seek(ctx context.Context, to client.Position) Cursor {
 	var found kadm.ListedOffsets
 	var lookUpErr error
 	if to.Kind == client.AtTime {
-		ctx, cancel := context.WithTimeout(ctx, storeMax)
+		ctx, cancel := context.WithTimeout(ctx, remoteReadTimeout)
 		defer cancel()
 		found, lookUpErr = t.lookUp(ctx, to.N)
 	}
@@ -118,9 +118,9 @@ func (t *Topic) Seek(ctx context.Context, to client.Position) Cursor {
 		case client.AtOffset:
 			c[i] = to.N
 		case client.AtTime:
-			offset, err := t.listed(found, lookUpErr, log.Partition)
+			offset, err := t.listedOffset(found, lookUpErr, log.Partition)
 			if c[i] = offset; err != nil {
-				c[i], t.Logs[i].Err = unknown, err
+				c[i], t.Logs[i].Err = unknownOffset, err
 			} else if offset < 0 { // no record is that new
 				c[i] = math.MaxInt64
 			}

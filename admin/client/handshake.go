@@ -1,0 +1,210 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/output"
+	"strandline/internal/keystore"
+)
+
+// protocolProbeTimeout bounds the search for the protocol of a listener that has closed the connection.
+const protocolProbeTimeout = 2 * time.Second
+
+var (
+	ErrNoAnswer      = errors.New("the connection is open but silent")
+	errClosedByPeer  = errors.New("the connection was closed")
+	errOtherProtocol = errors.New("the answer is in another protocol")
+)
+
+// securityError is a failure of TLS or of the login. Trying the same broker again cannot help.
+type securityError struct {
+	error
+	everywhere bool // other brokers would refuse too
+}
+
+func (r *securityError) Unwrap() error { return r.error }
+
+// connectAndIdentify connects, logs in and asks which cluster the broker belongs to. The connection
+// that it returns is ready for the client library.
+func (s securityConfig) connectAndIdentify(ctx context.Context, address string) (net.Conn, *kmsg.MetadataResponse, error) {
+	// Every broker since Kafka 0.11 supports version 4.
+	req, meta := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}, &kmsg.MetadataResponse{}
+	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
+		if err := s.login(ctx, socket, address); err != nil {
+			return err
+		}
+		return roundTrip(socket, req, meta)
+	})
+	if err != nil || s.mechanism == nil {
+		return socket, meta, err
+	}
+	// The library must log in by itself, or it could not re-authenticate.
+	_ = socket.Close()
+	socket, err = s.open(ctx, address)
+	return socket, meta, err
+}
+
+// dialAndRun runs talk on a new connection, within ctx.
+func (s securityConfig) dialAndRun(ctx context.Context, address string, talk func(net.Conn) error) (net.Conn, error) {
+	socket, err := s.open(ctx, address)
+	if err != nil {
+		if errors.As(err, new(*handshakeError)) && ctx.Err() != nil {
+			err = ErrNoAnswer
+		}
+		return nil, err
+	}
+	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	if err = talk(socket); !keep() {
+		err = ErrNoAnswer
+	}
+	if err != nil {
+		_ = socket.Close()
+		return nil, err
+	}
+	return socket, nil
+}
+
+func (s securityConfig) login(ctx context.Context, socket net.Conn, address string) error {
+	if s.mechanism == nil {
+		return nil
+	}
+	name := s.mechanism.Name()
+	var offer kmsg.SASLHandshakeResponse
+	switch err := roundTrip(socket, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: name}, &offer); {
+	case err != nil:
+		return err
+	case offer.ErrorCode == kerr.UnsupportedSaslMechanism.Code:
+		return &securityError{error: KafkaErrorf(kerr.UnsupportedSaslMechanism, "the listener at %s does not offer %s; set sasl.mechanism to one of %s",
+			address, name, output.SafeName(strings.Join(offer.SupportedMechanisms, ", ")))}
+	case offer.ErrorCode != 0:
+		return s.wrongProtocolError(address, s.tls, nil)
+	}
+	failed := func(cause error) error {
+		return &securityError{everywhere: true, error: KafkaErrorf(kerr.SaslAuthenticationFailed, "the %s login at %s failed: %v; check the credentials in --command-config", name, address, cause)}
+	}
+	session, token, err := s.mechanism.Authenticate(ctx, address)
+	for done := false; err == nil && (!done || len(token) > 0); {
+		var answer kmsg.SASLAuthenticateResponse
+		if err := roundTrip(socket, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: token}, &answer); err != nil {
+			return err
+		}
+		if answer.ErrorCode != 0 {
+			return failed(errors.New(*cmp.Or(answer.ErrorMessage, new("the broker gave no reason"))))
+		}
+		if done {
+			break
+		}
+		done, token, err = session.Challenge(answer.SASLAuthBytes)
+	}
+	if err != nil {
+		return failed(err)
+	}
+	return nil
+}
+
+// roundTrip sends a request in a version without tagged fields, and reads the response.
+func roundTrip(socket io.ReadWriter, req kmsg.Request, resp kmsg.Response) error {
+	const maxBytes = 1 << 20
+	// A write fails only once the broker has hung up. The read then finds its TLS alert.
+	_, _ = socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(defaultClientID)).AppendRequest(nil, req, 0))
+	var size uint32
+	if err := binary.Read(socket, binary.BigEndian, &size); err != nil {
+		return fmt.Errorf("%w: %w", errClosedByPeer, err)
+	}
+	if size < 4 || size > maxBytes {
+		return errOtherProtocol
+	}
+	frame := make([]byte, size)
+	if _, err := io.ReadFull(socket, frame); err != nil {
+		return err
+	}
+	resp.SetVersion(req.GetVersion())
+	return resp.ReadFrom(frame[4:])
+}
+
+// diagnoseConnectError returns the TLS or login failure behind an error of connectAndIdentify, or nil if there is none. A
+// listener of another protocol just hangs up, so the other protocols are tried. It sends no
+// credentials for that.
+func (s securityConfig) diagnoseConnectError(ctx context.Context, address string, err error) *securityError {
+	if r, ok := errors.AsType[*securityError](err); ok {
+		return r
+	}
+	if refusedByTLS(err) {
+		return &securityError{error: fmt.Errorf("TLS with %s failed: %w", address, keystore.Explain(err))}
+	}
+	handshake := errors.As(err, new(*handshakeError))
+	if s.dial != nil || !handshake && !errors.Is(err, errClosedByPeer) && !errors.Is(err, errOtherProtocol) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, protocolProbeTimeout)
+	defer cancel()
+	switch {
+	case !s.tls && speaksTLS(ctx, address):
+		return &securityError{error: fmt.Errorf("the listener at %s uses TLS, but this command uses %s; give --command-config a file with security.protocol=SASL_SSL or SSL", address, s.protocol())}
+	case handshake:
+		if offered, err := (securityConfig{}).mechanismsAt(ctx, address); err == nil {
+			return s.wrongProtocolError(address, false, offered)
+		}
+	case s.mechanism == nil:
+		if offered, _ := s.mechanismsAt(ctx, address); len(offered) > 0 {
+			return s.wrongProtocolError(address, s.tls, offered)
+		}
+	}
+	return nil
+}
+
+func (s securityConfig) wrongProtocolError(address string, tls bool, mechanisms []string) *securityError {
+	speaks, login := protocolOf(tls, len(mechanisms) > 0), ""
+	if len(mechanisms) > 0 {
+		login = " and a login by " + output.SafeName(strings.Join(mechanisms, " or "))
+	}
+	return &securityError{error: fmt.Errorf("the listener at %s uses %s, but this command uses %s; name another listener, or give --command-config a file with security.protocol=%[2]s%[4]s",
+		address, speaks, s.protocol(), login)}
+}
+
+// mechanismsAt returns the SASL mechanisms of a Kafka listener: none if it takes no login.
+func (s securityConfig) mechanismsAt(ctx context.Context, address string) ([]string, error) {
+	var offer kmsg.SASLHandshakeResponse
+	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
+		return roundTrip(socket, &kmsg.SASLHandshakeRequest{Version: 1}, &offer)
+	})
+	if err != nil {
+		return nil, err
+	}
+	_ = socket.Close()
+	if offer.ErrorCode != kerr.UnsupportedSaslMechanism.Code {
+		return nil, nil
+	}
+	return offer.SupportedMechanisms, nil
+}
+
+// speaksTLS reports whether a listener answers a TLS ClientHello with a certificate or an alert.
+func speaksTLS(ctx context.Context, address string) bool {
+	socket, err := dialHost(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	defer socket.Close()
+	host, _, _ := net.SplitHostPort(address)
+	err = tls.Client(socket, &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
+	return err == nil || refusedByTLS(err)
+}
+
+// refusedByTLS reports whether one side of a TLS connection has refused the other.
+func refusedByTLS(err error) bool {
+	failure, ok := errors.AsType[*keystore.Failure](keystore.Explain(err))
+	return ok && !slices.Contains([]keystore.Cause{keystore.WrongProtocol, keystore.Closed, keystore.TimedOut, keystore.Busy, keystore.Other}, failure.Cause)
+}

@@ -1,0 +1,193 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/broker/api"
+	"strandline/metadata/config"
+)
+
+// hedgeDelay is how long one broker may be silent before the next is asked too.
+const hedgeDelay = 300 * time.Millisecond
+
+var ErrStatusUnsupported = errors.New("the broker does not offer this page on its Kafka listener")
+
+// GetJSON reads a status response over the Kafka listener. It uses the admin listener if
+// the user names one or the broker serves the path only there.
+func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
+	if c.Admin == "" {
+		if err := c.GetStatus(ctx, path, into); !errors.Is(err, ErrStatusUnsupported) {
+			return err
+		}
+	}
+	return c.GetFromAdmin(ctx, path, into)
+}
+
+// GetStatus reads a status response over the Kafka listener.
+func (c *Flags) GetStatus(ctx context.Context, path string, into any) error {
+	return c.getStatus(ctx, path, into, (*Connection).FirstStatusResponse)
+}
+
+// GetStatusFromOneBroker is GetStatus for a request that starts work on a broker, so it asks only one broker.
+func (c *Flags) GetStatusFromOneBroker(ctx context.Context, path string, into any) error {
+	return c.getStatus(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.StatusResponse, error) {
+		return requestStatus(ctx, conn.SeedBrokers()[0], path)
+	})
+}
+
+func (c *Flags) getStatus(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.StatusResponse, error)) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
+		response, err := ask(conn, ctx, path)
+		if err != nil {
+			return err
+		}
+		c.Stale = response.Stale
+		switch u, _ := url.Parse(path); response.Status {
+		case http.StatusOK:
+			return json.Unmarshal(response.Body, into)
+		case http.StatusNotFound:
+			return TopicError(u.Query().Get("topic"), kerr.UnknownTopicOrPartition)
+		}
+		return errors.New(response.Error)
+	})
+}
+
+// FirstStatusResponse asks the seed brokers in turn, without waiting for a silent one. A response
+// from a broker that is cut off from the controller counts only if no better one
+// follows.
+func (conn *Connection) FirstStatusResponse(ctx context.Context, path string) (*report.StatusResponse, error) {
+	var seeds []kmsg.Requestor
+	for _, seed := range conn.SeedBrokers() {
+		seeds = append(seeds, seed)
+	}
+	return firstStatusResponse(ctx, seeds, path)
+}
+
+func firstStatusResponse(ctx context.Context, seeds []kmsg.Requestor, path string) (*report.StatusResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		response *report.StatusResponse
+		err      error
+	}
+	results := make(chan result, len(seeds))
+	var stale *report.StatusResponse
+	var failed error
+	for asked, answered := 0, 0; answered < len(seeds); {
+		var slow <-chan struct{}
+		if asked < len(seeds) {
+			broker, hedge := seeds[asked], make(chan struct{}, 1)
+			if asked++; asked == len(seeds) {
+				hedge = nil
+			}
+			slow = hedge
+			go func() {
+				response, err := requestStatusOrHedge(ctx, broker, path, hedge)
+				results <- result{response, err}
+			}()
+		}
+		select {
+		case r := <-results:
+			// During an upgrade only some brokers serve the traffic status.
+			lacks := errors.Is(r.err, ErrStatusUnsupported)
+			if lacks && path != report.TrafficPath || r.err == nil && !r.response.Stale {
+				return r.response, r.err
+			}
+			if lacks {
+				failed = r.err
+			}
+			answered, stale, failed = answered+1, cmp.Or(stale, r.response), cmp.Or(failed, r.err)
+		case <-slow:
+		case <-ctx.Done():
+			answered, failed = len(seeds), ctx.Err()
+		}
+	}
+	if stale != nil {
+		return stale, nil
+	}
+	return nil, failed
+}
+
+// requestStatusOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
+// A broker that answers an empty request gets a third of the remaining time. Every broker works
+// for each status request, so further requests would only slow a large one down.
+func requestStatusOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.StatusResponse, error) {
+	if hedge == nil {
+		return requestStatus(ctx, broker, path)
+	}
+	timer := time.AfterFunc(hedgeDelay, func() { hedge <- struct{}{} })
+	defer timer.Stop()
+	if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, broker); err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+		return nil, err
+	}
+	if deadline, ok := ctx.Deadline(); ok && timer.Stop() {
+		timer.Reset(max(hedgeDelay, time.Until(deadline)/3))
+	}
+	return requestStatus(ctx, broker, path)
+}
+
+// GetBrokerStatus reads a status response from the given broker.
+func (conn *Connection) GetBrokerStatus(ctx context.Context, broker int32, path string, into any) error {
+	response, err := requestStatus(ctx, conn.Broker(int(broker)), path)
+	if err != nil {
+		return err
+	}
+	if response.Status != http.StatusOK {
+		return errors.New(response.Error)
+	}
+	return json.Unmarshal(response.Body, into)
+}
+
+func requestStatus(ctx context.Context, broker kmsg.Requestor, path string) (*report.StatusResponse, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+		return nil, err
+	}
+	var response report.StatusResponse
+	if err != nil || json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response) != nil {
+		return nil, ErrStatusUnsupported
+	}
+	if response.Status == http.StatusServiceUnavailable {
+		return nil, &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: response.Error}
+	}
+	if response.Status == http.StatusForbidden {
+		return nil, &KafkaError{Kafka: kerr.ClusterAuthorizationFailed, Sentence: response.Error}
+	}
+	return &response, nil
+}
+
+// WarnIfIncomplete warns if the latest status response is stale or lacks some brokers' parts.
+func (c *Flags) WarnIfIncomplete(unanswered []report.UnansweredBroker) {
+	if c.Stale {
+		c.Notef("warning: the broker reaches no controller, so this may be out of date; see `strandline cluster status`")
+	}
+	for _, u := range unanswered {
+		c.Notef("warning: broker %d did not answer, so its replicas are not included: %s", u.Broker, u.Error)
+	}
+}
+
+// Command returns a command line that reaches the same cluster as this one.
+func (c *Flags) Command(args string) string {
+	if c.bootstrapFrom >= fromFile {
+		args += " -b " + output.ShellQuote(c.Bootstrap)
+	}
+	for _, name := range c.commandConfigs {
+		if c.security.protocol() != config.Plaintext {
+			args += " --command-config " + output.ShellQuote(name)
+		}
+	}
+	return "strandline " + args
+}

@@ -1,0 +1,83 @@
+package report
+
+import (
+	"encoding/json"
+
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+)
+
+// Paths of the status responses that this package describes.
+const (
+	ClusterPath  = "/cluster/status"
+	TierPath     = "/tier/status"
+	SegmentsPath = "/tier/segments"
+	TopicPath    = "/topics/status"
+	SizesPath    = "/topics/sizes"
+)
+
+// RecoveryPlanPath reports the progress of a `tier recover` that only plans. Kafka listeners serve it.
+const RecoveryPlanPath = "/tier/recovery-plan"
+
+// SchemasPath is followed by a request to the schema registry, as JSON. Kafka listeners answer
+// it with a StatusResponse that holds the registry's answer, or has the status 501 if the broker has no registry.
+const SchemasPath = "/schemas?"
+
+// ClusterIDHeader carries the cluster id in the admin listener's status responses. The
+// commands compare it with the id that the bootstrap server reports.
+const ClusterIDHeader = "Strandline-Cluster-Id"
+
+// StaleHeader carries StatusResponse.Stale in the answers of the admin listener.
+const StaleHeader = "Strandline-Stale"
+
+// StatusResponse is the envelope in which a Kafka listener returns a status body or an error.
+type StatusResponse struct {
+	Status int    `json:"status"` // an HTTP status code
+	Error  string `json:"error,omitempty"`
+	// Stale says that no controller confirmed the metadata behind the response.
+	Stale bool            `json:"stale,omitempty"`
+	Body  json.RawMessage `json:"body,omitempty"`
+}
+
+// UnansweredBroker names a broker whose part of a status response is missing.
+type UnansweredBroker struct {
+	Broker cluster.BrokerID `json:"broker"`
+	Error  string           `json:"error"`
+}
+
+// TopicSizes says what the cluster stores. The maps are by topic id.
+type TopicSizes struct {
+	// Local sums all replicas. It includes a deleted topic while a broker hosts it.
+	Local      map[string]int64   `json:"localBytes"`
+	Remote     map[string]int64   `json:"remoteBytes"`
+	Deleting   []string           `json:"deleting"` // deleted topics that still have objects
+	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
+}
+
+// ProbeMethod is the call between nodes that takes a ProbeRequest and returns a ProbeResult. A
+// node answers it from the moment that it listens.
+const ProbeMethod = "status.node"
+
+// ProbeRequest asks a node for its state and for its copies of some partitions.
+type ProbeRequest struct {
+	Partitions []cluster.TopicPartition `json:"partitions"`
+}
+
+// ProbeResult is a node's answer to a ProbeRequest.
+type ProbeResult struct {
+	Node       cluster.BrokerID   `json:"node"`
+	Directory  string             `json:"directoryId"` // the directory id of metadata.log.dir
+	Serving    bool               `json:"serving"`
+	Reasons    []string           `json:"reasons"`            // why the node is not ready
+	Findings   []finding.Finding  `json:"findings,omitempty"` // Reasons in structured form
+	Full       []string           `json:"full"`               // a message for each log directory that refuses writes
+	Hung       bool               `json:"hung,omitempty"`
+	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // the brokers that this node cannot reach
+	Recovery   string             `json:"recovery,omitempty"`   // why the store needs `tier recover`, or may need it
+	Copies     []SurvivingReplica `json:"copies"`               // in the order of ProbeRequest.Partitions; empty unless Serving
+	StoreError string             `json:"storeError,omitempty"` // why the broker cannot use the object store
+	Unopened   bool               `json:"unopened,omitempty"`   // the broker cannot open replicas that it should lead
+	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
+
+	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles
+}

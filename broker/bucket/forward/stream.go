@@ -1,0 +1,193 @@
+package forward
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// responseTimeoutMargin is how long a write waits for its leader's answer, beyond all timeouts on its way.
+const responseTimeoutMargin = 2 * time.Second
+
+// Stream holds the unanswered writes of one client connection.
+type Stream struct {
+	f      *Forwarder
+	number uint64
+	ctx    context.Context // ends with the connection
+
+	// Forwarder.mu guards these.
+	open map[cluster.TopicPartition][]*pendingBatch // oldest first
+	lost bool
+	pace routeChooser
+	// newest is the latest write, and lastGroup the latest group with a write of this stream.
+	// Each is nil once done.
+	newest    *PendingWrite
+	lastGroup *batchGroup
+}
+
+// PendingWrite is a write that has been submitted.
+type PendingWrite struct {
+	stream   *Stream
+	write    Write // without batches
+	items    []pendingBatch
+	bytes    int64
+	deadline time.Time
+	timer    *time.Timer
+	left     int // items without a result
+	done     chan struct{}
+	// requests counts this request and those behind it whose responses wait only for it.
+	requests      int
+	heldBackBytes int
+}
+
+// pendingBatch is a batch that awaits its result on the forwarding broker. Forwarder.mu guards it.
+type pendingBatch struct {
+	Batch
+	of            *PendingWrite
+	readers       []cluster.BrokerID // the brokers that will download the batch; nil if a bundle would save nothing
+	leader        cluster.BrokerID   // NoBroker until it is sent
+	produceNumber uint64
+	result        Result
+	finished      bool
+}
+
+// Open returns the stream of a client connection. It needs no closing.
+func (f *Forwarder) Open(conn context.Context) *Stream {
+	return &Stream{f: f, number: f.numbers.Add(1), ctx: conn, open: map[cluster.TopicPartition][]*pendingBatch{}}
+}
+
+// Submit takes over a write with at least one batch. It blocks while the buffer is full,
+// and fails only if the connection ends meanwhile.
+func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
+	f, img := l.f, l.f.cfg.Image()
+	p := &PendingWrite{stream: l, write: w, items: make([]pendingBatch, len(w.Batches)), left: len(w.Batches), done: make(chan struct{})}
+	p.write.Batches = nil
+	for i, b := range w.Batches {
+		p.items[i] = pendingBatch{Batch: b, of: p, leader: cluster.NoBroker}
+		if _, part, ok := img.Partition(b.TP); ok && spansZones(img, part.ISR) {
+			p.items[i].readers = part.ISR
+		}
+		p.bytes += int64(len(b.Records) + batchOverhead)
+	}
+	if p.bytes = min(p.bytes, f.memoryMax()); !f.memory.TryAcquire(p.bytes) {
+		f.cfg.LimitHit(LimitBuffer)
+		if err := f.memory.Acquire(l.ctx, p.bytes); err != nil {
+			return nil, err
+		}
+	}
+	writable := f.cfg.Bundles.Writable()
+	wait := f.cfg.Settings.Linger + 2*f.cfg.Settings.Timeout + w.Timeout + responseTimeoutMargin
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p.deadline, p.timer = time.Now().Add(wait), time.AfterFunc(wait, p.expire)
+	for i := range p.items {
+		l.open[p.items[i].TP] = append(l.open[p.items[i].TP], &p.items[i])
+	}
+	way := routeStore
+	if f.cfg.Settings.Adaptive && w.Acks != 0 {
+		way, p.requests, l.newest = l.pace.recordRequest(time.Now(), size), 1, p
+	}
+	if way == routeStore {
+		f.addToGroupLocked(p, writable)
+	} else if bytes := f.sendDirectLocked(p); way == routeDirect {
+		p.heldBackBytes = bytes
+	}
+	return p, nil
+}
+
+// CountUnforwarded records a Produce request without forwarded batches. Responses keep their
+// order, so the store's latency delays this request too.
+func (l *Stream) CountUnforwarded(size RequestSize) {
+	l.f.mu.Lock()
+	defer l.f.mu.Unlock()
+	now := time.Now()
+	if l.pace.recordRequest(now, size); l.newest != nil {
+		l.newest.requests++
+	} else {
+		l.pace.recordResponses(now, 1)
+	}
+}
+
+// Await returns once the stream has no unanswered batch for a partition. An append that
+// is not forwarded must wait for that (B4). A nil Stream returns at once.
+func (l *Stream) Await(tp cluster.TopicPartition) {
+	for l != nil {
+		l.f.mu.Lock()
+		var done chan struct{}
+		if open := l.open[tp]; len(open) > 0 {
+			done = open[0].of.done
+		}
+		l.f.mu.Unlock()
+		if done == nil {
+			return
+		}
+		<-done
+	}
+}
+
+// AcksZeroFailed reports whether a write with acks=0 has failed.
+func (l *Stream) AcksZeroFailed() bool {
+	l.f.mu.Lock()
+	defer l.f.mu.Unlock()
+	return l.lost
+}
+
+// HeldBackBytes returns the bytes that bypass the store because its latency was slowing their connection.
+func (p *PendingWrite) HeldBackBytes() int { return p.heldBackBytes }
+
+// Done is closed when every batch has its result.
+func (p *PendingWrite) Done() <-chan struct{} { return p.done }
+
+// Result returns the outcome of a batch, once Done is closed.
+func (p *PendingWrite) Result(batch int) Result { return p.items[batch].result }
+
+func (p *PendingWrite) expire() {
+	p.stream.f.mu.Lock()
+	defer p.stream.f.mu.Unlock()
+	for i := range p.items {
+		p.items[i].finishLocked(Result{Err: ErrTimedOut})
+	}
+}
+
+// overtakes reports whether sending this batch to a leader could pass an earlier batch
+// that another leader may still refuse.
+func (it *pendingBatch) overtakes(leader cluster.BrokerID) bool {
+	first := it.of.stream.open[it.TP][0]
+	return first.leader != cluster.NoBroker && first.leader != leader
+}
+
+// finishLocked gives the batch its result, unless it has one. A failure also fails the
+// unsent batches behind it (B4). They fail at once, so that later ones start afresh.
+func (it *pendingBatch) finishLocked(r Result) {
+	if it.finished {
+		return
+	}
+	l := it.of.stream
+	at := slices.Index(l.open[it.TP], it)
+	it.setResultLocked(r)
+	for _, later := range l.open[it.TP][at+1:] {
+		if r.failed() && later.leader == cluster.NoBroker {
+			later.setResultLocked(Result{Err: ErrNoLeader})
+		}
+	}
+	if l.open[it.TP] = slices.DeleteFunc(l.open[it.TP], func(o *pendingBatch) bool { return o.finished }); len(l.open[it.TP]) == 0 {
+		delete(l.open, it.TP)
+	}
+}
+
+func (it *pendingBatch) setResultLocked(r Result) {
+	p, f := it.of, it.of.stream.f
+	it.result, it.finished, it.Records = r, true, nil
+	delete(f.sent, it.produceNumber)
+	p.stream.lost = p.stream.lost || p.write.Acks == 0 && r.failed()
+	if p.left--; p.left == 0 {
+		p.timer.Stop()
+		if p.stream.pace.recordResponses(time.Now(), p.requests); p.stream.newest == p {
+			p.stream.newest = nil
+		}
+		f.memory.Release(p.bytes)
+		close(p.done)
+	}
+}

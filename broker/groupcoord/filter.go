@@ -1,0 +1,60 @@
+package groupcoord
+
+import (
+	"encoding/binary"
+	"hash/maphash"
+
+	"strandline/broker/group"
+)
+
+// filterWords sizes the Bloom filter at 16 KiB, which gives about 1% false positives with
+// 10,000 groups.
+const filterWords = 2048
+
+var filterSeed = maphash.MakeSeed()
+
+// groupFilter is a Bloom filter of the groups that may have records other than offsets, in the
+// view or in flight. It saves a view lookup on commits of groups that never had members.
+// All bits of a name are in one word. The zero value is empty. Deleted groups stay in it
+// until a full sweep rebuilds it.
+type groupFilter struct{ words []uint64 }
+
+func filterBits(id string) (word, bits uint64) {
+	h := maphash.String(filterSeed, id)
+	bits = 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)
+	return h >> 24 % filterWords, bits
+}
+
+func (s *groupFilter) add(id string) {
+	if s.words == nil {
+		s.words = make([]uint64, filterWords)
+	}
+	word, bits := filterBits(id)
+	s.words[word] |= bits
+}
+
+// mayContain returns false only if the group is certainly not stored.
+func (s *groupFilter) mayContain(id string) bool {
+	if s.words == nil {
+		return false
+	}
+	word, bits := filterBits(id)
+	return s.words[word]&bits == bits
+}
+
+// addToFilter adds the groups of appended records to the Bloom filter.
+func (s *shard) addToFilter(records []group.Record) {
+	for _, r := range records {
+		if r.Value == nil || group.IsOffsetKey(r.Key) || group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {
+			continue
+		}
+		k, err := group.ParseRecordKey(r.Key)
+		if err != nil {
+			continue // skip a malformed key
+		}
+		s.stored.add(k.Group)
+		if s.sweep.running {
+			s.sweep.stored.add(k.Group)
+		}
+	}
+}

@@ -1,0 +1,327 @@
+package queuecoord
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+const (
+	// deadLetterEnableKey is the topic setting that allows dead letters.
+	deadLetterEnableKey = "errors.deadletterqueue.group.enable"
+	// deadLetterBatchBytes is the size at which a batch of dead letters is sent.
+	deadLetterBatchBytes = 512 << 10
+	// deadLetterBytesMax bounds one dead letter, which must fit a frame.
+	deadLetterBytesMax = frameBytesMax / 4
+	// recordOverheadBytes is an upper bound on the encoding overhead of a record or a header.
+	recordOverheadBytes = 32
+	// The back-off after a failed dead-letter write doubles between these bounds. A metadata change ends the wait.
+	deadLetterBackoffMin = 20 * time.Millisecond
+	deadLetterBackoffMax = 5 * time.Second
+)
+
+// errBatchRefused says that a topic refuses the content of a batch, so a repetition cannot help.
+var errBatchRefused = errors.New("the topic refuses the dead letters")
+
+// startDeadLetterWriter starts to write dead letters if some are due, with o.mu held.
+func (o *leaderQueue) startDeadLetterWriter() {
+	if !o.writingDeadLetters && len(o.pendingDeadLetters) > 0 {
+		o.writingDeadLetters = o.q.spawn(o.writeDeadLetters)
+	}
+}
+
+// writeDeadLetters writes dead letters for the runs that are saved as rejected or exhausted (V5).
+func (o *leaderQueue) writeDeadLetters() {
+	for failures := 0; ; {
+		img, changed := o.q.image()
+		o.mu.Lock()
+		state, runs := o.state, o.state.PendingDeadLetters(o.pendingDeadLetters)
+		if len(runs) == 0 || o.ctx.Err() != nil {
+			o.writingDeadLetters, o.deadLetterErr = false, nil
+			o.mu.Unlock()
+			return
+		}
+		o.mu.Unlock()
+		settings := o.q.Settings(o.key.Group)
+		var l deadLetterBatch
+		var err error
+		if settings.DeadLetterTopic != "" {
+			l, err = o.writeDeadLetterBatch(img, settings, runs)
+		} else {
+			l, err = o.findDropped(runs)
+		}
+		o.mu.Lock()
+		if state == o.state {
+			o.deadLetterErr = err
+			for _, s := range l.gaps {
+				state.FinishPending(s.First, s.End)
+			}
+			for _, s := range l.covered {
+				state.FinishDeadLetters(s.First, s.End, settings.DeadLetterTopic != "")
+			}
+			o.afterChange()
+		}
+		o.mu.Unlock()
+		if err == nil {
+			failures = 0
+			continue
+		}
+		wait := backoff.Pause(failures, deadLetterBackoffMin, deadLetterBackoffMax)
+		if failures++; wait == deadLetterBackoffMax && failures%60 == 10 {
+			o.q.cfg.Logger.Warn("a share group's dead letters cannot be written; they wait until that works",
+				"group", o.key.Group, "topic", settings.DeadLetterTopic, "reason", err)
+		}
+		pause(o.ctx, changed, wait)
+	}
+}
+
+// deadLetterTopic returns the topic for a group's dead letters. In place of ACLs, it checks the topic's
+// name prefix and enable setting.
+func (q *Queues) deadLetterTopic(ctx context.Context, img *image.Image, s group.ShareSettings) (*image.Topic, error) {
+	t, ok := img.Topic(s.DeadLetterTopic)
+	switch {
+	case strings.HasPrefix(s.DeadLetterTopic, "__") || !strings.HasPrefix(s.DeadLetterTopic, s.DeadLetterPrefix):
+		return nil, fmt.Errorf("the name of topic %s must begin with %q (errors.deadletterqueue.topic.name.prefix), and not with \"__\"", s.DeadLetterTopic, s.DeadLetterPrefix)
+	case !ok && s.DeadLetterAutoCreate:
+		res, err := q.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{{
+			Name: s.DeadLetterTopic, Partitions: -1, Replication: -1, Configs: map[string]string{deadLetterEnableKey: "true", "message.timestamp.type": "CreateTime"},
+		}}})
+		if created, ok := res.(request.CreateTopicsResult); ok && len(created.Topics) == 1 {
+			err = created.Topics[0].Err
+		}
+		return nil, fmt.Errorf("creating topic %s: %w", s.DeadLetterTopic, cmp.Or(err, errors.New("it is not ready yet")))
+	case !ok:
+		return nil, fmt.Errorf("topic %s does not exist; create it with %s=true", s.DeadLetterTopic, deadLetterEnableKey)
+	case !q.cfg.TopicSettings(img, t).DeadLetters:
+		return nil, fmt.Errorf("topic %s needs %s=true", t.Name, deadLetterEnableKey)
+	}
+	return t, nil
+}
+
+// writeDeadLetterBatch appends one batch of dead letters. It halves a batch that the topic refuses, and sends a single refused
+// dead letter without its record's key and value. After an error, the result is empty.
+func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettings, runs []group.Run) (deadLetterBatch, error) {
+	ctx, cancel := context.WithTimeout(o.ctx, remoteReadTimeout)
+	defer cancel()
+	target, err := o.q.deadLetterTopic(ctx, img, s)
+	if err != nil {
+		return deadLetterBatch{}, err
+	}
+	topic, ok := img.TopicByID(o.key.Topic)
+	if !ok {
+		return deadLetterBatch{}, partition.ErrNotLeader
+	}
+	limits := o.q.cfg.TopicSettings(img, target)
+	to := cluster.TopicPartition{Topic: target.ID, Partition: o.key.Partition % int32(len(target.Partitions))}
+	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
+		l := deadLetterBatch{
+			o: o, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
+			reads:    s.DeadLetterCopy || o.topicIsCompacted(),
+			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
+		}
+		if err := l.fill(ctx, runs); len(l.covered)+len(l.gaps) == 0 {
+			return deadLetterBatch{}, err
+		}
+		count := l.batch.Count()
+		if count == 0 {
+			return l, nil
+		}
+		switch err := o.q.callLeader(to, call{kind: kindAppend, key: keyOf("", to), bytes: l.batch.Build()}).Wait(o.ctx); {
+		case err == nil:
+			return l, nil
+		case errors.Is(err, errBatchRefused) && count > 1:
+			countMax = count / 2
+		case errors.Is(err, errBatchRefused) && copies:
+			countMax, copies = 1, false
+			runs = slices.DeleteFunc(runs, func(r group.Run) bool { return r.Last < l.covered[0].First })
+		default:
+			return deadLetterBatch{}, fmt.Errorf("appending to partition %d of topic %s: %w", to.Partition, target.Name, err)
+		}
+	}
+}
+
+// findDropped separates dropped records from compaction gaps, for a group without a dead-letter topic.
+func (o *leaderQueue) findDropped(runs []group.Run) (deadLetterBatch, error) {
+	ctx, cancel := context.WithTimeout(o.ctx, remoteReadTimeout)
+	defer cancel()
+	l := deadLetterBatch{o: o, reads: o.topicIsCompacted()}
+	err := l.fill(ctx, runs)
+	return l, err
+}
+
+func (o *leaderQueue) topicIsCompacted() bool {
+	img := o.q.cfg.Watch.Image()
+	topic, ok := img.TopicByID(o.key.Topic)
+	return ok && o.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
+}
+
+// deadLetterBatch builds one batch of dead letters.
+type deadLetterBatch struct {
+	o     *leaderQueue
+	topic string
+	// reads says that the source partition is read, to copy its records or to find compaction gaps.
+	reads, copies, needsKeys bool
+	countMax, bytesMax       int
+	batch                    *recordbatch.Builder // nil if the group has no dead-letter topic
+	// covered has the offsets with a dead letter in the batch, and gaps those that compaction has removed.
+	covered, gaps []queue.OffsetRange
+	decoder       recordbatch.Decoder
+	// records is the remainder of the source batch that ends at readEnd. damaged says that some failed to decode.
+	records []recordbatch.Record
+	readEnd cluster.Offset
+	damaged bool
+}
+
+// fill adds dead letters until the batch is full. It skips a run that cannot be read, and
+// returns the first such error.
+func (l *deadLetterBatch) fill(ctx context.Context, runs []group.Run) (unreadable error) {
+	for _, r := range runs {
+		for at := r.First; at <= r.Last; at++ {
+			source, gap, err := l.sourceRecord(ctx, at)
+			if err != nil {
+				unreadable = cmp.Or(unreadable, fmt.Errorf("reading the record at offset %d: %w", at, err))
+				break
+			}
+			if gap {
+				l.gaps = appendOffset(l.gaps, at)
+			} else if l.batch == nil || l.add(r, at, source) {
+				l.covered = appendOffset(l.covered, at)
+			} else {
+				return unreadable
+			}
+		}
+	}
+	return unreadable
+}
+
+func appendOffset(spans []queue.OffsetRange, at cluster.Offset) []queue.OffsetRange {
+	if last := len(spans) - 1; last >= 0 && spans[last].End == at {
+		spans[last].End++
+		return spans
+	}
+	return append(spans, queue.OffsetRange{First: at, End: at + 1})
+}
+
+// add adds one dead letter, unless the batch is full.
+func (l *deadLetterBatch) add(r group.Run, at cluster.Offset, source recordbatch.Record) bool {
+	headers, size := l.headers(r, at), recordOverheadBytes
+	for _, h := range headers {
+		size += len(h.Key) + len(h.Value) + recordOverheadBytes/4
+	}
+	if !l.copies || recordbatch.HeaderBytes+size+len(source.Key)+len(source.Value) > l.bytesMax {
+		source = recordbatch.Record{}
+	}
+	if l.needsKeys && source.Key == nil { // with a null value, the dead letter would be a tombstone
+		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at), append([]byte{}, source.Value...)
+	}
+	size += len(source.Key) + len(source.Value)
+	if n := l.batch.Count(); n >= l.countMax || n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, deadLetterBatchBytes) {
+		return false
+	}
+	l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)
+	return true
+}
+
+func (l *deadLetterBatch) headers(r group.Run, at cluster.Offset) (headers []recordbatch.Header) {
+	cause := "Offset rejected by client."
+	if r.State == group.RunExhausted {
+		cause = "Offset delivery count exceeded the threshold."
+	}
+	for _, h := range [...][2]string{
+		{"topic", l.topic},
+		{"partition", strconv.Itoa(int(l.o.key.Partition))},
+		{"offset", strconv.FormatInt(int64(at), 10)},
+		{"group", l.o.key.Group},
+		{"delivery.count", strconv.Itoa(int(r.Deliveries))},
+		{"message", cause},
+	} {
+		headers = append(headers, recordbatch.Header{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
+	}
+	return headers
+}
+
+// sourceRecord returns the record to copy. It is empty if the log start has passed the record, or if it
+// cannot be decoded. gap says that the log has no record at the offset.
+func (l *deadLetterBatch) sourceRecord(ctx context.Context, at cluster.Offset) (_ recordbatch.Record, gap bool, _ error) {
+	if !l.reads || at < l.o.replica.LogStartOffset() {
+		return recordbatch.Record{}, false, nil
+	}
+	if at >= l.readEnd {
+		if err := l.decodeSourceBatch(ctx, at); err != nil || at >= l.readEnd { // a new leader's high watermark may trail
+			return recordbatch.Record{}, false, cmp.Or(err, partition.ErrOffsetNotAvailable)
+		}
+	}
+	i, found := slices.BinarySearchFunc(l.records, at, func(r recordbatch.Record, o cluster.Offset) int { return int(r.Offset - o) })
+	if !found {
+		return recordbatch.Record{}, !l.damaged, nil
+	}
+	return l.records[i], false, nil
+}
+
+// decodeSourceBatch reads the batch that holds an offset.
+func (l *deadLetterBatch) decodeSourceBatch(ctx context.Context, at cluster.Offset) error {
+	p, err := l.o.q.readAnyTier(ctx, l.o.replica, readRequest(at, 1, false))
+	if err != nil {
+		return err
+	}
+	defer p.release()
+	if l.records, l.damaged = nil, false; len(p.batches) == 0 {
+		l.readEnd = p.End
+		return nil
+	}
+	batch := make(recordbatch.Batch, p.batches[0].bytes)
+	if err := p.readAt(batch, p.batches[0].at); err != nil {
+		return err
+	}
+	l.readEnd = p.batches[0].End
+	for record, err := range l.decoder.Records(batch) {
+		if l.damaged = l.damaged || err != nil; err == nil && record.Offset >= at {
+			l.records = append(l.records, record)
+		}
+	}
+	return nil
+}
+
+// appendDeadLetters appends a batch as a producer with acks=all would.
+func (q *Queues) appendDeadLetters(ctx context.Context, tp cluster.TopicPartition, batch []byte) error {
+	replica, err := q.cfg.Replica(tp)
+	if err != nil {
+		return err
+	}
+	if !q.cfg.Leads(tp) {
+		return partition.ErrNotLeader
+	}
+	_, ack, err := replica.Append(partition.AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: partition.FromClient})
+	for _, refusal := range []error{partition.ErrMessageTooLarge, partition.ErrRecordListTooLarge, partition.ErrInvalidRecord, partition.ErrCorruptBatch} {
+		if errors.Is(err, refusal) {
+			return fmt.Errorf("%w: %w", errBatchRefused, err)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if replica.Traffic().In.Add(int64(len(batch))); ack == nil {
+		return nil
+	}
+	select {
+	case <-ack.Done():
+		return ack.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

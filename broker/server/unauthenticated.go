@@ -1,0 +1,105 @@
+package server
+
+import "time"
+
+// Limits on unauthenticated connections.
+const (
+	loginTimeout       = 10 * time.Second // from the accept, so it includes a TLS handshake
+	unauthenticatedMax = 1024             // per listener
+	// loginGrace is how long a connection is safe from being closed to make room. Without
+	// it, many real clients that connect at once would push each other out.
+	loginGrace = time.Second
+	// Only largeFramesMax connections at a time may send a frame above smallFrameBytes.
+	smallFrameBytes = 16 << 10
+	largeFramesMax  = 32
+)
+
+// unauthenticatedConns holds the connections that have yet to log in. Server.mu guards waiting.
+type unauthenticatedConns struct {
+	waiting         map[string]map[*conn]pendingLogin // by listener
+	largeFrameSlots chan struct{}
+}
+
+type pendingLogin struct {
+	since   time.Time
+	timeout *time.Timer
+}
+
+// beginLoginLocked starts the login of a new connection, if its listener asks for one.
+func (s *Server) beginLoginLocked(c *conn) {
+	if _, ok := c.nc.(adoptedConn); ok {
+		return
+	}
+	listener := c.info.Listener
+	session := s.cfg.SASL.OpenSession(listener, c.info.Remote, func() { c.close(reasonUserDeleted) })
+	if session == nil {
+		return
+	}
+	c.login = &login{Session: session}
+	if s.unauthenticated.waiting[listener] == nil {
+		s.unauthenticated.waiting[listener] = map[*conn]pendingLogin{}
+	}
+	s.unauthenticated.waiting[listener][c] = pendingLogin{time.Now(), time.AfterFunc(loginTimeout, func() { c.close(reasonLoginTimeout) })}
+}
+
+func (s *Server) endLoginLocked(c *conn) {
+	if v, ok := s.unauthenticated.waiting[c.info.Listener][c]; ok {
+		v.timeout.Stop()
+		delete(s.unauthenticated.waiting[c.info.Listener], c)
+	}
+}
+
+// markAuthenticated removes a connection from the unauthenticated ones after its login.
+func (s *Server) markAuthenticated(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.endLoginLocked(c)
+	s.room.Broadcast()
+}
+
+// awaitRoomLocked waits once for a connection slot on a listener to free up. Unauthenticated
+// connections cannot keep the slots: one is closed as soon as its loginGrace is over.
+func (s *Server) awaitRoomLocked(listener string) {
+	if victim, since := s.pickToCloseLocked(listener); victim != nil {
+		if left := loginGrace - time.Since(since); left > 0 {
+			defer time.AfterFunc(left, func() {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.room.Broadcast()
+			}).Stop()
+		} else {
+			victim.close(reasonLoginCrowded)
+		}
+	}
+	s.room.Wait()
+}
+
+// pickToCloseLocked returns the oldest unauthenticated connection of the address that has the most. It
+// considers other listeners only if the exhausted limit is not this listener's own.
+func (s *Server) pickToCloseLocked(listener string) (victim *conn, since time.Time) {
+	own := !s.listenerHasRoomLocked(listener)
+	type address struct {
+		count  int
+		oldest *conn
+		since  time.Time
+	}
+	addresses, most := map[string]address{}, 0
+	for name, waiting := range s.unauthenticated.waiting {
+		if own && name != listener {
+			continue
+		}
+		for c, v := range waiting {
+			a := addresses[c.ip]
+			if a.count++; a.oldest == nil || v.since.Before(a.since) {
+				a.oldest, a.since = c, v.since
+			}
+			addresses[c.ip] = a
+		}
+	}
+	for _, a := range addresses {
+		if a.count > most || a.count == most && a.since.Before(since) {
+			most, victim, since = a.count, a.oldest, a.since
+		}
+	}
+	return victim, since
+}

@@ -1,0 +1,98 @@
+package keyindex
+
+import (
+	"fmt"
+	"slices"
+
+	"strandline/metadata/store"
+)
+
+const (
+	// removalKeysMax is how many keys a BeginKeyRemoval holds in memory.
+	removalKeysMax = 1 << 16
+	hashBytes      = 16
+)
+
+// BeginKeyRemoval collects the keys whose tombstones a rewrite drops, and removes them from
+// the index once the rewrite has committed (K4). Keys that exceed its memory spill
+// into lists in the database. It may be abandoned at any time: the next KeyRemoval
+// that spills deletes the abandoned lists unread.
+type KeyRemoval struct {
+	p            *Partition
+	hashes       []hash
+	spilledLists uint32
+}
+
+// BeginKeyRemoval begins to collect keys. A partition has one BeginKeyRemoval at a time.
+func (p *Partition) BeginKeyRemoval() *KeyRemoval { return &KeyRemoval{p: p} }
+
+// AddKey adds a key whose latest record is a dropped tombstone.
+func (f *KeyRemoval) AddKey(key []byte) error {
+	f.hashes = append(f.hashes, f.p.meta.secret.sum(key))
+	if len(f.hashes) < removalKeysMax {
+		return nil
+	}
+	b := f.p.db.NewWriteBatch()
+	defer func() { _ = b.Close() }()
+	if f.spilledLists == 0 {
+		b.DeleteRange(store.KeyIndexPendingDeleteRange(f.p.meta.id))
+	}
+	b.Set(store.KeyIndexPendingDeleteKey(f.p.meta.id, f.spilledLists), f.drainHashes())
+	f.spilledLists++
+	return b.Commit(store.NoSync)
+}
+
+// drainHashes returns the buffered hashes as a sorted list and empties the buffer.
+func (f *KeyRemoval) drainHashes() []byte {
+	slices.SortFunc(f.hashes, hash.compare)
+	list := make([]byte, 0, len(f.hashes)*hashBytes)
+	for _, h := range f.hashes {
+		list = h.append(list)
+	}
+	f.hashes = f.hashes[:0]
+	return list
+}
+
+// Commit removes the keys. Call it after the rewrite has committed, and before the
+// index is fed again.
+func (f *KeyRemoval) Commit() error {
+	for ; f.spilledLists > 0; f.spilledLists-- {
+		at := store.KeyIndexPendingDeleteKey(f.p.meta.id, f.spilledLists-1)
+		list, _, err := f.p.db.Get(at)
+		if err != nil {
+			return err
+		}
+		if len(list) != removalKeysMax*hashBytes {
+			return fmt.Errorf("%w: a list of keys to forget", ErrCorrupt)
+		}
+		if err := f.p.deleteKeys(list, at); err != nil {
+			return err
+		}
+	}
+	return f.p.deleteKeys(f.drainHashes(), nil)
+}
+
+// deleteKeys deletes the keys in a list of hashes, and the list itself if it was spilled.
+func (p *Partition) deleteKeys(list, parkedAt []byte) error {
+	if len(list) == 0 {
+		return nil
+	}
+	b := p.db.NewWriteBatch()
+	defer func() { _ = b.Close() }()
+	var key []byte
+	for h := range slices.Chunk(list, hashBytes) {
+		key = store.AppendKeyIndexEntryKey(key[:0], p.meta.id, h)
+		b.Delete(key)
+	}
+	if parkedAt != nil {
+		b.Delete(parkedAt)
+	}
+	m := p.meta
+	m.keys = max(0, m.keys-int64(len(list)/hashBytes))
+	b.Set(store.KeyIndexMetaKey(p.tp), m.encode())
+	if err := b.Commit(store.NoSync); err != nil {
+		return err
+	}
+	p.meta = m
+	return nil
+}

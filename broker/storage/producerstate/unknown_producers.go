@@ -1,0 +1,60 @@
+package producerstate
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// ErrSendAgain refuses a batch that may have overtaken an earlier one. The client must retry.
+var ErrSendAgain = errors.New("the batch must be sent again")
+
+const (
+	// unknownProducersMax bounds the entries for one partition. An evicted producer is refused once more.
+	unknownProducersMax = 10_000
+	// refusedSequenceTTL is how long a refused sequence blocks higher ones. Its client may have
+	// given it up.
+	refusedSequenceTTL = time.Minute
+)
+
+// UnknownProducers keeps an unknown producer's first batches in order when they may reach the
+// leader by different routes (S7). The zero value is empty.
+type UnknownProducers struct {
+	lowest map[cluster.ProducerID]refusedBatch
+}
+
+type refusedBatch struct {
+	epoch    cluster.ProducerEpoch
+	sequence int32
+	at       time.Time
+}
+
+// Check validates a data batch that has passed the manager's checks. A client retries in
+// order, so the lowest refused sequence has no predecessor on its way when it returns.
+func (n *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
+	id, epoch, sequence := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	lowest, refused := n.lowest[id]
+	if m.producers[id] != nil || sequence <= 0 || refused && epoch == lowest.epoch && sequence == lowest.sequence {
+		delete(n.lowest, id)
+		return nil
+	}
+	if n.lowest == nil || !refused && len(n.lowest) >= unknownProducersMax {
+		n.lowest = map[cluster.ProducerID]refusedBatch{}
+	}
+	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch || epoch == lowest.epoch && sequence < lowest.sequence {
+		n.lowest[id] = refusedBatch{epoch, sequence, now}
+	}
+	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)
+}
+
+// OffsetAfterLastMarker returns the offset after the producer's last marker. It is 0 if Update has
+// seen none, because snapshots do not hold it.
+func (m *Manager) OffsetAfterLastMarker(id cluster.ProducerID) cluster.Offset {
+	if p := m.producers[id]; p != nil {
+		return p.afterMarker
+	}
+	return 0
+}

@@ -1,0 +1,68 @@
+package recordbatch
+
+import "math"
+
+// fastPathBytes covers a record's fields up to its key. It is a power of two, so a mask
+// replaces the bounds checks.
+const fastPathBytes = 16
+
+// checkRecordsFast accepts the records from p[pos] on while they are ordinary: valid, numbered in
+// order, within the topic's rules, and with numbers of at most two bytes. It returns the
+// position and index of the first other record. It refuses nothing; that is left to cursor.
+//
+// Nearly every produced record passes through checkRecordsFast. Unlike cursor, it does not store a
+// record's fields.
+func (e *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int, int32) {
+	if e.times.logAppendTime || e.bounds.brokerOnly {
+		return pos, index
+	}
+	keyBytesMin := -1
+	if e.keysRequired {
+		keyBytesMin = 0
+	}
+	for ; index < count && pos <= len(p)-fastPathBytes; index++ {
+		head := (*[fastPathBytes]byte)(p[pos : pos+fastPathBytes : pos+fastPathBytes])
+		size, at := fastVarint(head, 0)
+		end := pos + at + size
+		timestampDelta, at := fastVarint(head, at+1) // after the attributes
+		offsetDelta, at := fastVarint(head, at)
+		keyBytes, at := fastVarint(head, at)
+		at += pos + max(keyBytes, 0)
+		if end > len(p) || timestampDelta == varintTooLong || offsetDelta != int(index) || keyBytes < keyBytesMin || at > len(p)-fastPathBytes {
+			break
+		}
+		valueBytes, n := fastVarint((*[fastPathBytes]byte)(p[at:at+fastPathBytes:at+fastPathBytes]), 0)
+		at += n + max(valueBytes, 0)
+		ts := addTimestamp(e.times.first, int64(timestampDelta))
+		if valueBytes < -1 || at >= end || ts < e.bounds.low || ts > e.bounds.high {
+			break
+		}
+		if (p[at] != 0 || at+1 != end) && !endsWithHeaders(p[:end], at) {
+			break
+		}
+		e.MaxTimestamp, e.largestBytes, pos = max(e.MaxTimestamp, ts), max(e.largestBytes, size), end
+	}
+	return pos, index
+}
+
+// varintTooLong stands for a number of more than two bytes. It is lower than any length
+// or offset delta that checkRecordsFast accepts.
+const varintTooLong = math.MinInt32
+
+// fastVarint reads the zigzag number at head[at], and returns the position behind it.
+func fastVarint(head *[fastPathBytes]byte, at int) (v, next int) {
+	v, next = int(head[at&(fastPathBytes-1)]), at+1
+	if v >= 0x80 {
+		v, next = v-0x80+int(head[next&(fastPathBytes-1)])<<7, at+2
+		if v >= 0x4000 {
+			return varintTooLong, next
+		}
+	}
+	return v>>1 ^ -(v & 1), next
+}
+
+// endsWithHeaders reports whether p holds a header count at pos, and then those headers.
+func endsWithHeaders(p []byte, pos int) bool {
+	count, pos := varint(p, pos)
+	return pos >= 0 && count >= 0 && checkHeaders(p, pos, count)
+}

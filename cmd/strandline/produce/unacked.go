@@ -1,0 +1,76 @@
+package produce
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// inputLine is a record with its line number. It is also the record's Context, which
+// leads from the record back to it without a second allocation.
+type inputLine struct {
+	context.Context
+	record     kgo.Record
+	number     int
+	prev, next *inputLine // neighbours in the unackedLines list
+}
+
+func lineOf(r *kgo.Record) *inputLine {
+	line, _ := r.Context.(*inputLine)
+	return line
+}
+
+// unackedLines lists the lines that are sent and not acknowledged, in the order of the
+// input. Partitions acknowledge independently, so a count would not tell which.
+type unackedLines struct {
+	mu          sync.Mutex
+	first, last *inputLine
+	latest      int // the number of the last line sent
+}
+
+func (l *unackedLines) add(line *inputLine) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.last == nil {
+		l.first = line
+	} else {
+		l.last.next = line
+	}
+	line.prev, l.last, l.latest = l.last, line, line.number
+}
+
+func (l *unackedLines) remove(line *inputLine) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if line.prev == nil {
+		l.first = line.next
+	} else {
+		line.prev.next = line.next
+	}
+	if line.next == nil {
+		l.last = line.prev
+	} else {
+		line.next.prev = line.prev
+	}
+	line.prev, line.next = nil, nil
+}
+
+// firstLineNumber returns the number of the first line that is not acknowledged.
+func (l *unackedLines) firstLineNumber() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.first != nil {
+		return l.first.number
+	}
+	return l.latest + 1
+}
+
+// lineError is the failure of a record. If the broker refused a batch, the record is
+// the batch's first.
+type lineError struct {
+	error
+	line *inputLine
+}
+
+func (e *lineError) Unwrap() error { return e.error }

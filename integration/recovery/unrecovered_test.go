@@ -1,0 +1,54 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/recovery"
+)
+
+func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	old := startSite(t, 1, store)
+	for _, name := range []string{"gone", "rest", "urgent"} {
+		old.create(name, 1)
+		old.fill(name, 1, 2, "old")
+		old.commit("kept", name, 0, 1)
+		old.commit("deleted", name, 0, 1)
+	}
+	old.run("topic", "create", "plain", "--config", "remote.storage.enable=false")
+	for _, id := range []string{"saved", "revoked"} {
+		old.run("quota", "set", "--client-id", id, "producer_byte_rate=1000000")
+	}
+	old.flush("gone", "rest", "urgent")
+	want := old.records("rest", "urgent")
+	old.KillAll()
+
+	s := startSite(t, 1, store)
+	require.True(t, s.recover("--topic", "urgent", "--topic", "gone", "--execute").LeavesUnrecovered)
+	s.run("tier", "resume")
+	require.Contains(t, s.run("tier", "status"), "only chosen topics")
+	s.run("topic", "delete", "gone")
+	s.run("group", "delete", "deleted")
+	s.run("quota", "set", "--client-id", "revoked", "producer_byte_rate=5")
+	s.run("quota", "delete", "--client-id", "revoked")
+	s.KillAll()
+	s.Start()
+
+	plan := s.recover("--execute")
+	require.Equal(t, recovery.OmittedSettings{Groups: []string{"deleted"}}, plan.LeftOut)
+	require.Equal(t, []string{"__consumer_offsets", "plain", "rest", "urgent"}, strings.Fields(s.run("topic", "list", "--names")))
+	require.Equal(t, want, s.records("rest", "urgent"))
+	require.Equal(t, map[string]string{"rest-0": "1 note", "urgent-0": "1 note"}, s.offsets("kept"))
+	require.Empty(t, s.offsets("deleted"))
+	require.Contains(t, s.run("quota", "list"), "saved")
+	require.NotContains(t, s.run("quota", "list"), "revoked")
+
+	s.run("quota", "delete", "--client-id", "saved")
+	require.Contains(t, s.run("tier", "recover", "--execute"), "No topic needs a recovery")
+	require.NotContains(t, s.run("quota", "list"), "saved", "the rest returns once")
+	require.NotContains(t, s.run("tier", "status"), "only chosen topics")
+}

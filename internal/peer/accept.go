@@ -1,0 +1,169 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+)
+
+// loginStepsMax bounds the tokens of a login. SCRAM needs two.
+const loginStepsMax = 4
+
+// incomingConn is an incoming connection whose first byte, still unread, is the magic one.
+type incomingConn struct {
+	conn      net.Conn
+	encrypted bool
+	principal string
+}
+
+// acceptNode authenticates a caller and answers its greeting. It returns the function that
+// serves the stream, or nil after closing the connection.
+func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope Scope, g *Guard) (serve func()) {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	defer cancel()
+	accepted := c.conn
+	stop := context.AfterFunc(ctx, func() { _ = accepted.Close() })
+	var hello greeting
+	if _, err := c.conn.Read(make([]byte, 1)); err != nil || readFrame(c.conn, greetingMaxBytes, &hello) != nil {
+		return nil
+	}
+	if err := g.admit(ctx, &c, &hello); err != nil {
+		m.refuse(c.conn, g, err)
+		return nil
+	}
+	m.mu.Lock()
+	answer, h := greeting{Identity: m.self, Stream: hello.Stream}, m.streams[hello.Stream]
+	m.mu.Unlock()
+	origin := Endpoint{Node: hello.Node, Address: hello.Reverse}
+	switch hello.Stream {
+	case callStream:
+		h = streamHandler{scope, func(c net.Conn, from Identity) { m.serveCalls(c, from, scope) }}
+	case reverseStream:
+		h = streamHandler{Controller, func(c net.Conn, _ Identity) { m.holdReverseConn(c, origin) }}
+	}
+	if h.scope&scope == 0 || answer.inOtherCluster(hello.Identity) {
+		answer.Stream = ""
+	} else if scope == Controller {
+		m.expectReverseConns(origin)
+	}
+	if writeFrame(c.conn, answer) != nil || answer.Stream == "" || !stop() {
+		_ = c.conn.Close() // also stops the Guard.Watch of the connection's login
+		return nil
+	}
+	return func() { h.serve(c.conn, hello.Identity) }
+}
+
+// failedLogin is an error of a SASL exchange. Its text stays in this node's log, since it
+// may tell which users exist.
+type failedLogin struct{ error }
+
+// refuse answers with the cause and without the cluster id. A silent close would look like
+// the end of this process.
+func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
+	m.logRefusal(c, g, cause)
+	answer := greeting{Identity: Identity{Node: m.Self().Node}, Refusal: cause.Error()}
+	if _, ok := errors.AsType[failedLogin](cause); ok {
+		answer.Refusal = "the SASL login failed: the mechanism is not enabled there, or the credentials are not in that node's static settings; its log names the cause"
+	}
+	_ = writeFrame(c, answer)
+}
+
+func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
+	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
+}
+
+// admit decides whether a caller may act as a node, and audits that. hello is its first frame,
+// which a login replaces with the frame that follows it.
+func (g *Guard) admit(ctx context.Context, c *incomingConn, hello *greeting) error {
+	if g.Plaintext && !c.encrypted && hello.Login == nil {
+		return nil
+	}
+	mechanism := "none"
+	if hello.Login != nil {
+		mechanism = hello.Login.Mechanism
+	} else if c.principal != Anonymous {
+		mechanism = certificateMechanism
+	}
+	err := g.check(ctx, c, hello)
+	if err == nil && g.Login != nil && g.Watch != nil {
+		err = g.closeOnRevoke(c, mechanism)
+	}
+	if err != nil || c.principal != Anonymous {
+		g.audit(c.conn, c.principal, mechanism, err)
+	}
+	return err
+}
+
+// certificateMechanism is the mechanism name for a caller that a TLS certificate identifies.
+const certificateMechanism = "SSL"
+
+func (g *Guard) audit(c net.Conn, principal, mechanism string, err error) {
+	if g.Audit != nil {
+		g.Audit(AuthAttempt{Remote: c.RemoteAddr().String(), Principal: principal, Mechanism: mechanism, Err: err})
+	}
+}
+
+func (g *Guard) check(ctx context.Context, c *incomingConn, hello *greeting) (err error) {
+	switch {
+	case g.TLS != nil && !c.encrypted:
+		return errNeedsTLS
+	case g.Login == nil && hello.Login != nil:
+		return errNoLogin
+	case g.Login != nil && hello.Login == nil:
+		return errNeedsLogin
+	case g.Login != nil:
+		if c.principal, err = g.logIn(ctx, c.conn, hello); err != nil {
+			return failedLogin{fmt.Errorf("the SASL login failed: %w", err)}
+		}
+	}
+	if g.Admits != nil && !g.Admits(ctx, c.principal) {
+		return fmt.Errorf("%s may not act as a node: if it is one, add it to node.principals on every node", c.principal)
+	}
+	return nil
+}
+
+// closeOnRevoke closes the caller's connection when its login ends. Other connections stay unwrapped,
+// since sendfile needs their descriptor.
+func (g *Guard) closeOnRevoke(c *incomingConn, mechanism string) error {
+	conn := c.conn
+	stop, err := g.Watch(mechanism, c.principal, func() { _ = conn.Close() })
+	if err != nil {
+		return failedLogin{fmt.Errorf("the SASL login failed: %w", err)}
+	}
+	if stop != nil {
+		c.conn = revocableConn{conn, stop}
+	}
+	return nil
+}
+
+// revocableConn is a connection whose Close ends a Guard.Watch.
+type revocableConn struct {
+	net.Conn
+	stop func()
+}
+
+func (w revocableConn) Close() error {
+	w.stop()
+	return w.Conn.Close()
+}
+
+func (g *Guard) logIn(ctx context.Context, c net.Conn, frame *greeting) (string, error) {
+	exchange, err := g.Login(frame.Login.Mechanism)
+	if err != nil {
+		return "", err
+	}
+	for step := 0; step < loginStepsMax && frame.Login != nil; step++ {
+		reply, principal, err := exchange(ctx, frame.Login.Token)
+		if err == nil {
+			err = writeFrame(c, greeting{Login: &loginStep{Token: reply, Done: principal != ""}})
+		}
+		if *frame = (greeting{}); err == nil {
+			err = readFrame(c, greetingMaxBytes, frame)
+		}
+		if err != nil || principal != "" {
+			return principal, err
+		}
+	}
+	return "", errors.New("the exchange was not completed")
+}

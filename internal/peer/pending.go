@@ -1,0 +1,35 @@
+package peer
+
+import (
+	"context"
+	"io"
+
+	"strandline/internal/connlimit"
+)
+
+// pendingLimit bounds a listener's connections that are not served yet.
+const pendingConnsMax = 1024
+
+// LimitPendingConns lowers the number of connections that a listener holds before they are
+// served, for want of descriptors. limit must return at least 1. Call it before Split.
+func (m *Mesh) LimitPendingConns(limit func() int) {
+	m.pendingLimit = func() int { return min(pendingConnsMax, limit()) }
+}
+
+// pendingConns holds the connections that are silent, in a handshake, or waiting for the server.
+// At the limit the oldest ends, so connections that stall cannot lock the nodes out.
+type pendingConns struct{ connlimit.List }
+
+// track adds c, and returns a context that ends when c is evicted. Older connections
+// that c evicts are closed before track returns, so their descriptors are free.
+func (s *pendingConns) track(parent context.Context, c io.Closer, limit int) (ctx context.Context, leave func()) {
+	ctx, end := context.WithCancel(parent)
+	remove, _ := s.Add(limit, 0, func() {
+		end()
+		_ = c.Close()
+	})
+	return ctx, func() {
+		end()
+		remove()
+	}
+}

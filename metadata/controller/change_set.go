@@ -1,0 +1,180 @@
+package controller
+
+import (
+	"slices"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// changeSet collects the partition changes of one request or one reconciliation.
+type changeSet struct {
+	c            *Controller
+	clustered    bool
+	brokers      map[cluster.BrokerID]*image.Broker
+	layers       config.Layers
+	defaults     config.TopicDefaults
+	load         *replicaLoad
+	electionsWon map[cluster.BrokerID]int
+
+	pack            recordPacker
+	changed         map[cluster.TopicPartition]*image.Partition // new partition states that are not in the image yet
+	throttledTopics []*image.Topic                              // topics with a reassignment rate, in which a reassignment has ended
+}
+
+func (c *Controller) newChangeSet() *changeSet {
+	p := &changeSet{
+		c: c, clustered: c.img.Clustered(), brokers: map[cluster.BrokerID]*image.Broker{}, layers: c.configLayers(nil, false),
+		defaults: c.defaults(), load: c.newReplicaLoad(), electionsWon: map[cluster.BrokerID]int{},
+		pack: recordPacker{limits: c.limits}, changed: map[cluster.TopicPartition]*image.Partition{},
+	}
+	for _, b := range c.img.Brokers() {
+		p.brokers[b.ID] = b
+	}
+	return p
+}
+
+func (p *changeSet) settings(t *image.Topic) config.Election {
+	layers := p.layers
+	layers.Topic = t.Configs
+	return config.EffectiveElection(layers)
+}
+
+// newDraft returns a working copy of a partition, including the changes already in this set.
+func (p *changeSet) newDraft(t *image.Topic, number int32) *partitionDraft {
+	old := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: number}]
+	if old == nil {
+		old = t.Partitions[number]
+	}
+	return &partitionDraft{Partition: *old, old: old, topic: t, number: number, settings: p.settings(t), set: p}
+}
+
+// draftByName returns the draft of a partition that a client has named.
+func (p *changeSet) draftByName(topic string, number int32) (*partitionDraft, error) {
+	t, ok := p.c.img.Topic(topic)
+	if !ok {
+		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' does not exist.", topic)
+	}
+	if number < 0 || int(number) >= len(t.Partitions) {
+		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' has no partition %d.", topic, number)
+	}
+	return p.newDraft(t, number), nil
+}
+
+// add applies the election rules to a draft, and adds the resulting change to the set.
+func (p *changeSet) add(d *partitionDraft) {
+	d.applyElectionRules()
+	change, ok := d.toChange()
+	if !ok {
+		return
+	}
+	p.pack.add(d.topic.ID, change)
+	p.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
+	p.trackEndedThrottle(d)
+	if d.uncleanly {
+		p.c.log.Warn("unclean leader election: records that the new leader lacks are lost",
+			"topic", d.topic.Name, "partition", d.number, "leader", d.Leader)
+	}
+}
+
+// propose proposes the collected changes. The set must not be used afterwards.
+func (p *changeSet) propose() error {
+	return p.c.propose(append(p.pack.records(), p.throttleRemovalRecords()...))
+}
+
+// reconcile proposes every change that partitions need because of the state of
+// brokers, as far as one call may go. The work follows from the image alone, so a
+// new controller goes on where the last one stopped.
+func (c *Controller) reconcile() {
+	if !c.dirty {
+		return
+	}
+	set, more, stranded := c.newChangeSet(), false, 0
+	for t := range c.img.Topics() {
+		if more = set.pack.full(); more {
+			break
+		}
+		settings := set.settings(t)
+		for n, p := range t.Partitions {
+			if t.Hold != cluster.HoldOffline && !set.needsMoreReplicas(t, p) && set.needsNoChange(p, settings) {
+				continue
+			}
+			d := set.newDraft(t, int32(n))
+			d.growReplication()
+			set.add(d)
+			if set.clustered && len(d.ISR)+len(d.ELR) == 0 && d.diskReplaced(d.lastLeader()) {
+				stranded++
+			}
+		}
+	}
+	if stranded > c.stranded {
+		c.log.Warn("partitions are offline because their last leader's disk is gone", "partitions", stranded,
+			"remedy", "bring that disk back, or run strandline cluster status to compare the surviving replicas and elect one")
+	}
+	c.stranded = stranded
+	c.dirty = set.propose() != nil || more
+}
+
+// finishReconcile finishes the reconciliation. A request calls it before it overwrites facts
+// that partitions may not reflect yet, such as an unclean stop or a replaced disk.
+func (c *Controller) finishReconcile() error {
+	for c.dirty && c.img.Clustered() {
+		before := c.sequence
+		if c.reconcile(); c.dirty && c.sequence == before {
+			return request.Refuse(request.ErrNotController, "node %d cannot bring the partitions up to date; see its log", c.cfg.Node)
+		}
+	}
+	return nil
+}
+
+// needsNoChange is a cheap check that reconciliation can skip a partition.
+func (p *changeSet) needsNoChange(part *image.Partition, settings config.Election) bool {
+	if part.Leader == cluster.NoBroker || len(part.ISR) < len(part.Replicas) || part.Reassigning() ||
+		p.clustered && part.MinISR != minISR(p.c.img, settings, len(part.Replicas)) {
+		return false
+	}
+	return !slices.ContainsFunc(part.ISR, func(id cluster.BrokerID) bool {
+		b := p.brokers[id]
+		return b == nil || !b.Active() || len(b.OfflineDirs) > 0 || part.FailedOn(b)
+	})
+}
+
+// recordPacker groups partition changes into records that fit commands.
+type recordPacker struct {
+	limits limits
+	bytes  int
+	out    []command.Record
+	open   command.PartitionsChanged
+	size   int
+}
+
+func (k *recordPacker) full() bool { return k.bytes >= k.limits.reconcileBytes }
+
+func (k *recordPacker) add(topic cluster.TopicID, c command.PartitionChange) {
+	if k.open.Topic != topic || k.size >= k.limits.changesBytes {
+		k.flush()
+		k.open = command.PartitionsChanged{Topic: topic}
+	}
+	size := 4*5 + 5*(1+len(c.ISR)+len(c.ELR)+len(c.LastKnownELR))
+	if c.Layout != nil {
+		size += 16 + 52*len(c.Layout.Replicas)
+	}
+	k.open.Changes = append(k.open.Changes, c)
+	k.size += size
+	k.bytes += size
+}
+
+func (k *recordPacker) flush() {
+	if len(k.open.Changes) > 0 {
+		k.out = append(k.out, k.open)
+	}
+	k.open, k.size = command.PartitionsChanged{}, 0
+}
+
+func (k *recordPacker) records() []command.Record {
+	k.flush()
+	return k.out
+}

@@ -1,0 +1,82 @@
+package image
+
+import (
+	"maps"
+
+	"strandline/internal/cluster"
+)
+
+// ReplicaCounts counts a broker's replicas, including those that are being added or removed.
+type ReplicaCounts struct {
+	Replicas  int
+	Internal  int // replicas of internal topics
+	Preferred int // replicas that are their partition's preferred leader
+}
+
+// replicaTotals counts the visible replicas by broker and by log directory. Each command updates it, so
+// that a creation or a move costs the same however many partitions exist. It has no entries of zero.
+type replicaTotals struct {
+	brokers map[cluster.BrokerID]ReplicaCounts
+	dirs    map[cluster.DirectoryID]int
+}
+
+// ReplicaCounts returns the replica counts of a broker, which need not be registered.
+func (i *Image) ReplicaCounts(id cluster.BrokerID) ReplicaCounts { return i.totals.brokers[id] }
+
+// ReplicasIn counts the replicas that are placed in a log directory.
+func (i *Image) ReplicasIn(dir cluster.DirectoryID) int { return i.totals.dirs[dir] }
+
+// add counts a partition n times. n may be negative.
+func (h *replicaTotals) add(t *Topic, p *Partition, n int) {
+	for at, id := range p.Replicas {
+		held := h.brokers[id]
+		held.Replicas += n
+		if cluster.IsInternalTopic(t.Name) {
+			held.Internal += n
+		}
+		if at == 0 {
+			held.Preferred += n
+		}
+		setCount(&h.brokers, id, held)
+	}
+	for _, dir := range p.Dirs {
+		setCount(&h.dirs, dir, h.dirs[dir]+n)
+	}
+}
+
+func setCount[K, V comparable](m *map[K]V, key K, count V) {
+	var zero V
+	switch {
+	case count != zero && *m == nil:
+		*m = map[K]V{key: count}
+	case count != zero:
+		(*m)[key] = count
+	default:
+		if delete(*m, key); len(*m) == 0 {
+			*m = nil
+		}
+	}
+}
+
+// withChanges returns the totals after the changes, and leaves h as it is.
+func (h replicaTotals) withChanges(changes []TopicChange) replicaTotals {
+	if len(changes) == 0 {
+		return h
+	}
+	h = replicaTotals{maps.Clone(h.brokers), maps.Clone(h.dirs)}
+	for _, c := range changes {
+		if c.New == nil {
+			for _, p := range c.Old.Partitions {
+				h.add(c.Old, p, -1)
+			}
+			continue
+		}
+		for _, n := range c.Partitions {
+			h.add(c.New, c.New.Partitions[n], 1)
+			if c.Old != nil && int(n) < len(c.Old.Partitions) {
+				h.add(c.Old, c.Old.Partitions[n], -1)
+			}
+		}
+	}
+	return h
+}

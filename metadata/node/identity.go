@@ -1,0 +1,82 @@
+package node
+
+import (
+	"path"
+
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/metaprops"
+)
+
+// rejoinFileName is a file that an operator creates to have the metadata fetched from the
+// cluster again. The node removes it once it has caught up.
+const rejoinFileName = "rejoin"
+
+// storeDirNames are the folders that hold the metadata.
+var storeDirNames = []string{"raft", "state", "snapshots"}
+
+func (d *directory) clustered() bool { return d.Format >= metaprops.ClusterFormat }
+
+// initNewCluster writes meta.properties with a new cluster id.
+func (d *directory) initNewCluster(node cluster.BrokerID) error {
+	return d.assignIdentity(node, cluster.NewUUID().String(), metaprops.SingleNodeFormat)
+}
+
+// assignIdentity writes meta.properties with a new directory id.
+func (d *directory) assignIdentity(node cluster.BrokerID, clusterID string, format int) error {
+	p := metaprops.Properties{Version: metaprops.Version, NodeID: node, ClusterID: clusterID, DirectoryID: cluster.NewDirectoryID(), Format: format}
+	if err := d.write(p); err != nil {
+		return err
+	}
+	d.Properties, d.fresh = p, false
+	return nil
+}
+
+func (d *directory) write(p metaprops.Properties) error {
+	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, metaName), p.Encode()); err != nil {
+		return d.refuse(err, "%s cannot be written: %v", metaName, err)
+	}
+	return nil
+}
+
+func (d *directory) markClustered() error {
+	if d.clustered() {
+		return nil
+	}
+	p := d.Properties
+	p.Format = metaprops.ClusterFormat
+	if err := d.write(p); err != nil {
+		return err
+	}
+	d.Format = metaprops.ClusterFormat
+	return nil
+}
+
+func (d *directory) rejoinRequested() bool {
+	_, err := d.fs.Stat(path.Join(d.path, rejoinFileName))
+	return err == nil
+}
+
+// discardMetadata removes the old metadata of a node that joins again. The rejoin file makes
+// the next start finish a removal that was cut short.
+func (d *directory) discardMetadata() error {
+	if d.fresh {
+		return nil
+	}
+	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, rejoinFileName), nil); err != nil {
+		return d.refuse(err, "%s cannot be written: %v", rejoinFileName, err)
+	}
+	return d.remove(storeDirNames...)
+}
+
+func (d *directory) remove(names ...string) error {
+	for _, name := range names {
+		if err := d.fs.RemoveAll(path.Join(d.path, name)); err != nil {
+			return d.refuse(err, "%s cannot be removed: %v", name, err)
+		}
+	}
+	if err := d.fs.SyncDir(d.path); err != nil {
+		return d.refuse(err, "it cannot be synced: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/internal/chans"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/request"
+)
+
+const (
+	helloMethod = "quorum.hello"
+	// helloTimeout bounds the wait for a node's answer to a probe.
+	helloTimeout = time.Second
+	// nodeInfosMax bounds how many other nodes' infos a node keeps.
+	nodeInfosMax = 1024
+)
+
+// nodeInfo is how a process describes itself to other nodes.
+type nodeInfo struct {
+	Node      request.Node `json:"node"`
+	Process   string       `json:"process"`   // differs with every start
+	ClusterID string       `json:"clusterId"` // "" on an empty node
+	// Running says that the process takes part in Raft.
+	Running bool `json:"running"`
+	// Returning says that the node was a member before this start.
+	Returning bool `json:"returning"`
+	// Leader is the active controller. Its address is empty if none is known.
+	Leader peer.Endpoint `json:"leader"`
+	// Founder is the id of the process that this voter, while it has no metadata, allows to found the cluster.
+	Founder string `json:"founder"`
+
+	Voters      []cluster.BrokerID `json:"voters"` // as configured, sorted
+	InterBroker string             `json:"interBroker"`
+	Listeners   []string           `json:"listeners"` // advertised names
+	Clock       time.Time          `json:"clock"`
+	Uptime      time.Duration      `json:"uptime"`
+
+	received time.Time
+}
+
+// isConfiguredVoter reports whether the node's own configuration makes it a voter.
+func (c *nodeInfo) isConfiguredVoter() bool { return slices.Contains(c.Voters, c.Node.ID) }
+
+func (c *nodeInfo) raftServerID() string { return serverID(c.Node.ID, c.Node.Directory) }
+
+// probeResult is the node info or the error that a probe of one address returned.
+type probeResult struct {
+	// at is the probed address with the node expected there, which is NoBroker for a bootstrap server.
+	at   peer.Endpoint
+	info nodeInfo
+	err  error
+}
+
+// otherClusterIdentity returns the node of another cluster that answered, if one did.
+func (s *probeResult) otherClusterIdentity() (peer.Identity, bool) {
+	if dial, ok := errors.AsType[*peer.DialError](s.err); ok && errors.Is(dial, peer.ErrOtherCluster) {
+		return dial.Found, true
+	}
+	return peer.Identity{}, false
+}
+
+// localInfo returns the current node info of this process.
+func (n *Node) localInfo() nodeInfo {
+	m := &n.members
+	m.mu.Lock()
+	c := m.self
+	m.mu.Unlock()
+	self := n.cfg.Mesh.Self()
+	c.ClusterID, c.Node.Directory = self.ClusterID, self.Directory
+	c.Clock, c.Uptime = n.cfg.Now().Round(0), time.Since(m.began)
+	if c.Running = m.running.Load(); c.Running {
+		if c.Leader, _ = n.controllerEndpoint(); c.Leader.Node == n.id {
+			c.Leader.Address = c.Node.Address
+		}
+	}
+	return c
+}
+
+// serveHello stores the caller's node info and answers with this node's.
+func (n *Node) serveHello(_ context.Context, _ peer.Identity, c nodeInfo) (nodeInfo, error) {
+	if c.Node.ID == n.id {
+		return n.localInfo(), nil
+	}
+	m := &n.members
+	c.received = time.Now()
+	m.mu.Lock()
+	if len(m.receivedInfos) >= nodeInfosMax {
+		clear(m.receivedInfos)
+	}
+	before := m.receivedInfos[c.Node.ID]
+	m.receivedInfos[c.Node.ID] = c
+	m.mu.Unlock()
+	if before.Process != c.Process && !c.Running {
+		m.streams.closeConnsTo(c.Node.ID)
+	}
+	if before.Process != c.Process || before.Founder != c.Founder || before.Leader != c.Leader {
+		chans.Signal(m.infoChanged)
+	}
+	return n.localInfo(), nil
+}
+
+// exchangeNodeInfo sends this node's info to an address, and returns that of the process there.
+func (n *Node) exchangeNodeInfo(ctx context.Context, address string) (nodeInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	return peer.Call[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod, n.localInfo())
+}
+
+// probeTargets lists the addresses of all nodes that this one knows, its own included.
+func (n *Node) probeTargets() (all []peer.Endpoint) {
+	ids := map[cluster.BrokerID]bool{}
+	for _, v := range n.cfg.Broker.Voters {
+		ids[cluster.BrokerID(v.ID)] = true
+	}
+	if n.state != nil {
+		for _, r := range n.Image().Nodes() {
+			ids[r.ID] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		for _, address := range n.addresses(id) {
+			all = append(all, peer.Endpoint{Node: id, Address: address})
+		}
+	}
+	for _, address := range n.cfg.Broker.BootstrapServers {
+		all = append(all, peer.Endpoint{Node: cluster.NoBroker, Address: address})
+	}
+	return all
+}
+
+// probeNodes exchanges node info with every known address in parallel.
+func (n *Node) probeNodes(ctx context.Context) *probeRound {
+	places := n.probeTargets()
+	v := &probeRound{results: make([]probeResult, len(places))}
+	peer.AskAll(slices.All(places), func(i int, at peer.Endpoint) {
+		c, err := n.exchangeNodeInfo(ctx, at.Address)
+		v.results[i] = probeResult{at: at, info: c, err: err}
+	})
+	v.self = n.localInfo()
+	for _, s := range slices.Backward(v.results) { // the likeliest address wins
+		if s.info.Running && s.info.ClusterID == v.self.ClusterID && s.info.Node.ID == s.at.Node && s.at.Node != n.id {
+			n.recordReachable(s.at)
+		}
+	}
+	n.members.mu.Lock()
+	defer n.members.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(n.members.receivedInfos)) {
+		if c := n.members.receivedInfos[id]; time.Since(c.received) < helloTimeout+2*retryEvery {
+			v.callers = append(v.callers, c)
+		}
+	}
+	return v
+}

@@ -1,0 +1,271 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+)
+
+const (
+	// clockSkewMax is the largest accepted difference between two nodes' wall clocks.
+	clockSkewMax = 5 * time.Minute
+	// tieBreakTimeout is how long a new node waits for a third one to settle a disagreement.
+	tieBreakTimeout = 3 * time.Second
+)
+
+// ConfigError says that a node's configuration does not fit the other nodes. The process
+// then exits with status 2.
+type ConfigError struct{ Message string }
+
+func (e *ConfigError) Error() string { return e.Message }
+
+func configErrorf(format string, args ...any) error {
+	return &ConfigError{Message: fmt.Sprintf(format, args...)}
+}
+
+// probeRound holds the results of probing every known address once. Its methods are pure.
+type probeRound struct {
+	self    nodeInfo
+	results []probeResult
+	callers []nodeInfo // nodes that have recently probed this one
+}
+
+// otherNodes returns the info of each other node that answered or is in more, without duplicates.
+func (v *probeRound) otherNodes(more ...nodeInfo) (infos []nodeInfo) {
+	add := func(c nodeInfo) {
+		if c.Node.ID != v.self.Node.ID && !slices.ContainsFunc(infos, func(o nodeInfo) bool { return o.Node.ID == c.Node.ID }) {
+			infos = append(infos, c)
+		}
+	}
+	for _, s := range v.results {
+		if s.err == nil {
+			add(s.info)
+		}
+	}
+	for _, c := range more {
+		add(c)
+	}
+	return infos
+}
+
+// findDuplicateID finds another process with this node's id at this node's address. A duplicate at a
+// different address detects the conflict itself.
+func (v *probeRound) findDuplicateID() (probeResult, bool) {
+	for _, s := range v.results {
+		if id := v.self.Node.ID; s.err == nil && s.at.Node == id && s.info.Node.ID == id && s.info.Process != v.self.Process {
+			return s, true
+		}
+	}
+	return probeResult{}, false
+}
+
+func duplicateIDError(id cluster.BrokerID, address string) error {
+	return configErrorf("node.id=%d is already in use by the node that runs at %s: give this node a node.id of its own and empty directories, or stop the other one", id, address)
+}
+
+// describeOtherCluster describes a node of another cluster. outnumbered says that most of the
+// other known nodes are in that cluster.
+func (v *probeRound) describeOtherCluster() (text string, outnumbered bool) {
+	places, clusters := 0, map[string]int{}
+	for _, s := range v.results {
+		if s.at.Node != v.self.Node.ID && s.info.Process != v.self.Process {
+			places++
+		}
+	}
+	for _, s := range v.results {
+		if found, ok := s.otherClusterIdentity(); ok && !outnumbered {
+			clusters[found.ClusterID]++
+			count := clusters[found.ClusterID]
+			text = fmt.Sprintf("node %d at %s belongs to another cluster, cluster.id %s", found.Node, s.at.Address, found.ClusterID)
+			outnumbered = 2*count > places || 2*count > len(v.self.Voters) && (count > 1 || !v.self.isConfiguredVoter()) && len(v.self.Voters) > 0
+		}
+	}
+	return text, outnumbered
+}
+
+// A mismatchCheck describes how two nodes disagree, with the remedy, or returns "".
+type mismatchCheck func(self, other *nodeInfo) string
+
+func formatIDs(ids []cluster.BrokerID) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+}
+
+func describeVoterMismatch(self, other *nodeInfo) string {
+	if len(self.Voters) == 0 || len(other.Voters) == 0 || slices.Equal(self.Voters, other.Voters) {
+		return ""
+	}
+	return fmt.Sprintf("the voters disagree: controller.quorum.voters names nodes %s on node %d, but %s on node %d; set the same list on every node",
+		formatIDs(self.Voters), self.Node.ID, formatIDs(other.Voters), other.Node.ID)
+}
+
+func describeClockSkew(self, other *nodeInfo) string {
+	skew := self.Clock.Sub(other.Clock).Abs()
+	if skew <= clockSkewMax {
+		return ""
+	}
+	return fmt.Sprintf("the clocks of node %d and node %d are %s apart, which makes retention delete at the wrong time; synchronise the machines' clocks, for example with NTP",
+		self.Node.ID, other.Node.ID, skew.Round(time.Minute))
+}
+
+func describeListenerMismatch(self, other *nodeInfo) string {
+	if len(self.Listeners) == 0 || len(other.Listeners) == 0 {
+		return "" // at least one of the nodes is not a broker
+	}
+	for _, pair := range [][2]*nodeInfo{{other, self}, {self, other}} {
+		if from, to := pair[0], pair[1]; !slices.Contains(to.Listeners, from.InterBroker) {
+			return describeMissingListener(from.Node.ID, to.Node.ID, from.InterBroker)
+		}
+	}
+	return ""
+}
+
+func describeMissingListener(from, to cluster.BrokerID, name string) string {
+	return fmt.Sprintf("node %d replicates over listener %s, which node %d does not have; set the same inter.broker.listener.name on every broker and add it to listeners", from, name, to)
+}
+
+// resolveMismatch decides whether this node must exit because its settings differ from other nodes'. It must
+// if it is in the minority. In a tie both sides wait, and then the node that started last exits.
+func (v *probeRound) resolveMismatch(others []nodeInfo, differ mismatchCheck) error {
+	with, against, newest, text := 1, 0, true, ""
+	for i := range others {
+		if d := differ(&v.self, &others[i]); d == "" {
+			with++
+		} else {
+			against, text, newest = against+1, d, newest && v.self.Uptime <= others[i].Uptime
+		}
+	}
+	switch {
+	case against < with:
+		return nil
+	case against > with || newest && v.self.Uptime >= tieBreakTimeout:
+		return configErrorf("%s", text)
+	}
+	return errors.New(text)
+}
+
+func (v *probeRound) brokers() []nodeInfo {
+	return slices.DeleteFunc(v.otherNodes(), func(c nodeInfo) bool { return len(c.Listeners) == 0 })
+}
+
+// checkCompatible returns why a node without metadata may neither found nor join: a
+// *ConfigError if it has to exit, another error if it has to wait.
+func (v *probeRound) checkCompatible() error {
+	if err := v.resolveMismatch(v.otherNodes(), describeClockSkew); err != nil {
+		return err
+	}
+	if err := v.resolveMismatch(v.brokers(), describeListenerMismatch); err != nil {
+		return err
+	}
+	members := v.members()
+	for _, c := range members {
+		if first := members[0]; c.ClusterID != first.ClusterID {
+			return fmt.Errorf("node %d belongs to cluster.id %s and node %d to %s; stop the one that is in the wrong cluster",
+				first.Node.ID, first.ClusterID, c.Node.ID, c.ClusterID)
+		}
+	}
+	if len(members) > 0 || !v.self.isConfiguredVoter() {
+		return nil // the controller compares the voters
+	}
+	return v.resolveMismatch(slices.DeleteFunc(v.otherNodes(v.callers...), func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
+}
+
+// members returns the other nodes that have a cluster.
+func (v *probeRound) members() []nodeInfo {
+	return slices.DeleteFunc(v.otherNodes(), func(c nodeInfo) bool { return c.ClusterID == "" })
+}
+
+// controller returns the active controller, as the other nodes know it.
+func (v *probeRound) controller() (leader peer.Endpoint, ok bool) {
+	for _, s := range v.results {
+		switch l := s.info.Leader; {
+		case l.Address == "":
+		case l.Node == s.info.Node.ID:
+			return peer.Endpoint{Node: l.Node, Address: s.at.Address}, true
+		default:
+			leader, ok = l, true
+		}
+	}
+	return leader, ok
+}
+
+// voterInfo returns the info of a node that answered at its own address.
+func (v *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
+	for _, s := range v.results {
+		if s.err == nil && s.at.Node == id && s.info.Node.ID == id {
+			return s.info
+		}
+	}
+	return nodeInfo{}
+}
+
+// allowedFounder returns the process that this node allows to found the cluster: the lowest
+// voter's, if that has the same voters and no node that answered has a cluster.
+func (v *probeRound) allowedFounder() string {
+	if v.self.ClusterID != "" || !v.self.isConfiguredVoter() || len(v.members()) > 0 {
+		return ""
+	}
+	if lowest := v.voterInfo(v.self.Voters[0]); slices.Equal(lowest.Voters, v.self.Voters) {
+		return lowest.Process
+	}
+	return ""
+}
+
+// mayFoundCluster reports whether this is the lowest voter, and every other one is empty and
+// allows this very process to found the cluster (D6).
+func (v *probeRound) mayFoundCluster() bool {
+	return v.self.ClusterID == "" && len(v.members()) == 0 && v.self.isConfiguredVoter() && v.self.Voters[0] == v.self.Node.ID &&
+		!slices.ContainsFunc(v.self.Voters[1:], func(id cluster.BrokerID) bool { return v.voterInfo(id).Founder != v.self.Process })
+}
+
+// reachedOnlySelf reports whether every address leads to this process, under whatever name.
+func (v *probeRound) reachedOnlySelf() bool {
+	return v.self.ClusterID == "" && len(v.self.Voters) <= 1 &&
+		!slices.ContainsFunc(v.results, func(s probeResult) bool { return s.info.Process != v.self.Process })
+}
+
+// describeProblems lists what is wrong at each address.
+func (v *probeRound) describeProblems() string {
+	var all []string
+	for _, s := range v.results {
+		where := s.at.Address
+		if s.at.Node != cluster.NoBroker {
+			where = fmt.Sprintf("node %d at %s", s.at.Node, where)
+		}
+		found, foreign := s.otherClusterIdentity()
+		switch {
+		case foreign:
+			all = append(all, fmt.Sprintf("%s belongs to another cluster, %s", where, found.ClusterID))
+		case errors.As(s.err, new(*peer.HandshakeError)):
+			all = append(all, s.err.Error())
+		case errors.As(s.err, new(*net.DNSError)):
+			all = append(all, where+" has a name that does not resolve yet")
+		case s.err != nil && s.at.Node == v.self.Node.ID:
+			all = append(all, fmt.Sprintf("this node cannot reach itself at %s: make its entry in controller.quorum.voters match its controller listener", s.at.Address))
+		case errors.Is(s.err, peer.ErrNoGreeting) || isUnserved(s.err):
+			all = append(all, where+" is starting, or that port is not its controller listener")
+		case s.err != nil:
+			all = append(all, where+" does not answer")
+		case s.at.Node != cluster.NoBroker && s.info.Node.ID != s.at.Node:
+			all = append(all, fmt.Sprintf("%s answers as node %d: correct its node.id or controller.quorum.voters", where, s.info.Node.ID))
+		case s.info.ClusterID == "" && v.self.ClusterID != "":
+			all = append(all, where+" is empty and cannot vote")
+		case describeVoterMismatch(&v.self, &s.info) != "":
+			all = append(all, describeVoterMismatch(&v.self, &s.info))
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(all, "; ")
+}
+
+func isUnserved(err error) bool {
+	remote, ok := errors.AsType[*peer.RemoteError](err)
+	return ok && remote.Unserved
+}

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+)
+
+const methodQuorumView = "node.outlook"
+
+// failoverWindow is how long after a connection has closed a failover is expected.
+const failoverWindow = time.Second
+
+type quorumViewQuery struct {
+	// After delays the answer until the node has applied this index.
+	After uint64 `json:"after,omitempty"`
+	// Dial asks for quorumView.Reached, and bounds each attempt to connect.
+	Dial time.Duration `json:"dial,omitempty"`
+}
+
+// quorumView is how one node sees the quorum and the node that asks.
+type quorumView struct {
+	Node       cluster.BrokerID `json:"node"`
+	Leader     cluster.BrokerID `json:"leader"`
+	Term       uint64           `json:"term"`
+	LastIndex  uint64           `json:"lastIndex"`
+	LeaderLost bool             `json:"leaderLost"` // the answering node's connection to Leader has closed
+	Retiring   bool             `json:"retiring"`
+	// Unfenced is the asking broker's incarnation, if the image shows it active.
+	Unfenced  cluster.IncarnationID `json:"unfenced"`
+	Condition cluster.Condition     `json:"condition,omitempty"` // health of the answering node's disks
+	// Reached are the nodes that have just accepted a connection from the answering node.
+	Reached []cluster.BrokerID `json:"reached,omitempty"`
+}
+
+func (n *Node) localQuorumView(asker cluster.BrokerID) quorumView {
+	o := quorumView{Node: n.id, Term: n.quorum.Term(), LastIndex: n.quorum.LastIndex(), Retiring: n.retiring.Load(), Condition: n.cfg.Disks()}
+	o.Leader, _ = n.Controller()
+	o.LeaderLost = time.Since(n.live.evidenceFor(o.Leader).closed) < failoverWindow
+	if b, ok := n.Image().Broker(asker); ok && b.Active() {
+		o.Unfenced = b.Incarnation
+	}
+	return o
+}
+
+func (n *Node) serveQuorumView(ctx context.Context, from peer.Identity, q quorumViewQuery) (quorumView, error) {
+	err := n.awaitApplied(ctx, q.After)
+	var reached []cluster.BrokerID
+	if q.Dial > 0 {
+		reached = n.dialAll(ctx, q.Dial)
+	}
+	o := n.localQuorumView(from.Node)
+	o.Reached = reached
+	return o, err
+}
+
+// collectQuorumViews asks the nodes that wanted selects for their quorum views, and returns those
+// that arrive before ctx ends.
+func (n *Node) collectQuorumViews(ctx context.Context, q quorumViewQuery, wanted func(cluster.BrokerID) bool) (answers []quorumView) {
+	if n.cfg.Mesh == nil {
+		return nil
+	}
+	var mu sync.Mutex
+	peer.AskAll(slices.All(n.otherEndpoints()), func(_ int, to peer.Endpoint) {
+		if !wanted(to.Node) {
+			return
+		}
+		if o, err := peer.Call[quorumView](ctx, n.cfg.Mesh, to, methodQuorumView, q); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			answers = append(answers, o)
+		}
+	})
+	return answers
+}
+
+// AwaitImagePropagation waits until the unfenced brokers have an image as new as this node's,
+// or ctx ends.
+func (n *Node) AwaitImagePropagation(ctx context.Context) {
+	img := n.Image()
+	n.collectQuorumViews(ctx, quorumViewQuery{After: img.Index()}, func(id cluster.BrokerID) bool {
+		b, ok := img.Broker(id)
+		return ok && !b.Fenced
+	})
+}
+
+// LeaseWitnesses finds the nodes that cannot have taken over this broker's partitions. Those in vouching
+// know no controller and see this broker active. Those in down have been down since the given time.
+func (n *Node) LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) {
+	answers := n.collectQuorumViews(ctx, quorumViewQuery{}, func(cluster.BrokerID) bool { return true })
+	down = map[cluster.BrokerID]time.Time{}
+	for _, to := range n.otherEndpoints() {
+		if e := n.live.evidenceFor(to.Node); e.down() {
+			down[to.Node] = e.firstRefusal
+		}
+	}
+	for _, o := range answers {
+		delete(down, o.Node)
+		if o.Leader == cluster.NoBroker && o.Unfenced == n.Incarnation() {
+			vouching = append(vouching, o.Node)
+		}
+	}
+	return vouching, down
+}

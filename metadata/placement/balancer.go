@@ -1,0 +1,129 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// balancer passes replicas or leaderships from brokers with many to brokers with few. Where
+// no partition can go directly, it finds the shortest chain of brokers that each give
+// one and take one.
+type balancer struct {
+	l       *layout
+	why     Reason
+	brokers []int
+	allows  func(p *plannedPartition, from, to int) bool
+	holds   [][]*plannedPartition // each broker's partitions, the best to move first
+	// blocked remembers the pairs of brokers between which nothing could pass. That may
+	// change, so the caller repeats with a new balancer until nothing improves.
+	blocked []bool
+}
+
+// transfer moves one partition's replica or leadership from one broker to another.
+type transfer struct {
+	p        *plannedPartition
+	from, to int
+}
+
+func (l *layout) newBalancer(parts []*plannedPartition, why Reason, allows func(p *plannedPartition, from, to int) bool) *balancer {
+	n := len(l.members)
+	f := &balancer{l: l, why: why, brokers: l.open, allows: allows, holds: make([][]*plannedPartition, n), blocked: make([]bool, n*n)}
+	if why == LeaderBalance {
+		f.brokers = l.leading
+	}
+	for _, p := range parts {
+		for i, b := range p.on {
+			if !p.Pinned && (i == 0 || why != LeaderBalance) {
+				f.holds[b] = append(f.holds[b], p)
+			}
+		}
+	}
+	return f
+}
+
+func isEven(count, brokers []int) bool {
+	by := func(a, b int) int { return count[a] - count[b] }
+	return len(brokers) == 0 || count[slices.MaxFunc(brokers, by)]-count[slices.MinFunc(brokers, by)] <= 1
+}
+
+// evenOut moves partitions off the brokers with the highest counts, until none can go to a
+// broker with at least two fewer. ties orders brokers with equal counts.
+func (f *balancer) evenOut(count, ties []int) {
+	order, settled := slices.Clone(f.brokers), map[int]bool{}
+	for len(settled) < len(order) && !isEven(count, order) {
+		slices.SortFunc(order, func(a, b int) int { return cmp.Or(count[a]-count[b], ties[a]-ties[b], a-b) })
+		for _, from := range slices.Backward(order) {
+			if settled[from] {
+				continue
+			}
+			if count[from] >= count[order[0]]+2 && f.transferFrom(from, order, func(b int) bool { return count[b] <= count[from]-2 }) {
+				break
+			}
+			settled[from] = true
+		}
+	}
+}
+
+// transferFrom moves one partition off a broker, along the shortest chain to a broker that wants accepts.
+func (f *balancer) transferFrom(from int, order []int, wants func(b int) bool) bool {
+	reached := map[int]transfer{from: {}}
+	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
+		for _, last := range []bool{true, false} {
+			for _, to := range order {
+				if _, seen := reached[to]; seen || wants(to) != last {
+					continue
+				}
+				h, ok := f.findTransfer(queue[0], to, reached)
+				if !ok {
+					continue
+				}
+				if reached[to], queue = h, append(queue, to); last {
+					for ; h.p != nil; h = reached[h.from] {
+						f.apply(h)
+					}
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// findTransfer returns a partition that can pass between two brokers, and is not yet in the chain.
+func (f *balancer) findTransfer(from, to int, chain map[int]transfer) (transfer, bool) {
+	pair := from*len(f.holds) + to
+	if f.blocked[pair] {
+		return transfer{}, false
+	}
+	f.blocked[pair] = true
+	for _, p := range f.holds[from] {
+		if !f.allows(p, from, to) {
+			continue
+		}
+		f.blocked[pair] = false
+		h := chain[from]
+		for h.p != nil && h.p != p {
+			h = chain[h.from]
+		}
+		if h.p == nil {
+			return transfer{p, from, to}, true
+		}
+	}
+	return transfer{}, false
+}
+
+// apply carries a transfer out, and returns a function that undoes it.
+func (f *balancer) apply(h transfer) (undo func()) {
+	pass := func(from, to int) {
+		f.l.move(h.p, from, to, f.why)
+		i := slices.Index(f.holds[from], h.p)
+		f.holds[from] = slices.Delete(f.holds[from], i, i+1)
+		f.holds[to] = append(f.holds[to], h.p)
+	}
+	steps := f.l.steps
+	pass(h.from, h.to)
+	return func() {
+		pass(h.to, h.from)
+		f.l.steps = steps
+	}
+}

@@ -1,0 +1,70 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"strandline/internal/cluster"
+)
+
+// ReplicaUsage is how many replicas a broker holds, and how many it may hold.
+type ReplicaUsage struct{ Held, Limit int }
+
+// Capacity has the usage of each broker that has a replica limit. Replicas of internal topics
+// do not count, and always fit. A nil Capacity has no limits.
+type Capacity map[cluster.BrokerID]ReplicaUsage
+
+// Remaining returns how many more replicas of a topic a broker takes.
+func (r Capacity) Remaining(topic string, id cluster.BrokerID) int {
+	if f, limited := r[id]; limited && !cluster.IsInternalTopic(topic) {
+		return max(f.Limit-f.Held, 0)
+	}
+	return math.MaxInt32
+}
+
+// Add counts n replicas of a topic on each of the brokers. n may be negative.
+func (r Capacity) Add(topic string, n int, brokers ...cluster.BrokerID) {
+	if cluster.IsInternalTopic(topic) {
+		return
+	}
+	for _, id := range brokers {
+		if f, limited := r[id]; limited {
+			r[id] = ReplicaUsage{f.Held + n, f.Limit}
+		}
+	}
+}
+
+// Reserve counts a replica for each time that a broker is named, if all of them fit. Otherwise
+// it counts none, and returns the brokers that lack room.
+func (r Capacity) Reserve(topic string, brokers []cluster.BrokerID) (short []cluster.BrokerID) {
+	wanted := map[cluster.BrokerID]int{}
+	for _, id := range brokers {
+		wanted[id]++
+	}
+	for _, id := range slices.Sorted(maps.Keys(wanted)) {
+		if wanted[id] > r.Remaining(topic, id) {
+			short = append(short, id)
+		}
+	}
+	if short == nil {
+		r.Add(topic, 1, brokers...)
+	}
+	return short
+}
+
+// ExplainShortage returns sentences that state the limits of brokers that lack room, and the remedy.
+func (r Capacity) ExplainShortage(short []cluster.BrokerID) string {
+	const most = 5
+	var fills []string
+	for _, id := range short[:min(len(short), most)] {
+		fills = append(fills, fmt.Sprintf("broker %d holds %d and its limit is %d", id, r[id].Held, r[id].Limit))
+	}
+	if len(short) > most {
+		fills = append(fills, fmt.Sprintf("%d more brokers lack room", len(short)-most))
+	}
+	return "The replicas do not fit: " + strings.Join(fills, "; ") + ". Delete topics, add a broker, or restart with a higher " +
+		"limit of open files (ulimit -n). broker.replicas.max overrides the limit."
+}

@@ -1,0 +1,154 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"strandline/admin/report"
+	"strandline/broker/security/authorizer"
+	"strandline/internal/finding"
+	"strandline/metadata/image"
+)
+
+// catchUpTimeout is how long a status request waits for a controller. It outlasts an election.
+const catchUpTimeout = 2 * time.Second
+
+// Query holds the inputs of a status response: the metadata, the topic and the caller.
+type Query struct {
+	img   *image.Image
+	topic *image.Topic // nil: all topics
+	Stale bool         // no controller has confirmed img
+
+	url    *url.URL
+	caller authorizer.Rights // the zero value on the admin listener
+	filter finding.Filter    // redacts the text that caller may not see
+}
+
+func (q Query) includesTopic(t *image.Topic) bool {
+	return (q.topic == nil || q.topic.ID == t.ID) && !q.hidesTopic(t.Name)
+}
+
+// Errors that Reporter.Query returns.
+var (
+	ErrNotReady = errors.New("the broker is not ready")
+	ErrNoTopic  = errors.New("there is no topic")
+)
+
+// endpoints maps each status path to the builder of its response. All are read-only.
+var endpoints = map[string]responseBuilder{
+	report.TierPath:     jsonBuilder((*Reporter).Tier),
+	report.SegmentsPath: jsonBuilder((*Reporter).Segments),
+	report.TopicPath:    jsonBuilder((*Reporter).Topic),
+	report.SizesPath:    jsonBuilder((*Reporter).Sizes),
+	report.TrafficPath:  jsonBuilder((*Reporter).Traffic),
+	report.ClusterPath:  jsonBuilder((*Reporter).Cluster),
+	report.ClientsPath:  jsonBuilder((*Reporter).Clients),
+}
+
+type responseBuilder func(*Reporter, context.Context, Query) (json.RawMessage, error)
+
+func jsonBuilder[T any](build func(*Reporter, context.Context, Query) (T, error)) responseBuilder {
+	return func(r *Reporter, ctx context.Context, q Query) (json.RawMessage, error) {
+		body, err := build(r, ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(body)
+	}
+}
+
+// Query prepares a status query about a topic, or about all topics if name is "". It waits
+// for a controller to confirm the metadata. Its errors are ErrNotReady and ErrNoTopic.
+func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
+	if !r.Serving() {
+		return Query{}, fmt.Errorf("%w: %s", ErrNotReady, strings.Join(r.Readiness().Reasons, "; "))
+	}
+	q, ok := Query{Stale: !r.confirmMetadata(ctx)}, false
+	q.img = r.Meta.Image()
+	if q.topic, ok = q.img.Topic(name); !ok && name != "" {
+		return q, fmt.Errorf("%w %q", ErrNoTopic, name)
+	}
+	return q, nil
+}
+
+// buildResponse builds the status response at u.
+func (r *Reporter) buildResponse(ctx context.Context, caller authorizer.Rights, build responseBuilder, u *url.URL) report.StatusResponse {
+	if err := authorizeEndpoint(caller, u); err != nil {
+		return report.StatusResponse{Status: http.StatusForbidden, Error: err.Error()}
+	}
+	q, err := r.Query(ctx, u.Query().Get("topic"))
+	response := report.StatusResponse{Status: http.StatusOK, Stale: q.Stale}
+	if err == nil {
+		q.url, q.caller, q.filter = u, caller, redactionFilter(caller)
+		response.Body, err = build(r, ctx, q)
+	}
+	switch {
+	case errors.Is(err, ErrNotReady):
+		response.Status, response.Error = http.StatusServiceUnavailable, err.Error()
+	case errors.Is(err, ErrNoTopic):
+		response.Status, response.Error = http.StatusNotFound, err.Error()
+	case err != nil:
+		response.Status, response.Error = http.StatusInternalServerError, err.Error()
+	}
+	return response
+}
+
+// confirmMetadata reports whether this node's metadata is up to date.
+func (r *Reporter) confirmMetadata(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	return !r.Meta.Image().Clustered() || r.Meta.CatchUp(ctx) == nil
+}
+
+// Handlers returns the admin listener's status handlers, by path.
+func (r *Reporter) Handlers() map[string]http.Handler {
+	handlers := map[string]http.Handler{}
+	for path := range endpoints {
+		handlers[path] = http.HandlerFunc(r.serveStatus)
+	}
+	return handlers
+}
+
+func (r *Reporter) serveStatus(w http.ResponseWriter, req *http.Request) {
+	response := r.buildResponse(req.Context(), authorizer.Rights{}, endpoints[req.URL.Path], req.URL)
+	if response.Status != http.StatusServiceUnavailable {
+		w.Header().Set(report.ClusterIDHeader, r.Meta.ClusterID())
+	}
+	if response.Stale {
+		w.Header().Set(report.StaleHeader, "true")
+	}
+	if response.Status != http.StatusOK {
+		http.Error(w, response.Error, response.Status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(append(response.Body, '\n'))
+}
+
+// ResponseForClient returns a status response for a Kafka listener, or nil. A lone broker
+// offers only the cluster's status, its clients and its traffic there:
+// admin.listeners decides about the others, so the console gets them too.
+func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
+	u, err := url.Parse(path)
+	if err != nil {
+		return nil
+	}
+	build := kafkaOnlyEndpoints[u.Path]
+	if build == nil {
+		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath
+		if build = endpoints[u.Path]; build == nil || !always && !caller.Console && !r.Meta.Image().Clustered() {
+			return nil
+		}
+	}
+	response, err := json.Marshal(r.buildResponse(ctx, caller, build, u))
+	if err != nil {
+		return nil
+	}
+	return response
+}

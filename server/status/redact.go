@@ -1,0 +1,111 @@
+package status
+
+import (
+	"slices"
+
+	"strandline/admin/report"
+	"strandline/broker/security/authorizer"
+	"strandline/internal/finding"
+	"strandline/metadata/access"
+	"strandline/tiering/verify"
+)
+
+// Nodes answer without knowing the caller. The functions here take the free text out of one
+// node's answer, before the answers are merged. They change nothing that the answer points to.
+
+// Finding codes for the error fields that several status responses share.
+const (
+	codeStoreError finding.Code = "store-error"
+	replicaOffline finding.Code = "replica-is-offline"
+	badObject      finding.Code = "object-cannot-be-read"
+)
+
+// redactionFilter hides text by the caller's ACLs, not by existing topics, since text may name a deleted topic.
+func redactionFilter(caller authorizer.Rights) finding.Filter {
+	if caller.MayListAll(access.Describe, access.Topic) {
+		return nil
+	}
+	return Query{caller: caller}.hidesTopic
+}
+
+// redact applies f to a result whose type supports redaction, and returns any other unchanged.
+func redact(f finding.Filter, result any) any {
+	if r, ok := result.(interface{ Hiding(finding.Filter) any }); ok {
+		return r.Hiding(f)
+	}
+	return result
+}
+
+// editedCopy returns a copy of a list, with each element changed.
+func editedCopy[T any](list []T, change func(*T)) []T {
+	list = slices.Clone(list)
+	for i := range list {
+		change(&list[i])
+	}
+	return list
+}
+
+func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResult {
+	if p.Findings == nil { // a node of an older release sends no findings
+		p.Findings = findingsOf("not-ready", p.Reasons...)
+	}
+	p.Findings, p.Reasons = f.RedactAll(p.Findings), nil
+	p.Recovery, p.StoreError = f.RedactText(needsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
+	p.Full = editedCopy(p.Full, func(text *string) { *text = f.RedactText(directoryFull, *text) })
+	p.Copies = editedCopy(p.Copies, func(c *report.SurvivingReplica) { c.Error = f.RedactText(replicaOffline, c.Error) })
+	return p
+}
+
+func redactTier(f finding.Filter, t report.Tier) report.Tier {
+	if f == nil {
+		return t
+	}
+	if t.Undeleted == nil { // a broker of an older release does not send this field
+		t.Undeleted = findingsOf(codeDeletionFails, t.DeletionErrors...)
+	}
+	t.Undeleted = f.RedactAll(t.Undeleted)
+	t.DeletionErrors = finding.Texts(t.Undeleted)
+	t.Store.LastError = f.RedactText(codeStoreError, t.Store.LastError)
+	t.Store.Warnings = finding.Texts(f.RedactAll(findingsOf("store-needs-attention", t.Store.Warnings...)))
+	if t.Backup != nil {
+		t.Backup = &report.Backup{MetadataError: f.RedactText("write-fails", t.Backup.MetadataError)}
+	}
+	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(badObject, d.Error) })
+	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
+		p.LastError, p.TierCompaction = f.RedactText("tiering-error", p.LastError), redactCompaction(f, p.TierCompaction)
+	})
+	return t
+}
+
+func redactPartition(f finding.Filter, p report.PartitionState) report.PartitionState {
+	p.Offline, p.TierCompaction = f.RedactText(replicaOffline, p.Offline), redactCompaction(f, p.TierCompaction)
+	if p.TierCompaction != nil {
+		p.Compaction = p.TierCompaction.Detail
+	} else { // the compaction text may end with the cleaner's error
+		p.Compaction = f.RedactText("local", p.Compaction)
+	}
+	return p
+}
+
+func redactCompaction(f finding.Filter, c *report.TierCompaction) *report.TierCompaction {
+	if c == nil {
+		return nil
+	}
+	c = new(*c)
+	if c.Detail = f.RedactText(finding.Code(c.Activity), c.Detail); c.Failure != nil {
+		c.Failure = new(*c.Failure)
+		c.Failure.Error = f.RedactText("compaction-error", c.Failure.Error)
+	}
+	return c
+}
+
+func redactQueue(f finding.Filter, q report.Queue) report.Queue {
+	q.DeadLetterError, q.SaveError = f.RedactText("dead-letters-wait", q.DeadLetterError), f.RedactText("write-fails", q.SaveError)
+	return q
+}
+
+func redactVerification(f finding.Filter, p verify.Progress) verify.Progress {
+	p.Error = f.RedactText("verification-has-stopped", p.Error)
+	p.Bad = editedCopy(p.Bad, func(bad *verify.Finding) { bad.Detail = f.RedactText(badObject, bad.Detail) })
+	return p
+}

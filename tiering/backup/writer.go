@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"sync"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/internal/due"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+)
+
+// Replica is the part of a hosted partition that a Writer uses.
+type Replica interface {
+	TopicPartition() cluster.TopicPartition
+	Settings() config.Topic
+	Leading() (cluster.LeaderEpoch, bool)
+	Status() partition.Status
+	// CheckWritable returns why the partition must not change, or nil.
+	CheckWritable() error
+	Roll() error
+}
+
+// Config configures a Writer.
+type Config struct {
+	Broker    config.Broker
+	Store     objstore.Store
+	Ownership *location.Ownership
+	Image     func() *image.Image
+	Catalog   watch.Catalog
+	Replicas  func() iter.Seq[Replica]
+	Replica   func(cluster.TopicPartition) (Replica, bool)
+	// Due queues a partition whenever its replica, its topic or its catalog entry changes.
+	Due   *due.Queue
+	Gate  Gate
+	Guard Guard
+	// Queues reads the queues of share groups in a partition of OffsetsTopic.
+	Queues func(partition int32, fn func(group.StoredQueue)) error
+	// NewQueues names a partition of OffsetsTopic in which queues were created or reset.
+	NewQueues <-chan int32
+	// Committed reads the committed offsets in a partition of OffsetsTopic.
+	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
+	OffsetsTopic string
+	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
+	ExpediteUpload func(tp cluster.TopicPartition, below cluster.Offset)
+	// UploadError returns why a partition's last upload failed, or "".
+	UploadError func(cluster.TopicPartition) string
+	// Damage names a bad object of a partition, or returns nil.
+	Damage func(cluster.TopicPartition) error
+	// ManifestCovers reports whether a written manifest covers these offsets; see sweep.Sweeper.
+	ManifestCovers func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error)
+	Logger         *slog.Logger
+	Now            func() time.Time
+}
+
+// Writer saves metadata and group offsets to the store, and seals segments for remote.copy.max.lag.ms.
+type Writer struct {
+	cfg    Config
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	leaderships map[cluster.TopicPartition]*leadership // used only by sealDueSegments
+	// groupConfigs is signalled after the configs of a group have changed.
+	groupConfigs chan struct{}
+
+	mu     sync.Mutex
+	series map[Series]*seriesState
+}
+
+// NewWriter returns a Writer that does nothing by itself before Start.
+func NewWriter(cfg Config) *Writer {
+	return &Writer{cfg: cfg, cancel: func() {}, leaderships: map[cluster.TopicPartition]*leadership{}, series: map[Series]*seriesState{}, groupConfigs: make(chan struct{}, 1)}
+}
+
+// Start begins to seal segments and to write objects when they are due. It also runs each
+// further task once a second.
+func (k *Writer) Start(tasks ...func(context.Context)) {
+	var ctx context.Context
+	ctx, k.cancel = context.WithCancel(context.Background())
+	every := func(interval time.Duration, f func(context.Context)) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				f(ctx)
+			}
+		}
+	}
+	k.done.Go(func() { every(sealInterval, k.sealDueSegments) })
+	k.done.Go(func() { every(saveInterval, k.saveAll) })
+	for _, task := range tasks {
+		k.done.Go(func() { every(time.Second, task) })
+	}
+	k.done.Go(func() { k.saveFirstSnapshot(ctx) })
+	k.done.Go(func() { k.saveNewQueues(ctx) })
+}
+
+// Close cancels running work and waits for it.
+func (k *Writer) Close() {
+	k.cancel()
+	k.done.Wait()
+}
+
+func (k *Writer) self() cluster.BrokerID { return cluster.BrokerID(k.cfg.Broker.NodeID) }
+
+// configLayers returns a topic's configs as this broker sees them.
+func (k *Writer) configLayers(img *image.Image, t *image.Topic) config.Layers {
+	return config.Layers{
+		Topic: t.Configs, Broker: img.BrokerConfig(k.self()), Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static: k.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+	}
+}

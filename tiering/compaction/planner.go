@@ -1,0 +1,181 @@
+package compaction
+
+import (
+	"math"
+	"sort"
+	"time"
+
+	"strandline/broker/storage/keyindex"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
+	"strandline/metadata/catalog"
+	"strandline/metadata/config"
+)
+
+// planner decides a partition's next compaction steps from a snapshot of its state. Its methods are pure.
+type planner struct {
+	now      time.Time
+	settings config.Topic
+	// deleteDelay is how long a reader may still be served from a replaced object.
+	deleteDelay time.Duration
+	summary     catalog.Summary
+	objects     []liveObject   // the live objects, in offset order
+	position    cluster.Offset // end of the records in the key index; it may lie inside an object
+	indexRoom   bool           // the key index may grow
+	outputRoom  int64          // the largest output that fits on the disk
+}
+
+// liveObject is a live object with the counts of its indexed records.
+type liveObject struct {
+	catalog.Segment
+	counts keyindex.Segment
+	// retryAt is when the object is read again after a failed read.
+	retryAt time.Time
+}
+
+func (o *liveObject) uploadedAt() time.Time { return time.UnixMilli(o.UploadedMs) }
+
+// bytes is the size of the stored batches.
+func (o *liveObject) bytes() int64 { return o.Object.SegmentBytes }
+
+// supersededFrom returns a lower bound of the offsets of the records that supersede a value in this object.
+func (o *liveObject) supersededFrom() (cluster.Offset, bool) {
+	from := o.counts.Object.SupersededFrom
+	return max(from, o.FilteredAt), from != 0
+}
+
+// objectIndexAt returns the index of the first object that ends above an offset.
+func (s *planner) objectIndexAt(o cluster.Offset) int {
+	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
+}
+
+// importMayReplaceObjects reports whether a replica that lacks tombstones below an
+// offset would have to import its log, and still could (X8).
+func (s *planner) importMayReplaceObjects(below cluster.Offset) bool {
+	return s.summary.Floor <= s.summary.LogStart && s.summary.RemoteEnd < below
+}
+
+// indexedObjects returns the objects that are completely in the key index.
+func (s *planner) indexedObjects() []liveObject { return s.objects[:s.objectIndexAt(s.position)] }
+
+// cleanPoint is an object boundary below which no record has an older value in the
+// tier. It is never below the recorded one.
+func (s *planner) cleanPoint() cluster.Offset {
+	point := s.position
+	for i := range s.objects {
+		if from, ok := s.objects[i].supersededFrom(); ok {
+			point = min(point, from)
+		}
+	}
+	if i := s.objectIndexAt(point); i < len(s.objects) {
+		point = s.objects[i].Base
+	}
+	return max(point, s.summary.CleanPoint)
+}
+
+// purgePoint is the offset below which tombstones and markers may be removed.
+func (s *planner) purgePoint() cluster.Offset {
+	if planted.On(planted.PurgeTombstoneEarly) {
+		return s.position
+	}
+	return s.summary.PurgePoint
+}
+
+// purgeWait is how long a clean point waits to become the purge point.
+func (s *planner) purgeWait() time.Duration {
+	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
+}
+
+// purgeAt is when the recorded clean point becomes the purge point, or false if it already has.
+func (s *planner) purgeAt() (time.Time, bool) {
+	return time.UnixMilli(s.summary.CleanPointMs).Add(s.purgeWait()), s.summary.CleanPoint > s.summary.PurgePoint
+}
+
+// markerBytes is the size of a transaction marker's batch.
+const markerBytes = 78
+
+// removableMarkers returns a lower bound of the transaction markers in an object whose
+// records are all gone. Every other marker has a record or is the last batch.
+func removableMarkers(c keyindex.Segment) int64 {
+	return max(0, c.Markers-(c.LiveRecords()-c.Tombstones)-1-c.Object.NeededMarkers)
+}
+
+// removableBytes estimates the stored bytes that a rewrite takes from an object, with
+// or without its tombstones and markers.
+func (s *planner) removableBytes(o *liveObject, purge bool) int64 {
+	c := o.counts
+	dead, markers := float64(c.DeadBytes), int64(0)
+	if purge {
+		dead, markers = dead+float64(c.Object.TombstoneBytes), removableMarkers(c)
+	}
+	if first := c.Object.First; s.straddlesLogStart(o) {
+		dead += (float64(c.RecordBytes) - dead) * float64(s.summary.LogStart-first) / float64(o.End-first)
+	}
+	data := max(o.bytes()-c.Markers*markerBytes, 1)
+	return min(o.bytes(), int64(math.Ceil(float64(data)*dead/float64(max(c.RecordBytes, 1))))+markers*markerBytes)
+}
+
+// straddlesLogStart reports whether an object has records below the log start.
+func (s *planner) straddlesLogStart(o *liveObject) bool {
+	return o.counts.Records > 0 && o.counts.Object.First < s.summary.LogStart
+}
+
+// deadBytes estimates the stored bytes that a rewrite takes from an object now.
+func (s *planner) deadBytes(o *liveObject) int64 { return s.removableBytes(o, o.End <= s.purgePoint()) }
+
+// minDeadRatio is the share of dead bytes at which a rewrite is worth its cost. At the
+// default ratio it is a third: at most two bytes are uploaded for each one removed.
+func (s *planner) minDeadRatio() float64 { return s.settings.MinCleanableDirtyRatio * 2 / 3 }
+
+func (s *planner) worthRewriting(removed, of int64) bool {
+	return removed > 0 && float64(removed) >= s.minDeadRatio()*float64(of)
+}
+
+func (s *planner) hasMaxLag() bool { return s.settings.MaxCompactionLag < config.Forever }
+
+// minLagEndsAt is when an object is past min.compaction.lag.ms. Without that setting
+// it is the zero time, so that a controller's clock that runs ahead delays nothing.
+func (s *planner) minLagEndsAt(o *liveObject) time.Time {
+	if s.settings.MinCompactionLag <= 0 {
+		return time.Time{}
+	}
+	return o.uploadedAt().Add(s.settings.MinCompactionLag)
+}
+
+// isEligible reports whether an object may be indexed or rewritten now.
+func (s *planner) isEligible(o *liveObject) bool {
+	return !s.minLagEndsAt(o).After(s.now) && !o.retryAt.After(s.now)
+}
+
+// supersededAt is the upload time of the first record that has an older value in o.
+func (s *planner) supersededAt(o *liveObject) (time.Time, bool) {
+	from, ok := o.supersededFrom()
+	if !ok {
+		return time.Time{}, false
+	}
+	return s.objects[min(s.objectIndexAt(from), len(s.objects)-1)].uploadedAt(), true
+}
+
+// eraseAt is when max.compaction.lag.ms has an object rewritten, whether or not enough
+// is dead. Sealing has used a quarter of the lag, this wait is the second quarter, and
+// half of the lag is left for the work.
+func (s *planner) eraseAt(o *liveObject) (time.Time, bool) {
+	if !s.hasMaxLag() {
+		return time.Time{}, false
+	}
+	if o.counts.Tombstones > 0 && o.End <= s.purgePoint() {
+		return time.Time{}, true
+	}
+	since, superseded := s.supersededAt(o)
+	if !superseded {
+		since = o.uploadedAt()
+	}
+	return since.Add(s.settings.MaxCompactionLag / 4), o.counts.DeadRecords > 0 || s.straddlesLogStart(o)
+}
+
+// erasureDeadline is when the values that a record supersedes must be unreadable,
+// given when its segment was sealed. min.compaction.lag.ms wins a conflict.
+func erasureDeadline(t config.Topic, sealed time.Time) time.Time {
+	quarter := t.MaxCompactionLag / 4
+	return sealed.Add(quarter).Add(max(2*quarter, t.MinCompactionLag))
+}

@@ -1,0 +1,78 @@
+package objstore
+
+import (
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	// uploadConcurrencyMin is how many uploads of one verb may run at once on any link.
+	uploadConcurrencyMin = 8
+	// An upload at fastUploadFactor times GuardConfig.MinBytesPerSecond shows that the
+	// link can take more parallel uploads.
+	fastUploadFactor = 8
+)
+
+// adaptiveLimit fits the number of parallel uploads to the link. A distant store needs
+// many streams, but on a slow link they would all miss their deadlines. It lowers a
+// verb's concurrency by occupying some of the verb's slots.
+type adaptiveLimit struct {
+	slots chan struct{}
+
+	mu    sync.Mutex
+	limit int // the number of slots that requests may use
+	held  int // the slots that are occupied to narrow the limit
+}
+
+func newAdaptiveLimit(slots chan struct{}) *adaptiveLimit {
+	w := &adaptiveLimit{slots: slots, limit: min(uploadConcurrencyMin, cap(slots))}
+	for ; w.held < cap(slots)-w.limit; w.held++ {
+		slots <- struct{}{}
+	}
+	return w
+}
+
+// adaptConcurrency raises a verb's concurrency after a fast upload, and lowers it
+// after an upload that came near its deadline.
+func (g *Guard) adaptConcurrency(verb Verb, bytes int64, took time.Duration, err error) {
+	switch w := g.adaptiveLimits[verb]; {
+	case w == nil:
+	case errors.Is(err, ErrStalled) || took > g.deadline(bytes)/3:
+		w.adjust(-2)
+	case err == nil && float64(bytes) > took.Seconds()*fastUploadFactor*float64(g.cfg.MinBytesPerSecond):
+		w.adjust(2)
+	}
+}
+
+func (w *adaptiveLimit) adjust(by int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.limit = min(max(w.limit+by, uploadConcurrencyMin), cap(w.slots))
+	for ; w.held > cap(w.slots)-w.limit; w.held-- {
+		<-w.slots
+	}
+}
+
+// retainsSlot reports whether a finished request's slot stays occupied, to lower the
+// concurrency. It is false for a nil receiver.
+func (w *adaptiveLimit) retainsSlot() bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.held >= cap(w.slots)-w.limit {
+		return false
+	}
+	w.held++
+	return true
+}
+
+// partsPerUpload is how many parts one upload may have in flight. It is half of the
+// limit, so that an upload that hangs leaves room for others.
+func (w *adaptiveLimit) partsPerUpload() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(w.limit, uploadConcurrencyMin) / 2
+}

@@ -1,0 +1,95 @@
+package objstore
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+)
+
+// hedgeCheckInterval is how often an unanswered GET asks hedgeRule whether to send a
+// duplicate. It keeps asking, because other GETs may bring the missing samples or credit.
+const hedgeCheckInterval = 25 * time.Millisecond
+
+// hedger is a hedgeRule with a lock, shared by all GETs of a Guard.
+type hedger struct {
+	mu   sync.Mutex
+	rule hedgeRule
+}
+
+func (r *hedger) recordSent() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rule.recordSent()
+}
+
+func (r *hedger) recordResponse(latency time.Duration, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rule.recordResponse(latency, err)
+}
+
+func (r *hedger) tryHedge(waited time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rule.tryHedge(waited)
+}
+
+// getResponse is the outcome of a GET whose body is still unread. The attempt has not ended yet.
+type getResponse struct {
+	attempt *attempt
+	body    io.ReadCloser // nil with an error
+	err     error
+}
+
+// get sends a GET, and hedges it with a duplicate if the response is late (O8). The
+// returned attempt holds first's slot; the losing attempt has ended.
+func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) getResponse {
+	g, answers := r.g, make(chan getResponse, 2)
+	send := func(ctx context.Context, a *attempt) {
+		body, err := g.inner.Get(ctx, r.key, r.off, r.n)
+		if err == nil {
+			a.watchdog.pause()
+		}
+		g.hedger.recordResponse(time.Since(a.start), err)
+		answers <- getResponse{a, body, a.classifyError(err)}
+	}
+	g.hedger.recordSent()
+	go send(ctx, first)
+	check := time.NewTicker(hedgeCheckInterval)
+	defer check.Stop()
+	for {
+		select {
+		case only := <-answers:
+			return only
+		case <-check.C:
+		}
+		if ctx.Err() == nil && len(answers) == 0 && g.hedger.tryHedge(time.Since(first.start)) {
+			// The hedged GET takes no slot: it must not queue behind the read-ahead.
+			ctx, second := g.beginAttemptWithoutSlot(r.ctx, VerbGet, r.key, bytes)
+			go send(ctx, second)
+			won := firstResponse(first, second, answers)
+			g.cfg.Metrics.countHedge(won.attempt == second)
+			return won
+		}
+	}
+}
+
+// firstResponse returns the earlier response, unless that is a failure of the hedged
+// GET. It cancels the other attempt and waits for its end.
+func firstResponse(first, second *attempt, answers <-chan getResponse) getResponse {
+	won, loser := <-answers, second
+	if won.attempt == second {
+		if won.err != nil {
+			second.end(won.err)
+			return <-answers
+		}
+		loser, first.slot, second.slot = first, false, true
+	}
+	loser.watchdog.cancel(context.Canceled)
+	if lost := <-answers; lost.err == nil {
+		_ = lost.body.Close()
+	}
+	loser.end(context.Canceled)
+	return won
+}

@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+var (
+	// ErrStoreAhead withholds a partition whose objects go past its metadata.
+	ErrStoreAhead = errors.New("the object store is ahead of the metadata, as after a restore from a backup; " +
+		"nothing is written, uploaded or deleted until you run `strandline tier recover --execute`")
+	// ErrUncompared withholds a partition that has not been compared with the store yet.
+	ErrUncompared = errors.New("the metadata may be older than the object store, and writes wait until the two are compared; " +
+		"`strandline tier recover` shows the difference")
+)
+
+// Pauses before a partition is compared again under the same leader epoch.
+const (
+	pauseAfterFailure = time.Second
+	pauseWhileAhead   = time.Minute
+)
+
+// storeComparison is the result of comparing a partition's objects with its metadata.
+type storeComparison struct {
+	ahead bool
+	err   error
+	epoch cluster.LeaderEpoch // the leader epoch before the comparison
+	at    time.Time
+}
+
+// storeComparisons holds each partition's latest comparison with the store. It does no I/O.
+type storeComparisons map[cluster.TopicPartition]storeComparison
+
+// record notes a comparison, and reports whether the partition is newly found ahead. A
+// failure does not undo that finding.
+func (v storeComparisons) record(tp cluster.TopicPartition, c storeComparison) (found bool) {
+	before := v[tp]
+	if c.err != nil {
+		c.ahead = before.ahead
+	}
+	v[tp] = c
+	return c.ahead && !before.ahead
+}
+
+// whyWithheld returns why a partition must not change, or nil.
+func (v storeComparisons) whyWithheld(tp cluster.TopicPartition) error {
+	switch c, compared := v[tp]; {
+	case !compared:
+		return ErrUncompared
+	case c.ahead:
+		return ErrStoreAhead
+	case c.err != nil:
+		return fmt.Errorf("%w: %w", ErrUncompared, c.err)
+	}
+	return nil
+}
+
+// due reports whether a partition needs a comparison now. `tier recover` raises the
+// leader epoch of what it repairs. A partition that has matched once stays so.
+func (v storeComparisons) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
+	switch c, compared := v[tp]; {
+	case !compared:
+		return true
+	case c.err != nil:
+		return now.Sub(c.at) >= pauseAfterFailure
+	default:
+		return c.ahead && (epoch != c.epoch || now.Sub(c.at) >= pauseWhileAhead)
+	}
+}

@@ -1,0 +1,92 @@
+package recovery
+
+import (
+	"maps"
+	"slices"
+
+	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+)
+
+// recoveredChain holds the segments to restore for a partition that has no local log to compare with.
+type recoveredChain struct {
+	segmentChain
+	// end is the remote end offset after the recovery.
+	end cluster.Offset
+	// skippedObjects counts the objects that are left out because they follow an unfinished upload.
+	skippedObjects int
+}
+
+// missingKeys returns the keys of the candidates that the store lacks, or has with another size.
+func (s *storedPartition) missingKeys() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.found)), func(key string) bool { return s.sizes[key] == s.found[key].Object.ObjectBytes })
+}
+
+// manifestEnd returns the offset up to which the manifest promises records.
+func (s *storedPartition) manifestEnd() cluster.Offset {
+	if m := s.manifest; m != nil && (s.replacesCatalog || m.Generation >= s.summary.Generation) {
+		return m.RemoteEnd
+	}
+	return 0
+}
+
+// buildChain decides which objects become live, and which offsets are lost. It does no I/O.
+//
+// A gap is a loss, and the objects after it stay. The exception is a gap past the manifest's
+// end that only overlapping uploads follow. They were waiting for the gap's upload, so the
+// log ends there.
+func (p *scannedPartition) buildChain() recoveredChain {
+	start, promised := p.summary.LogStart, p.manifestEnd()
+	if p.manifest != nil {
+		start = max(start, p.manifest.LogStart)
+	} else if first, ok := p.firstBase(); ok && p.summary.LiveCount == 0 {
+		start = max(start, first)
+	}
+	var usable []candidateSegment
+	for key, c := range p.found {
+		// A cluster that has lost the location may still have finished an upload.
+		superseded := c.rank != inManifestRank && p.manifest != nil && c.LeaderEpoch+leaderEpochGap/2 < p.manifest.LeaderEpoch
+		if p.sizes[key] == c.Object.ObjectBytes && !superseded {
+			usable = append(usable, c)
+		}
+	}
+	l := recoveredChain{segmentChain: buildChain(p.summary, start, nil, usable)}
+	if p.manifestDamaged || p.manifest == nil && p.summary.LiveCount == 0 && p.unusableEnd > 0 {
+		promised = max(promised, p.unusableEnd)
+	} else {
+		l.endAtUnfinishedUpload(max(promised, p.unusableEnd))
+	}
+	l.end = max(start, p.summary.RemoteEnd)
+	if n := len(l.segments); n > 0 {
+		l.end = l.segments[n-1].End
+	}
+	if l.end < promised {
+		l.lost = append(l.lost, locallog.MissingRange{From: l.end, To: promised})
+	}
+	return l
+}
+
+// firstBase returns the lowest base offset of the listed segment objects.
+func (s *storedPartition) firstBase() (first cluster.Offset, found bool) {
+	for key := range s.sizes {
+		if base, ok := manifest.SegmentBase(key); ok && (!found || base < first) {
+			first, found = base, true
+		}
+	}
+	return first, found
+}
+
+// endAtUnfinishedUpload cuts the chain at the first gap from an offset on that only
+// overlapping uploads follow.
+func (l *recoveredChain) endAtUnfinishedUpload(from cluster.Offset) {
+	for gap, lost := range l.lost {
+		kept := slices.IndexFunc(l.segments, func(s request.RestoredSegment) bool { return s.End > lost.From })
+		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], func(s request.RestoredSegment) bool { return !manifest.IsOverlappingUpload(s.ID) }) {
+			continue
+		}
+		l.skippedObjects, l.segments, l.lost = len(l.segments)-kept, l.segments[:kept], l.lost[:gap]
+		return
+	}
+}

@@ -1,0 +1,218 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/image"
+	"strandline/metadata/moves"
+	"strandline/metadata/watch"
+	"strandline/tiering/backup"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// concurrentPartitionsMax bounds the partitions that `tier recover` reads or restores at a time.
+const concurrentPartitionsMax = 32
+
+// storeScan holds the input of a recovery plan: the store's contents and this cluster's metadata.
+type storeScan struct {
+	owner   location.Owner
+	backups []backup.Backup // the latest first
+	img     *image.Image
+	deleted []catalog.DeletedTopic
+	topics  map[cluster.TopicID]map[int32]*scannedPartition
+	now     time.Time
+	limits  moves.ReplicaLimits // this broker's own replica limit
+}
+
+// scannedPartition is one partition of a storeScan.
+type scannedPartition struct {
+	storedPartition
+	recoveredChain
+	// final is the manifest that says that the topic is deleted, or nil.
+	final *manifest.Manifest
+	// manifestDamaged is set if a later manifest than storedPartition.manifest cannot be used.
+	manifestDamaged bool
+	// ahead is set if the store knows more than the catalog.
+	ahead bool
+	// producer is the highest producer id in the last object.
+	producer cluster.ProducerID
+}
+
+// scanStore reads the store's backups, manifests and footers. With thorough, it also verifies rewrites.
+func (s *Service) scanStore(ctx context.Context, j *job, owner location.Owner, thorough bool) (*storeScan, error) {
+	names := j.Names
+	j.beginStep("listing the store", 0)
+	w := s.writer(owner)
+	v := &storeScan{owner: owner, topics: map[cluster.TopicID]map[int32]*scannedPartition{}}
+	v.limits = moves.ReplicaLimits{cluster.BrokerID(s.cfg.Broker.NodeID): s.cfg.ReplicaLimit()}
+	err := v.list(ctx, w, j)
+	if err == nil {
+		v.backups, err = backup.Read(ctx, w.Store, w.Layout)
+	}
+	if err == nil {
+		// An upload is announced before it begins. So a catalog that is read after the
+		// listing knows every listed object, unless the store is ahead.
+		err = s.cfg.CatchUp(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	known := s.cfg.Metadata.Catalog()
+	v.img, v.deleted, v.now = s.cfg.Metadata.Image(), known.DeletedTopics(), s.cfg.Now()
+	j.beginStep("reading manifests", 0)
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(concurrentPartitionsMax)
+	for id, partitions := range v.topics {
+		own, exists := v.img.TopicByID(id)
+		for _, p := range partitions {
+			reads.Go(func() error {
+				defer j.advance(0, 0)
+				if sum, ok := known.Summary(p.tp); ok {
+					p.summary = sum
+				}
+				if err := p.readManifests(ctx, w); err != nil {
+					return err
+				}
+				if p.summary.Importing() || p.final != nil && !exists && !isNamed(names, p.final.TopicName, id) {
+					return nil
+				}
+				if err := p.readObjects(ctx, w, known); err != nil || exists && own.Hold != cluster.HoldOffline && !p.ahead {
+					return err
+				}
+				if p.manifest != nil && len(names) > 0 && !isNamed(names, p.manifest.TopicName, id) && !exists {
+					return nil
+				}
+				return p.classifyUnlisted(ctx, w, known, thorough, func() { j.advance(0, 0) })
+			})
+		}
+	}
+	return v, reads.Wait()
+}
+
+// list lists all objects in 16 parallel listings, one for each first hex digit of the keys.
+func (v *storeScan) list(ctx context.Context, w manifest.Writer, j *job) error {
+	var mu sync.Mutex
+	lists, ctx := errgroup.WithContext(ctx)
+	for digit := range 16 {
+		lists.Go(func() error {
+			for info, err := range w.Store.List(ctx, fmt.Sprintf("%s%x", w.Layout.Root(), digit), "") {
+				if err != nil {
+					return err
+				}
+				if tp, kind, _ := w.Layout.ParseKey(info.Key); kind != manifest.OtherObject {
+					mu.Lock()
+					v.partition(tp).sizes[info.Key] = info.Bytes
+					mu.Unlock()
+					j.advance(0, 0)
+				}
+			}
+			return nil
+		})
+	}
+	return lists.Wait()
+}
+
+// partition finds a partition, or adds one without objects.
+func (v *storeScan) partition(tp cluster.TopicPartition) *scannedPartition {
+	if v.topics[tp.Topic] == nil {
+		v.topics[tp.Topic] = map[int32]*scannedPartition{}
+	}
+	p := v.topics[tp.Topic][tp.Partition]
+	if p == nil {
+		p = &scannedPartition{storedPartition: storedPartition{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidateSegment{}}}
+		v.topics[tp.Topic][tp.Partition] = p
+	}
+	return p
+}
+
+// readManifests loads the latest manifest that does not mark a deletion. It falls back
+// from a damaged manifest to an earlier one only if all objects of that one exist.
+func (p *scannedPartition) readManifests(ctx context.Context, w manifest.Writer) error {
+	prefix := w.Layout.ManifestPrefix(p.tp)
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(p.sizes)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
+	for _, key := range slices.Backward(keys) {
+		m, err := w.Read(ctx, key)
+		if errors.Is(err, objstore.ErrNotFound) {
+			continue // a running cluster has replaced this manifest
+		}
+		if err == nil && m.Deleted {
+			p.final = m
+			continue
+		}
+		with := p.storedPartition
+		if err == nil {
+			err = with.addManifestSegments(ctx, w, m)
+		}
+		if err == nil && (!p.manifestDamaged || len(with.missingKeys()) == 0) {
+			p.storedPartition = with
+			return nil
+		}
+		p.manifestDamaged = true
+		if err := p.skipDamage(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readObjects builds the partition's chain of segments. It reads the index of the last
+// one, because a leader cannot start without it.
+func (p *scannedPartition) readObjects(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
+	if err := p.readFooters(ctx, w, known); err != nil {
+		return err
+	}
+	for p.recoveredChain = p.buildChain(); len(p.segments) > 0; p.recoveredChain = p.buildChain() {
+		last := p.segments[len(p.segments)-1]
+		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
+		if err == nil {
+			p.producer = highestProducer(x)
+			break
+		}
+		if err := p.skipDamage(err); err != nil {
+			return err
+		}
+		delete(p.sizes, last.Key)
+	}
+	p.ahead = p.replacesCatalog || p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd)
+	for _, seg := range p.segments {
+		if p.ahead {
+			break
+		}
+		_, announced, err := known.Find(p.tp, seg.ID)
+		if err != nil {
+			return err
+		}
+		p.ahead = !announced
+	}
+	if !p.ahead && len(p.segments) > 0 {
+		// These uploads are under way, or given up and about to be deleted.
+		p.recoveredChain = recoveredChain{segmentChain: segmentChain{start: p.summary.LogStart}, end: max(p.summary.LogStart, p.summary.RemoteEnd)}
+	}
+	return nil
+}
+
+func highestProducer(x *segmentobject.Index) (highest cluster.ProducerID) {
+	producers := producerstate.New(producerstate.Config{})
+	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // if the snapshot is missing, producerIDGap makes up for it
+	for _, e := range producers.Entries() {
+		if e.ProducerID < plausibleGapsMax*plausibleGapsMax*producerIDGap {
+			highest = max(highest, e.ProducerID)
+		}
+	}
+	return highest
+}

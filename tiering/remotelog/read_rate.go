@@ -1,0 +1,89 @@
+package remotelog
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// The sizes of reading ahead. A store that answers after 30 ms and sends 80 MB/s gives
+// a GET of 8 MiB three quarters of that rate. The largest window holds 24 of them.
+const (
+	minWindowChunks = 4
+	maxWindowBytes  = 192 << 20
+	maxGetBytes     = 8 << 20
+	// objectOverheadBytes is what each object counts for beside its bytes, since it costs
+	// a request. It keeps a window from spanning thousands of tiny objects.
+	objectOverheadBytes = 128 << 10
+)
+
+const (
+	// windowSeconds bounds a window by the reader's rate. So a slow reader keeps a small
+	// one, and a reader that stops early leaves little behind.
+	windowSeconds = 4
+	// A reader counts as idle after idleTimeoutFactor times its usual pause, within these bounds.
+	idleTimeoutFactor              = 3
+	minIdleTimeout, maxIdleTimeout = 5 * time.Second, 2 * time.Minute
+)
+
+// readRate holds what is known of a reader's speed. The zero value reads nothing ahead.
+type readRate struct {
+	// wanted is the desired read-ahead in bytes. It grows fourfold whenever the reader waits for the store.
+	wanted int64
+	// recent sums the bytes read, decaying exponentially with a time constant of one second.
+	recent float64
+	// pause is the longest recent time between two reads.
+	pause time.Duration
+	last  time.Time
+}
+
+// afterRead returns the rate with its decay and pause updated for a read at now.
+func (p readRate) afterRead(now time.Time) readRate {
+	if !p.last.IsZero() {
+		idle := max(now.Sub(p.last), 0)
+		p.recent *= math.Exp(-idle.Seconds())
+		p.pause = max(idle, p.pause-idle/8)
+	}
+	p.last = now
+	return p
+}
+
+// afterSequentialRead returns the rate after a read that continued where an earlier read ended.
+func (p readRate) afterSequentialRead(bytes int64, waited bool, chunk int64) readRate {
+	p.recent += float64(bytes)
+	if waited {
+		p.wanted = min(4*p.wanted, maxWindowBytes)
+	}
+	p.wanted = max(p.wanted, minWindowChunks*chunk)
+	return p
+}
+
+// window returns how many bytes to read ahead, if the budget allows.
+func (p readRate) window(chunk int64) int64 {
+	return min(p.wanted, max(int64(windowSeconds*p.recent), minWindowChunks*chunk))
+}
+
+// isIdle reports whether the reader has stayed away for much longer than it usually does.
+func (p readRate) isIdle(now time.Time) bool {
+	return now.Sub(p.last) > min(max(idleTimeoutFactor*p.pause, minIdleTimeout), maxIdleTimeout)
+}
+
+// bytesPerGet is the size of each GET in a window: whole chunks, and several GETs at once.
+func bytesPerGet(window, chunk int64) int64 {
+	n := min(max(window/8, min(2*chunk, window/2)), maxGetBytes)
+	return max(n/chunk, 1) * chunk
+}
+
+// fairShare returns the most that one reader may have. Readers that demand less get
+// all of it, and the others divide the rest equally. It sorts demands.
+func fairShare(demands []int64, budget int64) int64 {
+	slices.Sort(demands)
+	left := budget
+	for i, d := range demands {
+		if share := left / int64(len(demands)-i); d > share {
+			return share
+		}
+		left -= d
+	}
+	return budget
+}
