@@ -318,7 +318,7 @@ var apiTable = []apiEntry{
 	{
 		API:   wire.API{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "i8 i8@1- i8@2-",
-		needs: perItem("nothing; for a status page, Describe on the cluster"),
+		needs: perItem("nothing; for a status request, Describe on the cluster"),
 		serve: syncHandler((*Handler).describeCluster),
 	},
 	{

@@ -110,7 +110,7 @@ func TestViewsDamagedWhileTheyAreUsedAreBuiltAgain(t *testing.T) {
 		synctest.Wait()
 		for _, m := range k.made()[:1] {
 			require.Len(t, m.ended, 1)
-			require.ErrorIs(t, m.ended[0], ErrNotCoordinator, "another tenure begins")
+			require.ErrorIs(t, m.ended[0], ErrNotCoordinator, "another leadership begins")
 		}
 		time.Sleep(10 * retryInterval)
 		synctest.Wait()

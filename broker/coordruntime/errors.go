@@ -30,4 +30,4 @@ var errViewInUse = errors.New("the view is still in use")
 var errRebuiltViewMismatch = errors.New("the log contradicts itself")
 
 // errLeadershipEnded: the shard has stopped serving its partition.
-var errLeadershipEnded = errors.New("the tenure is over")
+var errLeadershipEnded = errors.New("the leadership is over")

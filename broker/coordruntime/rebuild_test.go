@@ -80,7 +80,7 @@ func TestViewsThatAreNotOfTheirLogAreBuiltAgain(t *testing.T) {
 			l.compactLocked(8)
 		}, 1},
 	} {
-		for _, when := range []string{"at a start", "following", "between tenures"} {
+		for _, when := range []string{"at a start", "following", "between leaderships"} {
 			t.Run(row.name+", "+when, func(t *testing.T) {
 				bubble(t, func(t *testing.T, fs *disktest.Crash) {
 					k, log := filled(t, fs)
@@ -96,7 +96,7 @@ func TestViewsThatAreNotOfTheirLogAreBuiltAgain(t *testing.T) {
 						log.set(func() { row.damage(log) })
 						log.commit(-1)
 						synctest.Wait()
-					case "between tenures":
+					case "between leaderships":
 						log.follow(2)
 						log.set(func() { row.damage(log) })
 					}

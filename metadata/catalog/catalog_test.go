@@ -145,7 +145,7 @@ func TestAgainstTwin(t *testing.T) {
 		ctx := Context{LeaderEpoch: 3, NowMs: 100}
 		for n := range rapid.IntRange(1, 40).Draw(t, "events") {
 			ctx.NowMs += rapid.Int64Range(0, 9).Draw(t, "wait")
-			if rapid.IntRange(0, 15).Draw(t, "tenure") == 0 {
+			if rapid.IntRange(0, 15).Draw(t, "leadership") == 0 {
 				ctx.LeaderEpoch++
 			}
 			ctx.Deleted = ctx.Deleted || rapid.IntRange(0, 60).Draw(t, "delete") == 0

@@ -58,7 +58,7 @@ func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
 	}
 	for n, r := range c.Records {
 		if _, ok := r.(command.ControllerStarted); ok && n > 0 {
-			return i, nil, refuse("a tenure starts with the first record of a command only")
+			return i, nil, refuse("a leadership starts with the first record of a command only")
 		}
 		if level := command.LevelOf(r); level > 1 && level > b.to.Level() {
 			return i, nil, refuse("%T needs level %d, the finalised one is %d", r, level, b.to.Level())
@@ -110,7 +110,7 @@ func (b *builder) applyEnvelope(c command.Command) error {
 	if len(c.Records) > 0 {
 		if s, ok := c.Records[0].(command.ControllerStarted); ok {
 			if c.Sequence != 0 || c.ControllerEpoch <= m.ControllerEpoch {
-				return refuse("tenure %d cannot start after %d", c.ControllerEpoch, m.ControllerEpoch)
+				return refuse("controller epoch %d cannot start after %d", c.ControllerEpoch, m.ControllerEpoch)
 			}
 			m.Controller, m.ControllerEpoch, m.Sequence, m.TimeMs = s.Node, c.ControllerEpoch, 0, c.TimeMs
 			b.delta.Meta = true
@@ -118,7 +118,7 @@ func (b *builder) applyEnvelope(c command.Command) error {
 		}
 	}
 	if c.ControllerEpoch != m.ControllerEpoch {
-		return refuse("controller epoch %d, the tenure is %d", c.ControllerEpoch, m.ControllerEpoch)
+		return refuse("controller epoch %d, the current one is %d", c.ControllerEpoch, m.ControllerEpoch)
 	}
 	if c.Sequence != m.Sequence+1 {
 		return refuse("sequence %d after %d", c.Sequence, m.Sequence)

@@ -264,7 +264,7 @@ func TestEntries(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			before := l.img
 			var d *Delta
-			if rapid.IntRange(0, 12).Draw(t, "tenure") == 0 {
+			if rapid.IntRange(0, 12).Draw(t, "leadership") == 0 {
 				d = l.startController()
 			} else {
 				d = l.do(l.step(t)...)

@@ -48,7 +48,7 @@ func TestStartsFastAndComesBack(t *testing.T) {
 	require.NoError(t, err)
 	t.Logf("second start: %v", time.Since(began))
 	require.Equal(t, id, n.ClusterID())
-	require.Greater(t, n.Image().ControllerEpoch(), epoch, "each tenure has an epoch of its own")
+	require.Greater(t, n.Image().ControllerEpoch(), epoch, "each leadership has an epoch of its own")
 	again, ok := n.Image().TopicByID(topic.ID)
 	require.True(t, ok)
 	before := again.Partitions[0].LeaderEpoch
@@ -207,7 +207,7 @@ func TestRestartReplaysTheRest(t *testing.T) {
 	n = mustStart(t, fs)
 	require.Equal(t, 25, n.Image().TopicCount())
 	c := n.Counts()
-	require.LessOrEqual(t, c.Applied, uint64(2), "the state had everything: only the new tenure was applied")
+	require.LessOrEqual(t, c.Applied, uint64(2), "the state had everything: only the new leadership was applied")
 	require.LessOrEqual(t, c.Skipped, uint64(10))
 	require.NoError(t, n.Close())
 

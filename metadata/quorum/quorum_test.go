@@ -50,7 +50,7 @@ func TestLoneVoter(t *testing.T) {
 	require.NoError(t, lead(q))
 	require.Equal(t, []string{"one", "two"}, c.commands())
 	later, _ := q.Leadership()
-	require.Greater(t, later.Term, leadership.Term, "each tenure has a term of its own")
+	require.Greater(t, later.Term, leadership.Term, "each leadership has a term of its own")
 	require.NoError(t, q.Close())
 }
 

@@ -41,10 +41,10 @@ func TestHistoriesDiffer(t *testing.T) {
 		"both have dropped marks":     {[]step{restless}, []step{restless, elect, elect}, false},
 		"both refuse":                 {[]step{refuse, topic}, []step{refuse, topic}, false},
 		"one refuses":                 {[]step{refuse}, []step{topic}, true},
-		"one is past the next tenure": {[]step{topic, topic}, []step{elect}, true},
+		"one is past the next leadership": {[]step{topic, topic}, []step{elect}, true},
 		"one has a command in a gap":  {[]step{topic}, []step{idle, elect}, true},
 		"both are past that gap":      {[]step{topic, elect}, []step{idle, elect}, true},
-		"one epoch, two tenures":      {[]step{elect}, []step{later, elect}, true},
+		"one epoch, two leaderships":      {[]step{elect}, []step{later, elect}, true},
 		"both go on":                  {[]step{topic, elect, elect}, []step{elect, topic, elect}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

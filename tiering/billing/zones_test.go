@@ -170,7 +170,7 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 		m.Traffic.Sent(traffic.Replication, topic, 2, 1e6) // part of the start
 		time.Sleep(warmUpTime + time.Second)
 		require.Zero(t, m.Read().ObservedSeconds)
-		for hour := range 48 { // without a status page meanwhile
+		for hour := range 48 { // without a status request meanwhile
 			m.Traffic.Sent(traffic.Replication, topic, 2, 100*(1+hour/24))
 			time.Sleep(time.Hour)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// buildLog merges all sightings of committed records.
+// buildLog merges all observations of committed records.
 func (c *checker) buildLog() {
 	records, witness := map[int64]Record{}, map[int64]*Event{}
 	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned, Stored, Recovered, Delivered, DeliveredCommitted) {
