@@ -190,8 +190,12 @@ func fetchAll(t *testing.T, c *kit.Raw, topic string, partition int32, offset in
 // A read that starts one offset late is wrong only there.
 func fetchAtBatchEnds(c *kit.Raw, topic string, partition int32, batches []recordbatch.Batch) error {
 	for _, batch := range batches {
-		resp := c.Call(kit.Fetch(12, topic, partition, int64(batch.LastOffset()), 1)).(*kmsg.FetchResponse)
-		if p := resp.Topics[0].Partitions[0]; !bytes.HasPrefix(p.RecordBatches, batch) {
+		var p kmsg.FetchResponseTopicPartition
+		// A fetch is empty if its download outlasts it.
+		for try := 0; try < 50 && p.ErrorCode == 0 && len(p.RecordBatches) == 0; try++ {
+			p = c.Call(kit.Fetch(12, topic, partition, int64(batch.LastOffset()), 1)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		}
+		if !bytes.HasPrefix(p.RecordBatches, batch) {
 			return fmt.Errorf("fetch at %d does not begin with batch %d (code %d, %d bytes)", batch.LastOffset(), batch.BaseOffset(), p.ErrorCode, len(p.RecordBatches))
 		}
 	}
